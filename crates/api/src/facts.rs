@@ -30,7 +30,8 @@ pub const TIME: &str = "apimachinery.pkg.apis.meta.v1.Time";
 pub const MICRO_TIME: &str = "apimachinery.pkg.apis.meta.v1.MicroTime";
 
 static TABLE: LazyLock<Vec<Type>> = LazyLock::new(|| {
-    parse::table(include_str!("table.txt")).expect("a test reads the table that `cargo xtask facts` wrote")
+    parse::table(include_str!("facts/table.txt"))
+        .expect("a test reads the table that `cargo xtask facts` wrote")
 });
 
 /// A type, or a named scalar such as a quantity.
