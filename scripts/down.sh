@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Ends what up.sh began.
+# Stops the demo cluster of up.sh.
 #
-#   scripts/down.sh           every host: nothing is left behind
-#   scripts/down.sh n1        cuts the power of that one host; up.sh brings it back
+#   scripts/down.sh           removes every host and all data
+#   scripts/down.sh n1        cuts the power of one host; up.sh brings it back
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -13,7 +13,7 @@ need_root
 
 if [ $# -gt 0 ]; then
     for host in "$@"; do
-        [[ " ${HOSTS[*]} single " == *" $host "* ]] || die "no host '$host': one of ${HOSTS[*]} single"
+        [[ " ${HOSTS[*]} single " == *" $host "* ]] || die "unknown host '$host': use one of ${HOSTS[*]} single"
         step "cut the power of $host"
         cut_power "$host"
         done_step
@@ -22,14 +22,14 @@ if [ $# -gt 0 ]; then
 fi
 
 step "all hosts are gone"
-# The embedded form first: its node is called n1 too, and it lives on this very host.
+# `xebec up` comes first: its node is also named n1, and it uses this machine's own network.
 if [ -d "$DEMO_DIR/single" ]; then
     XEBEC=${XEBEC_BIN:-$TARGET_DIR/release/xebec}
-    [ -x "$XEBEC" ] || die "$XEBEC is not there, and takes the proxy's rules away: name the binary by XEBEC_BIN"
+    [ -x "$XEBEC" ] || die "$XEBEC is missing, but needed to remove the proxy's rules: set XEBEC_BIN to a xebec binary"
     cut_power single
     "$XEBEC" proxy --clean-up
-    # The protocol number that the pod network marks its routes with. A route may go by
-    # itself, with its pod's link, between being seen and being deleted: then once more.
+    # Pod routes have protocol number 118. The flush fails if a route disappears with its
+    # pod's link at the same moment, so it is retried.
     eventually 10 "the routes of its pods are gone" ip route flush proto 118
     eventually 10 "the links of its pods are gone" remove_pod_links
 fi

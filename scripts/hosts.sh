@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# Hosts as network namespaces on one bridge, and how they go again.
+# Creates and removes the hosts of the demo: network namespaces on one bridge.
 
-# make_hosts: the bridge and every host's namespace and link; what is there stays.
+# make_hosts: creates the bridge and each host's namespace and link, unless they exist.
 make_hosts() {
     if ! ip link show "$BRIDGE" >/dev/null 2>&1; then
         ip link add "$BRIDGE" type bridge
@@ -24,13 +24,13 @@ make_host() {
     ip -n "$ns" route add default via 10.99.0.1
 }
 
-# processes_of HOST: the pids of its components and shims, which carry the mark that
-# up.sh set, and of everything below them.
+# processes_of HOST: prints the pids of all processes with its XEBEC_DEMO_HOST in their
+# environment, and of their descendants.
 processes_of() {
-    local all
-    all=$(grep -lzx "XEBEC_DEMO_HOST=$1" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3)
-    [ -n "$all" ] || return 0
-    ps -e -o pid=,ppid= | awk -v roots="$all" '
+    local roots
+    roots=$(grep -lzx "XEBEC_DEMO_HOST=$1" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3)
+    [ -n "$roots" ] || return 0
+    ps -e -o pid=,ppid= | awk -v roots="$roots" '
         BEGIN { n = split(roots, r, /[ \n]+/); for (i = 1; i <= n; i++) wanted[r[i]] = 1 }
         { pid[NR] = $1; parent[NR] = $2 }
         END {
@@ -43,21 +43,21 @@ processes_of() {
         }'
 }
 
-# cut_power HOST: everything at once, with no chance to say goodbye.
+# cut_power HOST: removes its link and kills all its processes with SIGKILL.
 cut_power() {
     ip link del "xebv-$1" 2>/dev/null || true
     local pids
-    # Twice: what was being forked during the first look is found by the second.
+    # Repeat, to catch processes that were forked during the previous pass.
     for _ in 1 2 3; do
         pids=$(processes_of "$1")
         [ -n "$pids" ] || break
-        # shellcheck disable=SC2086  # one pid a word
+        # shellcheck disable=SC2086  # each pid is an argument
         kill -9 $pids 2>/dev/null || true
     done
     rm -f "$DEMO_DIR/$1/pid"
 }
 
-# remove_host HOST: as if it had never been.
+# remove_host HOST: removes its processes, network namespace and cgroups.
 remove_host() {
     cut_power "$1"
     eventually 5 "the processes of $1 are gone" no_processes "$1"
@@ -70,8 +70,8 @@ remove_host() {
     done
 }
 
-# A connection that nobody is left to end keeps its pod's namespace, and so the pod's link,
-# for a minute or more; where there is none the kernel may be faster than this.
+# An orphaned TCP connection keeps its pod's namespace and link alive for a minute or more.
+# Without one, the kernel may remove the link first, so a failed deletion is ignored.
 remove_pod_links() {
     local link
     for link in $(ip -o link show type veth | grep -o 'xbc[0-9a-f]*'); do ip link del "$link" || true; done

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# The webshop's images, made from this machine's own programs: no container engine
-# and no registry. Each is packed anew only when what it is made of has changed.
+# Packs the webshop's images from this machine's programs, without a container engine
+# or a registry. An image is packed again only when its source has changed.
 
 IMAGES=$DEMO_DIR/images
 
@@ -29,7 +29,7 @@ image() {
 
 guestbook_root() { install -D "$2" "$1/guestbook"; }
 
-# add_program ROOT PROGRAM PATH: a dynamic program brings the libraries that ldd names.
+# add_program ROOT PROGRAM PATH: copies a program and its shared libraries.
 add_program() {
     local library
     install -D "$2" "$1$3"
@@ -41,8 +41,8 @@ redis_root() {
     mkdir -p "$1/data"
 }
 
-# Debian's busybox is built without timeouts for wget, and then ends in a segmentation fault on `wget -T 5`: GNU wget
-# takes the place of that one applet. Its shell runs its own applets whatever $PATH has, so bash takes the shell's.
+# Debian's busybox crashes on `wget -T 5`, so GNU wget replaces that applet. The busybox shell
+# prefers its applets to $PATH, so bash replaces the shell.
 busybox_root() {
     install -D "$2" "$1/bin/busybox"
     local applet

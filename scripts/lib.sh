@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034  # its variables are used by the scripts that source it
-# What the scripts share: where things lie, how a step is told, what a host is.
+# Shared by all scripts: paths, the hosts of the demo, progress output and package installation.
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 TARGET_DIR=${CARGO_TARGET_DIR:-$ROOT/target}/x86_64-unknown-linux-gnu
@@ -10,7 +10,7 @@ MASTERS=(m1 m2 m3)
 NODES=(n1 n2)
 HOSTS=("${MASTERS[@]}" "${NODES[@]}")
 
-# The Debian packages that building and running the demo need, as "package:what it brings".
+# Debian packages to build and run the demo, as "package:a command or file that it installs".
 PACKAGES=(
     build-essential:cc pkg-config:pkg-config mold:mold
     libseccomp-dev:/usr/lib/x86_64-linux-gnu/libseccomp.a
@@ -18,7 +18,7 @@ PACKAGES=(
     wget:wget
 )
 
-# What the tests need beside it.
+# Additional packages for the tests.
 TEST_PACKAGES=(
     strace:strace nftables:nft jq:jq openssl:openssl dnsutils:dig zsh:zsh fish:fish
     nghttp2-client:h2load dnsperf:dnsperf
@@ -29,12 +29,12 @@ die() {
     exit 1
 }
 
-# usage: the words at the head of the script that runs.
+# usage: prints the comment at the top of the running script.
 usage() { sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
 
 now_ms() { date +%s%3N; }
 
-# step WORDS…: what is done next; told as one line with its time by `done_step`.
+# step TITLE…: starts a step. `done_step` prints its title and duration.
 step() {
     STEP=$*
     STEP_STARTED=$(now_ms)
@@ -45,33 +45,33 @@ done_step() {
     printf '%-60s %4d.%03d s\n' "$STEP" $((ms / 1000)) $((ms % 1000))
 }
 
-need_root() { [ "$(id -u)" = 0 ] || die "this needs root: network namespaces, mounts and cgroups"; }
+need_root() { [ "$(id -u)" = 0 ] || die "run this as root: it creates network namespaces, mounts and cgroups"; }
 
-# install_packages PAIR…: installs what is missing and says so; silent when all is there.
+# install_packages PAIR…: installs the missing packages. Prints nothing if none is missing.
 install_packages() {
-    local missing=() pair there
+    local missing=() pair provides
     for pair in "$@"; do
-        there=${pair#*:}
-        case $there in
-        /*) [ -e "$there" ] || missing+=("${pair%%:*}") ;;
-        *) command -v "$there" >/dev/null || missing+=("${pair%%:*}") ;;
+        provides=${pair#*:}
+        case $provides in
+        /*) [ -e "$provides" ] || missing+=("${pair%%:*}") ;;
+        *) command -v "$provides" >/dev/null || missing+=("${pair%%:*}") ;;
         esac
     done
     [ ${#missing[@]} = 0 ] && return
     echo "installing Debian packages: ${missing[*]}"
-    # A package's own service (redis) must not start: only its program is wanted.
-    local policy=/usr/sbin/policy-rc.d made=
+    # Keep apt from starting services: the demo only needs the redis binary.
+    local policy=/usr/sbin/policy-rc.d created_policy=
     if [ ! -e $policy ]; then
         printf '#!/bin/sh\nexit 101\n' >$policy
         chmod +x $policy
-        made=1
+        created_policy=1
     fi
     apt-get update -qq
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-    [ -z "$made" ] || rm -f $policy
+    [ -z "$created_policy" ] || rm -f $policy
 }
 
-# The address of a host: masters from .11 on, nodes from .21 on.
+# address HOST: prints its IP address. Masters start at .11, nodes at .21.
 address() {
     case $1 in
     m*) echo "10.99.0.1${1#m}" ;;
@@ -79,19 +79,19 @@ address() {
     esac
 }
 
-# Whether the process of a host's pid file lives and is ours.
+# alive HOST: whether its pid file names a running xebec process.
 alive() {
     local pid
     pid=$(cat "$DEMO_DIR/$1/pid" 2>/dev/null) && [ -n "$pid" ] &&
         tr '\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null | grep -q xebec
 }
 
-# eventually SECONDS WHAT COMMAND…: polls until the command succeeds.
+# eventually SECONDS CONDITION COMMAND…: polls until the command succeeds.
 eventually() {
-    local deadline=$(($(now_ms) + $1 * 1000)) what=$2
+    local deadline=$(($(now_ms) + $1 * 1000)) condition=$2
     shift 2
     until "$@" >/dev/null 2>&1; do
-        [ "$(now_ms)" -lt "$deadline" ] || die "gave up waiting: $what"
+        [ "$(now_ms)" -lt "$deadline" ] || die "timed out waiting until $condition"
         sleep 0.05
     done
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Boots a whole cluster on this machine: five hosts as network namespaces, three
-# masters, two nodes and the webshop. Running it again mends what is down and
-# changes nothing that works.
+# masters, two nodes and the webshop. Running it again restarts the hosts that
+# are down and leaves the others alone.
 #
 #   scripts/up.sh             three masters and two nodes
-#   scripts/up.sh --single    the embedded form: `xebec up`, one process, one node
+#   scripts/up.sh --single    `xebec up`: a master and a node in one process
 #
 # XEBEC_DEMO_DIR  where hosts keep their pid, log and data (/var/lib/xebec-demo)
 # XEBEC_BIN       a binary to use instead of building the release one
@@ -35,8 +35,8 @@ build() {
     done_step
 }
 
-# start HOST COMMAND…: runs a component inside the host, if it does not run already.
-# The mark in its environment is what down.sh finds the host's processes by.
+# start HOST COMMAND…: runs a component inside the host, unless it is running.
+# down.sh finds the host's processes by XEBEC_DEMO_HOST in their environment.
 start() {
     local host=$1 dir=$DEMO_DIR/$1
     shift
@@ -46,12 +46,12 @@ start() {
     XEBEC_DEMO_HOST=$host XEBEC_DEMO_DIR=$DEMO_DIR setsid --fork \
         ip netns exec "xeb-$host" sh -c "echo \$\$ >'$dir/pid'; exec \"\$@\"" sh "$@" \
         </dev/null >>"$dir/log" 2>&1
-    eventually 2 "the pid of $host" alive "$host"
+    eventually 2 "$host has started" alive "$host"
 }
 
 xctl() { "$XCTL" --kubeconfig "$KUBECONFIG_FILE" "$@"; }
 
-master_voted() { xctl cluster status -o json | tr -d ' \n' | grep -Eq "\"name\":\"$1\"[^}]*\"voter\":true"; }
+is_voter() { xctl cluster status -o json | tr -d ' \n' | grep -Eq "\"name\":\"$1\"[^}]*\"voter\":true"; }
 
 boot_masters() {
     step "master m1 answers"
@@ -71,14 +71,14 @@ boot_masters() {
     done
     for host in m2 m3; do
         step "master $host is a voter"
-        eventually 20 "$host is a voter (see $DEMO_DIR/$host/log)" master_voted "$host"
+        eventually 20 "$host is a voter (see $DEMO_DIR/$host/log)" is_voter "$host"
         done_step
     done
 }
 
 node_ready() { xctl get node "$1" | grep -q ' Ready '; }
 
-# Whether a node comes in only by a token: it has no certificate yet, or one that has expired.
+# Whether a node needs a join token: its certificate is missing or expired.
 needs_token() { ! openssl x509 -noout -checkend 0 -in "$DEMO_DIR/$1/data/pki/node.crt" >/dev/null 2>&1; }
 
 boot_nodes() {
@@ -100,7 +100,7 @@ boot_nodes() {
 
 guestbook_answers() { curl -fsS --max-time 2 "$URL/entries"; }
 
-# Every host of the shop, by the ingress of every node that is asked.
+# Whether the ingress serves every host name and path of the webshop.
 webshop_answers() {
     local host
     for host in www shop guestbook; do
@@ -114,10 +114,10 @@ apply_webshop() {
     xctl apply -f examples/webshop >/dev/null
     done_step
     step "the guestbook answers"
-    eventually 60 "the guestbook at $URL" guestbook_answers
+    eventually 60 "the guestbook answers at $URL" guestbook_answers
     done_step
-    step "the webshop answers by the ingress"
-    eventually 60 "the webshop at $INGRESS" webshop_answers
+    step "the webshop answers through the ingress"
+    eventually 60 "the webshop answers at $INGRESS" webshop_answers
     done_step
 }
 
@@ -134,7 +134,7 @@ three_masters() {
     apply_webshop
 }
 
-# The address that the default route leaves by, as `xebec up` finds it.
+# The source address of the default route, which `xebec up` uses too.
 own_address() { ip -4 route get 192.0.2.1 2>/dev/null | grep -o 'src [0-9.]*' | cut -d' ' -f2 | grep . || echo 127.0.0.1; }
 
 single() {
@@ -148,7 +148,7 @@ single() {
         XEBEC_DEMO_HOST=single setsid --fork sh -c "echo \$\$ >'$DEMO_DIR/single/pid'; exec \"\$@\"" sh \
             "$XEBEC" up --data-dir "$DEMO_DIR/single/data" --images "$IMAGES" </dev/null >>"$DEMO_DIR/single/log" 2>&1
     fi
-    eventually 30 "a Ready node (see $DEMO_DIR/single/log)" sh -c "'$XCTL' --kubeconfig '$KUBECONFIG_FILE' get nodes | grep -q ' Ready '"
+    eventually 30 "the node is Ready (see $DEMO_DIR/single/log)" sh -c "'$XCTL' --kubeconfig '$KUBECONFIG_FILE' get nodes | grep -q ' Ready '"
     done_step
     apply_webshop
 }
@@ -156,7 +156,7 @@ single() {
 case $*-$# in
 -0 | --single-1) ;;
 -h-1 | --help-1) usage && exit ;;
-*) die "up.sh takes nothing, or --single: not $*" ;;
+*) die "unexpected argument $*: the only option is --single" ;;
 esac
 need_root
 install_packages "${PACKAGES[@]}"

@@ -1,7 +1,7 @@
-//! How the binary is linked. Relative relocations are packed: there are 70,000 of them,
-//! and every process, each pod's shim too, reads them all when it starts.
+//! Packs the binary's 70,000 relative relocations. Every process, including each pod's shim, reads
+//! all of them when it starts.
 
-#![allow(clippy::print_stdout, reason = "this is how a build script speaks")]
+#![allow(clippy::print_stdout, reason = "cargo reads the output of a build script")]
 
 fn main() {
     println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");

@@ -1,4 +1,4 @@
-# What the guestbook greets with, and the password of its redis.
+# The guestbook's greeting and the redis password.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,4 +1,4 @@
-# Services come before the pods that find each other by their environment variables.
+# Services are created first, because pods find them through environment variables.
 apiVersion: v1
 kind: Service
 metadata:

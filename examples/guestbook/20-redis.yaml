@@ -1,4 +1,4 @@
-# One redis, without a volume that outlives its pod: entries go when it moves.
+# One redis without a persistent volume: the entries are lost when its pod is replaced.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,4 +1,4 @@
-# What the shop sells, as JSON. The same program as the guestbook's, told to be something else.
+# The shop's products as JSON, served by the guestbook binary in its API mode.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# Three names and a path. No class is named: the default class is Xebec's own.
+# Three host names and one path. Xebec's ingress is the default IngressClass.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

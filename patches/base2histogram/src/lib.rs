@@ -1,7 +1,8 @@
-//! Stands in for the crate of this name, as far as openraft uses it: for the sizes of its
-//! batches, at powers of two. The crate itself fills tables for all of its 16 resolutions
-//! when it is first used, of which one is needed: 26 MiB, half of what an idle master
-//! holds. Take the patch out once the crate fills only what it uses.
+//! Replaces the parts of `base2histogram` that openraft uses to record its batch sizes.
+//!
+//! The original fills lookup tables for all 16 resolutions on first use, although openraft needs
+//! one. The tables take 26 MiB, half of an idle master's memory. Remove this patch when the original
+//! fills them lazily.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -9,7 +10,7 @@ use std::marker::PhantomData;
 /// One bucket for zero and one for each power of two.
 const BUCKETS: usize = 65;
 
-/// How often values of each size came.
+/// Counts values in buckets by powers of two.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: [u64; BUCKETS],
@@ -23,7 +24,7 @@ impl<T> Default for Histogram<T> {
 }
 
 impl<T> Histogram<T> {
-    /// An empty one.
+    /// Creates an empty histogram.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -46,11 +47,11 @@ impl<T> Histogram<T> {
         self.counts.iter().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// The usual percentiles, each as the least value of its bucket.
+    /// The usual percentiles, each as the lower bound of its bucket.
     #[must_use]
     pub fn percentile_stats(&self) -> PercentileStats {
         let samples = self.total();
-        let at = |per_mille: u128| {
+        let percentile = |per_mille: u128| {
             let rank = (u128::from(samples) * per_mille).div_ceil(1000).max(1);
             let mut seen = 0;
             let reached = self.counts.iter().position(|count| {
@@ -61,19 +62,19 @@ impl<T> Histogram<T> {
         };
         PercentileStats {
             samples,
-            p0_1: at(1),
-            p1: at(10),
-            p5: at(50),
-            p10: at(100),
-            p50: at(500),
-            p90: at(900),
-            p99: at(990),
-            p99_9: at(999),
+            p0_1: percentile(1),
+            p1: percentile(10),
+            p5: percentile(50),
+            p10: percentile(100),
+            p50: percentile(500),
+            p90: percentile(900),
+            p99: percentile(990),
+            p99_9: percentile(999),
         }
     }
 }
 
-/// What [`Histogram::percentile_stats`] gives.
+/// The result of [`Histogram::percentile_stats`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each is the percentile of its name")]
 pub struct PercentileStats {
@@ -89,18 +90,18 @@ pub struct PercentileStats {
     pub p99_9: u64,
 }
 
-/// Several histograms, a line each.
+/// Several histograms, printed one per line.
 #[derive(Clone, Debug, Default)]
 pub struct AsciiChart(Vec<(String, PercentileStats)>);
 
 impl AsciiChart {
-    /// One without lines.
+    /// Creates an empty chart.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// With one line more.
+    /// Adds a histogram.
     #[must_use]
     pub fn add(mut self, name: &str, histogram: Histogram) -> Self {
         self.0.push((name.to_owned(), histogram.percentile_stats()));
@@ -128,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn percentiles_are_the_least_values_of_their_buckets() {
+    fn percentiles_are_the_lower_bounds_of_their_buckets() {
         let mut sizes = Histogram::<()>::new();
         sizes.record_n(1, 50);
         sizes.record_n(70, 49);
