@@ -24,7 +24,8 @@ fi
 step "all hosts are gone"
 # `xebec up` comes first: its node is also named n1, and it uses this machine's own network.
 if [ -d "$DEMO_DIR/single" ]; then
-    XEBEC=${XEBEC_BIN:-$TARGET_DIR/release/xebec}
+    XEBEC=${XEBEC_BIN:-$TARGET_DIR/$PROFILE/xebec}
+    [ -x "$XEBEC" ] || XEBEC=${XEBEC_BIN:-$TARGET_DIR/release/xebec}
     [ -x "$XEBEC" ] || die "$XEBEC is missing, but needed to remove the proxy's rules: set XEBEC_BIN to a xebec binary"
     cut_power single
     "$XEBEC" proxy --clean-up

@@ -4,6 +4,7 @@
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 TARGET_DIR=${CARGO_TARGET_DIR:-$ROOT/target}/x86_64-unknown-linux-gnu
+PROFILE=${XEBEC_PROFILE:-demo}
 DEMO_DIR=${XEBEC_DEMO_DIR:-/var/lib/xebec-demo}
 BRIDGE=xeb-br0
 MASTERS=(m1 m2 m3)

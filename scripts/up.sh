@@ -7,7 +7,8 @@
 #   scripts/up.sh --single    `xebec up`: a master and a node in one process
 #
 # XEBEC_DEMO_DIR  where hosts keep their pid, log and data (/var/lib/xebec-demo)
-# XEBEC_BIN       a binary to use instead of building the release one
+# XEBEC_PROFILE   demo builds quickly (the default), release runs at full speed
+# XEBEC_BIN       a binary to use instead of building one
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -18,20 +19,24 @@ source "$(dirname "$0")/hosts.sh"
 cd "$ROOT"
 
 build() {
-    step "build the static release binary"
+    step "build the static binary"
     if [ -n "${XEBEC_BIN:-}" ]; then
         XEBEC=$XEBEC_BIN GUESTBOOK=$(dirname "$XEBEC_BIN")/guestbook
     else
-        XEBEC=$TARGET_DIR/release/xebec GUESTBOOK=$TARGET_DIR/release/guestbook
+        [[ $PROFILE =~ ^(demo|release)$ ]] || die "XEBEC_PROFILE is '$PROFILE': use demo or release"
+        XEBEC=$TARGET_DIR/$PROFILE/xebec GUESTBOOK=$TARGET_DIR/$PROFILE/guestbook
         command -v cargo >/dev/null || die "cargo is missing: install Rust as rust-toolchain.toml names it (https://rustup.rs)"
         [ -e "$XEBEC" ] || echo "building for the first time: this takes some minutes"
         # A terminal sees cargo's own progress.
         local quiet=--quiet
         [ ! -t 2 ] || quiet=
-        cargo build ${quiet:+"$quiet"} --release --locked --package xebec --package guestbook
+        cargo build ${quiet:+"$quiet"} --profile "$PROFILE" --locked --package xebec --package guestbook
+        # Aliases and scripts expect xctl at this path, whichever profile is built.
+        mkdir -p "$TARGET_DIR/release"
+        ln -sf "../$PROFILE/xebec" "$TARGET_DIR/release/xctl"
     fi
     XCTL=$(dirname "$XEBEC")/xctl
-    [ -e "$XCTL" ] || ln -s xebec "$XCTL"
+    [ -e "$XCTL" ] || ln -sf xebec "$XCTL"
     done_step
 }
 
