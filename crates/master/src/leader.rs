@@ -20,8 +20,6 @@ mod node_occupancy;
 mod object_index;
 mod scheduling;
 mod state_changes;
-#[cfg(test)]
-mod tests;
 mod view;
 mod work_queue;
 
@@ -172,3 +170,6 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(event_expiry::run(term.clone()));
     loops
 }
+
+#[cfg(test)]
+mod tests;

@@ -428,5 +428,4 @@ async fn stop_tasks(shared: Arc<MasterContext>, mut tasks: JoinSet<()>) {
 }
 
 #[cfg(test)]
-#[path = "master_tests.rs"]
 mod tests;

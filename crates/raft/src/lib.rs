@@ -34,17 +34,6 @@ mod state_machine;
 mod state_store;
 mod types;
 
-#[cfg(test)]
-mod cluster_test;
-#[cfg(test)]
-mod damage_test;
-#[cfg(test)]
-mod event_store_test;
-#[cfg(test)]
-mod store_test;
-#[cfg(test)]
-mod suite_test;
-
 pub use self::raft_handle::{MAX_TRANSACTION_BYTES, ProposeError};
 pub use data_dir_error::{DataDirError, describe_io_error};
 pub use database::Damage;
@@ -53,3 +42,6 @@ pub use leadership::Leadership;
 pub use node::{MemberStatus, Node, NodeOptions, RaftTimings, StartError};
 pub use service::{PeerService, RaftService};
 pub use types::Member;
+
+#[cfg(test)]
+mod tests;

@@ -408,5 +408,4 @@ fn take_within_budget(entries: impl Iterator<Item = Entry>) -> Vec<Entry> {
 }
 
 #[cfg(test)]
-#[path = "log_store_tests.rs"]
 mod tests;

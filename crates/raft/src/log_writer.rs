@@ -163,7 +163,7 @@ fn commit(tree: &Tree, writes: &[LogWrite], purged_end: u64) -> io::Result<bool>
     }
     remove_purged(tree, purged_end, PURGE_BATCH + 2 * records)?;
     #[cfg(test)]
-    crate::cluster_test::slow_disk::hesitate(writes);
+    crate::tests::cluster::slow_disk::hesitate(writes);
     let is_awaited = writes.iter().any(|write| !matches!(write.listener, FlushListener::Nobody));
     if is_awaited {
         tree.flush()?;

@@ -59,7 +59,7 @@ impl RaftHandle {
             return Err(Status::failed_precondition("this address now belongs to another master"));
         }
         #[cfg(test)]
-        crate::cluster_test::partition::passes(envelope)?;
+        crate::tests::cluster::partition::passes(envelope)?;
         Ok(())
     }
 }

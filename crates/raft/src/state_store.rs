@@ -317,32 +317,5 @@ fn load(tree: &Tree) -> Result<(LoadedState, EventStore), Damage> {
     Ok((LoadedState { applied, durable_position: meta.durable_position.unwrap_or_default() }, events))
 }
 
-/// Rewrites the state record as a version that keeps no events does.
 #[cfg(test)]
-pub(crate) fn without_events_floor(path: &Path) {
-    let db = database::open(path).expect("opens");
-    let tree = db.open_tree("state").expect("there");
-    let record = tree.get(STATE_RECORD_KEY).expect("read").expect("there");
-    let meta = StateRecord::decode(database::unseal(&record, &String::new).expect("whole")).expect("ours");
-    let older = StateRecord { events_floor: None, ..meta };
-    tree.insert(STATE_RECORD_KEY, database::seal(&older.encode_to_vec())).expect("inserted");
-    db.flush().expect("flushed");
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::types::log_id;
-
-    #[test]
-    fn writer_panic_is_reported_to_callers() {
-        let shared =
-            Arc::new(WriterShared { pending: Mutex::new(PendingState::default()), changed: Condvar::new() });
-        let mine = shared.clone();
-        let thread = std::thread::spawn(move || run(&mine, |_, _, _| panic!("as sled does")));
-        let store = StateStore { shared, thread: Some(thread) };
-        store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
-        let why = store.wait_written().expect_err("nothing was written").to_string();
-        assert_eq!(why, "the state's files make no sense to sled");
-    }
-}
+mod tests;

@@ -171,7 +171,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::properties::{replica, transactions};
+    use crate::tests::{replica, transactions};
     use crate::{Compacted, Operation, StateBuilder, Transaction, encode_object};
 
     /// The state as a master finds it on its disk: objects only.

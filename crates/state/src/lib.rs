@@ -17,8 +17,6 @@ mod apply;
 mod event_records;
 mod event_ring;
 mod key;
-#[cfg(test)]
-mod properties;
 mod proposal_id;
 mod snapshot;
 mod state;
@@ -32,3 +30,6 @@ pub use proposal_id::ProposalId;
 pub use snapshot::{SnapshotError, SnapshotReader, StateBuilder, encode_object};
 pub use state::{Entry, State};
 pub use transaction::{DecodeError, Operation, Precondition, Refusal, Reply, StateHash, Transaction};
+
+#[cfg(test)]
+mod tests;

@@ -4,11 +4,12 @@
 use std::path::Path;
 
 use bytes::Bytes;
+use prost::Message;
 use xebec_state::{Compacted, Key, Operation, State, Transaction};
 
 use crate::database;
 use crate::durable_position::SharedDurablePosition;
-use crate::state_store::{AppliedState, StateStore, without_events_floor};
+use crate::state_store::{AppliedState, STATE_RECORD_KEY, StateRecord, StateStore};
 use crate::types::log_id;
 
 fn open(dir: &Path) -> (StateStore, AppliedState) {
@@ -23,6 +24,17 @@ fn put_object(store: &StateStore, applied: &mut AppliedState, name: &str, value:
     applied.state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
     applied.last = Some(log_id(1, applied.last.map_or(0, |last| last.index + 1)));
     store.write_behind(applied.clone(), [key]);
+}
+
+/// Rewrites the state record as a version that keeps no events does.
+fn without_events_floor(path: &Path) {
+    let db = database::open(path).expect("opens");
+    let tree = db.open_tree("state").expect("there");
+    let record = tree.get(STATE_RECORD_KEY).expect("read").expect("there");
+    let meta = StateRecord::decode(database::unseal(&record, &String::new).expect("whole")).expect("ours");
+    let older = StateRecord { events_floor: None, ..meta };
+    tree.insert(STATE_RECORD_KEY, database::seal(&older.encode_to_vec())).expect("inserted");
+    db.flush().expect("flushed");
 }
 
 /// Everything is printed: objects, revisions, rings, floors and the hash.

@@ -1,5 +1,7 @@
 //! Reads of the log while its writer is active, step by step.
 
+mod persistence;
+
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::storage::RaftLogStorageExt;

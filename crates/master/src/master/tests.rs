@@ -1,5 +1,7 @@
 //! The certificates that a running master issues: for a node, for its own ports, and for the admin.
 
+mod node_joins;
+
 use expect_test::expect;
 use rcgen::{CertificateParams, DnType, KeyPair};
 use rustls::pki_types::CertificateDer;
@@ -16,9 +18,6 @@ use xebec_rpc::v1::nodes_server::Nodes as _;
 use super::*;
 use crate::pki::{CertificatePurpose, certificate_der, key_and_csr};
 use crate::services::{HostService, NodesService};
-
-#[path = "node_join_tests.rs"]
-mod node_joins;
 
 /// A cluster of one that nobody else reaches.
 struct Running {

@@ -1,0 +1,5 @@
+//! Tests of the whole crate.
+
+pub(crate) mod cluster;
+mod damage;
+mod openraft_suite;
