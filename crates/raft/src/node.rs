@@ -1,128 +1,40 @@
 //! One member of the replicated store, and the public interface of this crate. Every member accepts
 //! every request, and forwards to the leader what only the leader can do.
 
+pub(crate) mod leadership;
+pub(crate) mod membership;
+pub(crate) mod options;
+pub(crate) mod raft_handle;
+mod read_barrier;
+pub(crate) mod removal;
+pub(crate) mod start_error;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::{Config, SnapshotPolicy};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use xebec_rpc::raft::v1;
-use xebec_rpc::tls::Connector;
 use xebec_state::{Reply, State, Transaction};
 
-use crate::channels::Traffic;
-use crate::data_dir_error::{DataDirError, check_files_accessible};
-use crate::database::{Damage, catch_sled_panic};
-use crate::identity;
-use crate::leadership::{self, Leadership};
-use crate::log_store::LogStore;
-use crate::membership::MembershipChange;
-use crate::network::PeerNetwork;
-use crate::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, RaftInstance, from_status};
-use crate::read_barrier::ReadBarrier;
-use crate::removal;
-use crate::service::{self, PeerService, RaftService};
-use crate::state_machine::{PublishedState, StateMachine};
-use crate::state_store::{LoadedState, StateStore};
+use crate::disk::data_dir_error::{DataDirError, check_files_accessible};
+use crate::disk::database::catch_sled_panic;
+use crate::log::store::LogStore;
+use crate::node::leadership::Leadership;
+use crate::node::membership::MembershipChange;
+use crate::node::options::{NodeOptions, raft_config};
+use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, RaftInstance, from_status};
+use crate::node::read_barrier::ReadBarrier;
+use crate::node::start_error::StartError;
+use crate::state::machine::{PublishedState, StateMachine};
+use crate::state::store::{LoadedState, StateStore};
+use crate::transport::channels::Traffic;
+use crate::transport::network::PeerNetwork;
+use crate::transport::service::{self, PeerService, RaftService};
 use crate::types::Member;
-
-/// Raft's timeouts, in milliseconds.
-#[derive(Clone, Copy, Debug)]
-pub struct RaftTimings {
-    /// The interval of the leader's heartbeats.
-    pub heartbeat_ms: u64,
-    /// The lower bound of the random election timeout.
-    pub election_min_ms: u64,
-    /// The upper bound of the random election timeout.
-    pub election_max_ms: u64,
-}
-
-impl Default for RaftTimings {
-    fn default() -> Self {
-        Self { heartbeat_ms: 100, election_min_ms: 250, election_max_ms: 500 }
-    }
-}
-
-/// The options of a member.
-#[derive(Clone)]
-pub struct NodeOptions {
-    /// The folder that contains the databases `log/` and `state/`.
-    pub dir: PathBuf,
-    /// The cluster's id, sent with every message between masters.
-    pub cluster_id: String,
-    /// This master's random Raft id.
-    pub raft_id: u64,
-    /// The name and addresses under which other masters reach this one.
-    pub member: Member,
-    /// `None` only in tests, on loopback.
-    pub peer_tls: Option<Connector>,
-    /// Raft's timeouts.
-    pub timings: RaftTimings,
-    /// This master was a member before, so an empty log means that the log was lost. The start
-    /// fails then.
-    pub expect_log: bool,
-}
-
-/// Why a member does not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The data folder cannot be used now, but its data may be intact.
-    #[error("the data folder cannot be used: {0}")]
-    Fault(#[from] DataDirError),
-    /// Another version of Xebec wrote the data folder.
-    #[error("the data folder {dir} is of another version: {damage}")]
-    OtherVersion {
-        /// The folder.
-        dir: PathBuf,
-        /// The record that this version cannot read.
-        #[source]
-        damage: Damage,
-    },
-    /// A database is damaged.
-    #[error("the data folder {dir} is damaged: {damage}; {}", identity::rejoin_instructions(&.dir.join("log"), .name))]
-    Damaged {
-        /// The folder.
-        dir: PathBuf,
-        /// The master's name.
-        name: String,
-        /// What is wrong.
-        #[source]
-        damage: Damage,
-    },
-    /// The log of a former member is missing.
-    #[error(
-        "the data folder {dir} has an identity but no log: if {dir}/log lies on a disk of its own, mount that and start \
-         again; if it is lost, votes of this master may be lost with it, so it must not take part again; {}",
-        identity::rejoin_instructions(&.dir.join("log"), .name)
-    )]
-    LostLog {
-        /// The folder.
-        dir: PathBuf,
-        /// The master's name.
-        name: String,
-    },
-    /// openraft failed to start.
-    #[error("Raft did not start: {0}")]
-    Raft(String),
-}
-
-impl StartError {
-    /// Reports damage only if no other cause is possible, because operators discard a damaged
-    /// folder.
-    fn from_damage(dir: &Path, name: &str, damage: Damage) -> Self {
-        if damage.is_of_another_version() {
-            return Self::OtherVersion { dir: dir.to_owned(), damage };
-        }
-        match DataDirError::from_damage(dir, &damage) {
-            Some(fault) => Self::Fault(fault),
-            None => Self::Damaged { dir: dir.to_owned(), name: name.to_owned(), damage },
-        }
-    }
-}
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,7 +85,7 @@ impl Node {
         let published = PublishedState::new(&applied);
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
-        let config = Arc::new(config(options.timings).map_err(|e| StartError::Raft(e.to_string()))?);
+        let config = Arc::new(raft_config(options.timings).map_err(|e| StartError::Raft(e.to_string()))?);
         let observer = log.observer();
         let raft = RaftInstance::new(options.raft_id, config, peers.clone(), log, machine).await;
         let raft = raft.map_err(|error| raft_error(error.to_string()))?;
@@ -400,27 +312,6 @@ impl Node {
             Err(_) => Err(ProposeError::NoLeader(format!("none was elected within {PROPOSE_TIMEOUT:?}"))),
         }
     }
-}
-
-fn config(timings: RaftTimings) -> Result<Config, openraft::ConfigError> {
-    let config = Config {
-        cluster_name: "xebec".to_owned(),
-        heartbeat_interval: timings.heartbeat_ms,
-        election_timeout_min: timings.election_min_ms,
-        election_timeout_max: timings.election_max_ms,
-        enable_pre_vote: Some(true),
-        quorum_loss_probe_interval: Some(2 * timings.election_max_ms),
-        max_payload_entries: 256,
-        replication_lag_threshold: 5_000,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(5_000),
-        max_in_snapshot_log_to_keep: 1_000,
-        // A restarted leader must win a new term. In its old term it would count as leading before
-        // it has applied the end of its own log, and fences of the previous process would still be
-        // valid.
-        enable_leader_restore: Some(false),
-        ..Config::default()
-    };
-    config.validate()
 }
 
 /// Discards the result of a task that may have been cancelled.

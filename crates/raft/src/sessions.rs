@@ -9,9 +9,9 @@ use tonic::transport::Channel;
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 
-use crate::channels::Traffic;
 use crate::node::Node;
-use crate::raft_handle::{ProposeError, from_status};
+use crate::node::raft_handle::{ProposeError, from_status};
+use crate::transport::channels::Traffic;
 use crate::types::Member;
 
 impl Node {

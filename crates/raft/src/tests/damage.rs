@@ -11,13 +11,13 @@ use prost::Message;
 use xebec_rpc::raft::v1;
 use xebec_state::{Key, Operation, Transaction};
 
-use crate::database::{self, Damage};
-use crate::durable_position::DurablePosition;
-use crate::log_check::LogSummary;
-use crate::log_layout::{PURGED, VOTE, entry_key};
-use crate::log_store::LogStore;
-use crate::state_machine::{PublishedState, StateMachine};
-use crate::state_store::{LoadedState, StateStore};
+use crate::disk::database::{self, Damage};
+use crate::log::durable_position::DurablePosition;
+use crate::log::integrity::LogSummary;
+use crate::log::layout::{PURGED, VOTE, entry_key};
+use crate::log::store::LogStore;
+use crate::state::machine::{PublishedState, StateMachine};
+use crate::state::store::{LoadedState, StateStore};
 use crate::types::{Command, Entry, LogId, Vote, log_id, vote_from_wire};
 
 const ENTRIES: u64 = 120;

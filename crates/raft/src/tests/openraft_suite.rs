@@ -3,9 +3,9 @@
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
 
-use crate::log_store::LogStore;
-use crate::state_machine::{PublishedState, StateMachine};
-use crate::state_store::StateStore;
+use crate::log::store::LogStore;
+use crate::state::machine::{PublishedState, StateMachine};
+use crate::state::store::StateStore;
 use crate::types::TypeConfig;
 
 struct Builder;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use openraft::EntryPayload;
 
 use super::*;
-use crate::log_writer::{LogChanges, LogWrite};
+use crate::log::writer::{LogChanges, LogWrite};
 
 /// What every disk hesitates over: no other test makes an object of this name.
 const SLOW: &str = "slow-to-write";

@@ -13,8 +13,8 @@ use openraft::{ChangeMembers, Instant as _, RaftMetrics, ServerState};
 use tokio::time::{sleep, timeout};
 use xebec_rpc::raft::v1;
 
-use crate::leadership::has_lost_quorum;
-use crate::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_majority_error};
+use crate::node::leadership::has_lost_quorum;
+use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_majority_error};
 use crate::types::{self, Member, TypeConfig};
 
 /// A member must have answered within this time to get a vote or the leadership.

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::data_dir_error::describe_io_error;
+use crate::disk::data_dir_error::describe_io_error;
 
 const FILE: &str = "meta.json";
 const FORMAT: u32 = 1;

@@ -16,11 +16,11 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::snapshot_chunk::Part;
 use xebec_state::SnapshotReader;
 
-use crate::heartbeat::answer_heartbeat;
-use crate::membership::MembershipChange;
-use crate::network::MAX_MESSAGE_BYTES;
-use crate::raft_handle::{ProposeError, RaftHandle, to_status};
-use crate::removal::MembershipObservation;
+use crate::node::membership::MembershipChange;
+use crate::node::raft_handle::{ProposeError, RaftHandle, to_status};
+use crate::node::removal::MembershipObservation;
+use crate::transport::heartbeat::answer_heartbeat;
+use crate::transport::network::MAX_MESSAGE_BYTES;
 use crate::types::{self, MissingField, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The gRPC service `xebec.raft.v1.Raft`.

@@ -18,7 +18,7 @@ use prost::Message;
 use sled::{Batch, Tree};
 use xebec_state::{RingExtent, State, StoredRing};
 
-use crate::database::{self, Damage, join_chunks};
+use crate::disk::database::{self, Damage, join_chunks};
 
 /// The events that are on disk.
 #[derive(Debug, Default)]

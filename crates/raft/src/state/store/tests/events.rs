@@ -7,9 +7,9 @@ use bytes::Bytes;
 use prost::Message;
 use xebec_state::{Compacted, Key, Operation, State, Transaction};
 
-use crate::database;
-use crate::durable_position::SharedDurablePosition;
-use crate::state_store::{AppliedState, STATE_RECORD_KEY, StateRecord, StateStore};
+use crate::disk::database;
+use crate::log::durable_position::SharedDurablePosition;
+use crate::state::store::{AppliedState, STATE_RECORD_KEY, StateRecord, StateStore};
 use crate::types::log_id;
 
 fn open(dir: &Path) -> (StateStore, AppliedState) {

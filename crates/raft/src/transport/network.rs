@@ -21,9 +21,9 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::raft_client::RaftClient;
 use xebec_rpc::tls::Connector;
 
-use crate::channels::{PeerChannels, Traffic};
-use crate::removal::{MembershipObservation, RemovalEvidence};
-use crate::state_machine::SnapshotState;
+use crate::node::removal::{MembershipObservation, RemovalEvidence};
+use crate::state::machine::SnapshotState;
+use crate::transport::channels::{PeerChannels, Traffic};
 use crate::types::{self, Member, TypeConfig, Vote};
 
 type RpcError = RPCError<TypeConfig>;

@@ -5,9 +5,9 @@
 
 use sled::{IVec, Tree};
 
-use crate::database::{self, Damage};
-use crate::durable_position::DurablePosition;
-use crate::log_layout::{entry_key, entry_range_end, index_of, read_entries, sled_error};
+use crate::disk::database::{self, Damage};
+use crate::log::durable_position::DurablePosition;
+use crate::log::layout::{entry_key, entry_range_end, index_of, read_entries, sled_error};
 use crate::types::{LogId, Vote};
 
 /// The content of an opened log, in brief.

@@ -11,8 +11,8 @@ use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use tokio::time::timeout;
 
-use crate::log_store::LogObserver;
-use crate::raft_handle::RaftInstance;
+use crate::log::store::LogObserver;
+use crate::node::raft_handle::RaftInstance;
 use crate::types::{LogId, TypeConfig, Vote};
 
 /// How long to wait for openraft's own answer. The leader waits for one heartbeat interval.

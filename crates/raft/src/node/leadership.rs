@@ -10,8 +10,8 @@ use openraft::{Instant as _, RaftMetrics, ServerState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::network::PeerNetwork;
-use crate::raft_handle::RaftInstance;
+use crate::node::raft_handle::RaftInstance;
+use crate::transport::network::PeerNetwork;
 use crate::types::{Member, TypeConfig};
 
 /// A leader without answers from a majority for this long is no longer treated as the leader: the

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `o` + resource NUL namespace NUL name NUL + chunk number | an object, cut to chunks |
 //! | `m` | last applied, membership, revision, hash and the log's mark: one sealed record |
-//! | `e`, `r` | the last events, see [`crate::event_store`] |
+//! | `e`, `r` | the last events, see [`crate::state::event_store`] |
 //!
 //! One batch updates objects, events and `m`, so the disk always holds one consistent state.
 
@@ -24,9 +24,9 @@ use sled::{Batch, Tree};
 use xebec_rpc::raft::v1;
 use xebec_state::{Key, State, StateBuilder, encode_object};
 
-use crate::database::{self, Damage};
-use crate::durable_position::{DurablePosition, SharedDurablePosition};
-use crate::event_store::EventStore;
+use crate::disk::database::{self, Damage};
+use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
+use crate::state::event_store::EventStore;
 use crate::types::{self, LogId, StoredMembership};
 
 const STATE_RECORD_KEY: &[u8] = b"m";

@@ -13,7 +13,7 @@ use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 use xebec_state::{Key, Operation, Reply, State, Transaction};
 
-use crate::state_store::{AppliedState, StateStore};
+use crate::state::store::{AppliedState, StateStore};
 use crate::types::{Command, Entry, LogId, ReplyShown, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The applied state, for readers.

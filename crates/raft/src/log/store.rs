@@ -9,7 +9,7 @@
 //! Appended entries are readable at once. Recent ones stay in memory, limited by size. Entries that are
 //! not on disk yet are never evicted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
@@ -23,16 +23,14 @@ use sled::Tree;
 use tokio::sync::oneshot;
 use xebec_rpc::raft::v1;
 
-use crate::database::{self, Damage};
-use crate::durable_position::{DurableProgress, SharedDurablePosition};
-use crate::log_check::{self, LogSummary};
-use crate::log_layout::{COMMITTED, PURGED, READ_BYTES, TRUNCATIONS, VOTE};
-use crate::log_layout::{entry_key, entry_range_end, read, read_entries, sled_error};
-use crate::log_writer::{FlushListener, LogChanges, LogRecord, LogWrite, LogWriter};
+use crate::disk::database::{self, Damage};
+use crate::log::cache::LogCache;
+use crate::log::durable_position::{DurableProgress, SharedDurablePosition};
+use crate::log::integrity::{self, LogSummary};
+use crate::log::layout::{COMMITTED, PURGED, READ_BYTES, TRUNCATIONS, VOTE};
+use crate::log::layout::{entry_key, entry_range_end, read, read_entries, sled_error};
+use crate::log::writer::{FlushListener, LogChanges, LogRecord, LogWrite, LogWriter};
 use crate::types::{self, Entry, LogId, TypeConfig, Vote};
-
-/// Bytes of entries kept in memory for replication and apply.
-const CACHE_BYTES: usize = 8 << 20;
 
 /// The log. Clones read the same log.
 #[derive(Clone)]
@@ -51,20 +49,6 @@ struct LogInner {
     _db: sled::Db,
     // Dropped last: signals that the folder can be opened again.
     _closed: oneshot::Sender<()>,
-}
-
-/// The log's state and its recent entries. Newer than the disk.
-#[derive(Default)]
-struct LogCache {
-    entries: BTreeMap<u64, Entry>,
-    bytes: usize,
-    /// The last entry that is not in `entries`.
-    before: Option<LogId>,
-    vote: Option<Vote>,
-    committed: Option<LogId>,
-    purged: Option<LogId>,
-    last: Option<LogId>,
-    truncations: u64,
 }
 
 impl LogStore {
@@ -87,8 +71,8 @@ impl LogStore {
             truncations: read::<v1::LogId>(&tree, TRUNCATIONS)?.map_or(0, |count| count.index),
             ..LogCache::default()
         };
-        log_check::remove_interrupted_writes(&tree, cache.purged)?;
-        cache.last = log_check::verify(&tree, cache.purged)?;
+        integrity::remove_interrupted_writes(&tree, cache.purged)?;
+        cache.last = integrity::verify(&tree, cache.purged)?;
         cache.before = cache.last;
         // Data that an earlier process wrote but did not sync counts as durable from now on.
         database::sync(&db, path)?;
@@ -319,67 +303,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             DurableProgress { last_index, purged_end: Some(log_id.index + 1), ..DurableProgress::default() };
         let changes = LogChanges::Records(vec![(PURGED.to_vec(), Some(record))]);
         self.0.writer.write(LogWrite { changes, listener: FlushListener::Nobody, progress }).await
-    }
-}
-
-impl LogCache {
-    /// The index of the first entry in memory, or of the next entry if there is none. All earlier
-    /// ones are on disk.
-    fn first(&self) -> u64 {
-        let next = || self.last.map_or(0, |last| last.index + 1);
-        self.entries.keys().next().copied().unwrap_or_else(next)
-    }
-
-    fn summary(&self) -> LogSummary {
-        let Self { vote, purged, last, truncations, .. } = *self;
-        LogSummary { vote, purged, last, truncations }
-    }
-
-    fn push(&mut self, entry: Entry) {
-        self.last = Some(entry.log_id);
-        self.bytes += types::entry_bytes(&entry);
-        if let Some(old) = self.entries.insert(entry.log_id.index, entry) {
-            self.bytes -= types::entry_bytes(&old);
-        }
-    }
-
-    /// Evicts the oldest entries that are on disk until the cache is within its limit.
-    fn evict(&mut self, flushed: u64) {
-        while self.bytes > CACHE_BYTES {
-            match self.entries.first_key_value() {
-                Some((index, _)) if *index <= flushed => self.remove_first(),
-                _ => return,
-            }
-        }
-    }
-
-    fn purge(&mut self, to: LogId) {
-        while self.entries.first_key_value().is_some_and(|(index, _)| *index <= to.index) {
-            self.remove_first();
-        }
-        self.before = self.before.max(Some(to));
-    }
-
-    fn remove_first(&mut self) {
-        if let Some((_, entry)) = self.entries.pop_first() {
-            self.bytes -= types::entry_bytes(&entry);
-            self.before = Some(entry.log_id);
-        }
-    }
-
-    fn truncate(&mut self, from: u64, last: Option<LogId>) {
-        for entry in self.entries.split_off(&from).into_values() {
-            self.bytes -= types::entry_bytes(&entry);
-        }
-        if self.before.is_some_and(|before| before.index >= from) {
-            self.before = last;
-        }
-    }
-
-    /// Whether the log contains exactly this entry, according to the cache.
-    fn holds(&self, id: LogId) -> bool {
-        let found = self.entries.get(&id.index).map(|entry| entry.log_id);
-        found.or(self.before) == Some(id)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use tokio::sync::{mpsc, oneshot};
 
-use crate::raft_handle::{ProposeError, RaftHandle};
+use crate::node::raft_handle::{ProposeError, RaftHandle};
 
 /// The number of reads that can wait.
 const MAX_WAITING_READS: usize = 4096;

@@ -9,7 +9,7 @@ use prost::Message;
 use sled::{IVec, Tree};
 use xebec_rpc::raft::v1;
 
-use crate::database::{self, Damage};
+use crate::disk::database::{self, Damage};
 use crate::types::{self, Entry};
 
 pub(crate) const VOTE: &[u8] = b"mvote";

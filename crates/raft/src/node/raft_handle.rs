@@ -21,11 +21,11 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
 use xebec_state::Reply;
 
-use crate::channels::Traffic;
-use crate::leadership::{Leadership, has_lost_quorum};
-use crate::log_store::LogObserver;
-use crate::network::{MAX_MESSAGE_BYTES, PeerNetwork};
-use crate::state_machine::{PublishedState, StateMachine};
+use crate::log::store::LogObserver;
+use crate::node::leadership::{Leadership, has_lost_quorum};
+use crate::state::machine::{PublishedState, StateMachine};
+use crate::transport::channels::Traffic;
+use crate::transport::network::{MAX_MESSAGE_BYTES, PeerNetwork};
 use crate::types::{Command, Member, TypeConfig};
 
 /// How long a proposal or a read waits for a leader with a quorum.

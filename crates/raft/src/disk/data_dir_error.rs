@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
-use crate::database::Damage;
+use crate::disk::database::Damage;
 
 /// The free space that a start needs, in bytes: one segment for each database, plus the first
 /// writes.

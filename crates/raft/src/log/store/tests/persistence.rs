@@ -6,8 +6,8 @@ use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 
-use crate::durable_position::DurablePosition;
-use crate::log_store::LogStore;
+use crate::log::durable_position::DurablePosition;
+use crate::log::store::LogStore;
 use crate::types::{Command, Entry, Vote, log_id, vote_from_wire};
 
 fn entry(term: u64, index: u64, bytes: usize) -> Entry {
@@ -99,7 +99,7 @@ async fn purged_entries_are_gone_at_once_and_leave_the_disk_later() {
         log.blocking_append([entry(1, index, 10)]).await.expect("appended");
     }
     drop(log);
-    let db = crate::database::open(dir.path()).expect("opens");
+    let db = crate::disk::database::open(dir.path()).expect("opens");
     let tree = db.open_tree("log").expect("there");
     assert_eq!(tree.range(b"e".as_slice()..b"f".as_slice()).count(), 120, "twenty writes swept the rest");
 }

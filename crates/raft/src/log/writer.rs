@@ -12,9 +12,9 @@ use prost::Message;
 use sled::{IVec, Tree};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::database;
-use crate::durable_position::{DurableProgress, SharedDurablePosition};
-use crate::log_layout::entry_key;
+use crate::disk::database;
+use crate::log::durable_position::{DurableProgress, SharedDurablePosition};
+use crate::log::layout::entry_key;
 use crate::types::{self, Entry, TypeConfig};
 
 /// The length of the write queue. Raft waits while it is full.

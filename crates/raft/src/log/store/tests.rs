@@ -7,6 +7,7 @@ use openraft::entry::RaftEntry;
 use openraft::storage::RaftLogStorageExt;
 
 use super::*;
+use crate::log::cache::CACHE_BYTES;
 use crate::types::{Command, log_id};
 
 fn entry(index: u64, bytes: usize) -> Entry {

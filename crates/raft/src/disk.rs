@@ -1,0 +1,6 @@
+//! A master's data folder: its identity, and the access to sled that the log and the state share.
+
+pub(crate) mod data_dir_error;
+pub(crate) mod database;
+pub(crate) mod fdatasync;
+pub mod identity;

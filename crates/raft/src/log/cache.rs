@@ -1,0 +1,84 @@
+//! The part of the log that is kept in memory. Entries that are not on disk yet are never evicted.
+
+use std::collections::BTreeMap;
+
+use crate::log::integrity::LogSummary;
+use crate::types::{self, Entry, LogId, Vote};
+
+/// Bytes of entries kept in memory for replication and apply.
+pub(super) const CACHE_BYTES: usize = 8 << 20;
+
+/// The log's state and its recent entries. Newer than the disk.
+#[derive(Default)]
+pub(super) struct LogCache {
+    pub(super) entries: BTreeMap<u64, Entry>,
+    pub(super) bytes: usize,
+    /// The last entry that is not in `entries`.
+    pub(super) before: Option<LogId>,
+    pub(super) vote: Option<Vote>,
+    pub(super) committed: Option<LogId>,
+    pub(super) purged: Option<LogId>,
+    pub(super) last: Option<LogId>,
+    pub(super) truncations: u64,
+}
+
+impl LogCache {
+    /// The index of the first entry in memory, or of the next entry if there is none. All earlier
+    /// ones are on disk.
+    pub(super) fn first(&self) -> u64 {
+        let next = || self.last.map_or(0, |last| last.index + 1);
+        self.entries.keys().next().copied().unwrap_or_else(next)
+    }
+
+    pub(super) fn summary(&self) -> LogSummary {
+        let Self { vote, purged, last, truncations, .. } = *self;
+        LogSummary { vote, purged, last, truncations }
+    }
+
+    pub(super) fn push(&mut self, entry: Entry) {
+        self.last = Some(entry.log_id);
+        self.bytes += types::entry_bytes(&entry);
+        if let Some(old) = self.entries.insert(entry.log_id.index, entry) {
+            self.bytes -= types::entry_bytes(&old);
+        }
+    }
+
+    /// Evicts the oldest entries that are on disk until the cache is within its limit.
+    pub(super) fn evict(&mut self, flushed: u64) {
+        while self.bytes > CACHE_BYTES {
+            match self.entries.first_key_value() {
+                Some((index, _)) if *index <= flushed => self.remove_first(),
+                _ => return,
+            }
+        }
+    }
+
+    pub(super) fn purge(&mut self, to: LogId) {
+        while self.entries.first_key_value().is_some_and(|(index, _)| *index <= to.index) {
+            self.remove_first();
+        }
+        self.before = self.before.max(Some(to));
+    }
+
+    fn remove_first(&mut self) {
+        if let Some((_, entry)) = self.entries.pop_first() {
+            self.bytes -= types::entry_bytes(&entry);
+            self.before = Some(entry.log_id);
+        }
+    }
+
+    pub(super) fn truncate(&mut self, from: u64, last: Option<LogId>) {
+        for entry in self.entries.split_off(&from).into_values() {
+            self.bytes -= types::entry_bytes(&entry);
+        }
+        if self.before.is_some_and(|before| before.index >= from) {
+            self.before = last;
+        }
+    }
+
+    /// Whether the log contains exactly this entry, according to the cache.
+    pub(super) fn holds(&self, id: LogId) -> bool {
+        let found = self.entries.get(&id.index).map(|entry| entry.log_id);
+        found.or(self.before) == Some(id)
+    }
+}

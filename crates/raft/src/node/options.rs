@@ -1,0 +1,66 @@
+//! The options of a member, and the openraft configuration that follows from them.
+
+use std::path::PathBuf;
+
+use openraft::{Config, SnapshotPolicy};
+use xebec_rpc::tls::Connector;
+
+use crate::types::Member;
+
+/// Raft's timeouts, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub struct RaftTimings {
+    /// The interval of the leader's heartbeats.
+    pub heartbeat_ms: u64,
+    /// The lower bound of the random election timeout.
+    pub election_min_ms: u64,
+    /// The upper bound of the random election timeout.
+    pub election_max_ms: u64,
+}
+
+impl Default for RaftTimings {
+    fn default() -> Self {
+        Self { heartbeat_ms: 100, election_min_ms: 250, election_max_ms: 500 }
+    }
+}
+
+/// The options of a member.
+#[derive(Clone)]
+pub struct NodeOptions {
+    /// The folder that contains the databases `log/` and `state/`.
+    pub dir: PathBuf,
+    /// The cluster's id, sent with every message between masters.
+    pub cluster_id: String,
+    /// This master's random Raft id.
+    pub raft_id: u64,
+    /// The name and addresses under which other masters reach this one.
+    pub member: Member,
+    /// `None` only in tests, on loopback.
+    pub peer_tls: Option<Connector>,
+    /// Raft's timeouts.
+    pub timings: RaftTimings,
+    /// This master was a member before, so an empty log means that the log was lost. The start
+    /// fails then.
+    pub expect_log: bool,
+}
+
+pub(super) fn raft_config(timings: RaftTimings) -> Result<Config, openraft::ConfigError> {
+    let config = Config {
+        cluster_name: "xebec".to_owned(),
+        heartbeat_interval: timings.heartbeat_ms,
+        election_timeout_min: timings.election_min_ms,
+        election_timeout_max: timings.election_max_ms,
+        enable_pre_vote: Some(true),
+        quorum_loss_probe_interval: Some(2 * timings.election_max_ms),
+        max_payload_entries: 256,
+        replication_lag_threshold: 5_000,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(5_000),
+        max_in_snapshot_log_to_keep: 1_000,
+        // A restarted leader must win a new term. In its old term it would count as leading before
+        // it has applied the end of its own log, and fences of the previous process would still be
+        // valid.
+        enable_leader_restore: Some(false),
+        ..Config::default()
+    };
+    config.validate()
+}

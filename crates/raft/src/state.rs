@@ -1,0 +1,5 @@
+//! The applied state: kept in memory for readers, and written to disk in the background.
+
+mod event_store;
+pub(crate) mod machine;
+pub(crate) mod store;
