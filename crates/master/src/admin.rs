@@ -5,6 +5,8 @@
 //! to the running master with that master's own files, so it works even after the admin's certificate
 //! has expired.
 
+pub(crate) mod kubeconfig;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,12 +15,13 @@ use xebec_raft::identity::Identity;
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::host_client::HostClient;
 
+use crate::bootstrap;
 use crate::config::Config;
 use crate::error::MasterError;
 use crate::pki::{
     CertificatePurpose, PkiFiles, ServingCertificate, certificate_der, key_and_csr, write_private,
 };
-use crate::{bootstrap, kubeconfig, listen};
+use crate::ports::listen;
 
 /// The timeout for this host's master.
 const LOCAL_MASTER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,6 +1,8 @@
 //! Makes this master a member of a cluster: it creates a new cluster, joins an existing one, or
 //! continues with the identity in its data folder.
 
+mod existing_cluster;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -13,12 +15,11 @@ use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
-use crate::cluster_keys::ClusterKeys;
 use crate::config::Config;
 use crate::error::MasterError;
-use crate::existing_cluster;
-use crate::pki::{CertificateAuthority, CertificatePurpose, PkiFiles, key_and_csr, private_folder};
-use crate::seal::SealingKey;
+use crate::pki::{
+    CertificateAuthority, CertificatePurpose, ClusterKeys, PkiFiles, SealingKey, key_and_csr, private_folder,
+};
 use crate::tokens::JoinToken;
 
 /// The newest command format that this binary supports.

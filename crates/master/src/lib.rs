@@ -7,28 +7,15 @@
 //! ```
 
 mod admin;
+mod agents;
 mod bootstrap;
-mod cluster_keys;
 pub mod config;
-mod connections;
-mod dialer;
 mod error;
-mod existing_cluster;
-mod kubeconfig;
 mod leader;
-mod listen;
-mod liveness;
 mod master;
-mod master_verifier;
-mod members;
-mod node_name_claim;
-mod node_sessions;
 mod pki;
-mod ready_gate;
-mod seal;
-mod serve;
+mod ports;
 mod services;
-mod store_adapter;
 mod tokens;
 
 pub use admin::write_kubeconfig;

@@ -8,6 +8,9 @@
 //! - Ready: both ports serve.
 //! - Stopping: it transfers leadership, ends its tasks within a time limit, and closes the store.
 
+mod certificate_renewal;
+mod store_adapter;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,19 +22,19 @@ use xebec_apiserver::{ApiServer, RequestContext, Settings, system_objects};
 use xebec_raft::Node;
 
 use crate::admin;
+use crate::agents::dialer::TunnelDialer;
+use crate::agents::liveness::Liveness;
+use crate::agents::node_sessions::NodeSessions;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
-use crate::cluster_keys::ClusterKeys;
 use crate::config::Config;
-use crate::dialer::TunnelDialer;
 use crate::error::MasterError;
 use crate::leader;
-use crate::listen;
-use crate::liveness::Liveness;
-use crate::node_sessions::NodeSessions;
-use crate::pki::{PkiFiles, ServingCertificate, write_private};
-use crate::serve;
+use crate::master::certificate_renewal::{renew_port_certificates, renew_port_certificates_daily};
+use crate::master::store_adapter::RaftStore;
+use crate::pki::{ClusterKeys, ServingCertificate, write_private};
+use crate::ports::listen;
+use crate::ports::serve;
 use crate::services::AgentUsageClient;
-use crate::store_adapter::RaftStore;
 
 /// How long a leadership transfer may take during shutdown.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -43,15 +46,6 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const PROMOTE_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The interval of the session reports to the leader.
 const SESSION_REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// The interval of certificate renewals, in wall-clock time. The certificates are valid for a week.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
-/// How often to check whether a renewal is due. A single long sleep would not do: it pauses while
-/// the host is suspended, and ignores changes of the clock.
-const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-
-/// The certificates of both ports, with the names of their files.
-type Ports = [(&'static str, Arc<ServingCertificate>); 2];
-
 /// The state that a master's services and loops share.
 pub(crate) struct MasterContext {
     /// Its configuration.
@@ -284,49 +278,6 @@ fn load_port_certificate(
     pair().map_err(|error| bootstrap::damaged_file_error(config, &format!("{certificate} or {key}"), error))
 }
 
-/// Issues new certificates for both ports, used from the next connection on. Also runs at every
-/// start, so that a master works again after a month offline.
-fn renew_port_certificates(
-    shared: &MasterContext,
-    files: &PkiFiles,
-    ports: &Ports,
-) -> Result<(), MasterError> {
-    let (serving_purpose, peer_purpose) = bootstrap::port_certificate_purposes(&shared.config);
-    for ((name, port), purpose) in ports.iter().zip([serving_purpose, peer_purpose]) {
-        let (key, certificate) = shared.keys.authority.issue(&purpose, shared.now())?;
-        port.replace(&key, &certificate, shared.keys.authority.certificate())?;
-        files.write(&format!("{name}.key"), key)?;
-        files.write(&format!("{name}.crt"), certificate)?;
-    }
-    Ok(())
-}
-
-async fn renew_port_certificates_daily(shared: Arc<MasterContext>, files: PkiFiles, ports: Ports) {
-    let mut issued = shared.now();
-    loop {
-        tokio::select! {
-            () = tokio::time::sleep(RENEWAL_CHECK_INTERVAL) => {}
-            () = shared.stop.cancelled() => return,
-        }
-        let now = shared.now();
-        if !is_renewal_due(issued, now) {
-            continue;
-        }
-        match renew_port_certificates(&shared, &files, &ports) {
-            Ok(()) => issued = now,
-            Err(error) => {
-                tracing::error!(%error, "the certificates were not renewed; tried again in a minute")
-            }
-        }
-    }
-}
-
-/// Whether a day has passed. A clock that was set back counts too: the certificates may not be
-/// valid yet.
-fn is_renewal_due(issued: Timestamp, now: Timestamp) -> bool {
-    (now.as_second() - issued.as_second()).unsigned_abs() >= RENEWAL_INTERVAL.as_secs()
-}
-
 /// Creates the objects that every cluster has, and the admin's kubeconfig.
 async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), MasterError> {
     let mut leadership = shared.node.leadership();
@@ -339,7 +290,7 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
     }
     let (key, certificate) = shared.keys.authority.issue(&admin::certificate_purpose(), shared.now())?;
     let servers = shared.master_addresses();
-    let text = crate::kubeconfig::admin(&servers, shared.keys.authority.certificate(), &certificate, &key);
+    let text = admin::kubeconfig::admin(&servers, shared.keys.authority.certificate(), &certificate, &key);
     admin::store_kubeconfig(&admin::kubeconfig_path(&shared.config), &text)
 }
 
@@ -347,7 +298,7 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
 fn refresh_kubeconfig(shared: &MasterContext) {
     let path = admin::kubeconfig_path(&shared.config);
     let old = std::fs::read_to_string(&path).unwrap_or_default();
-    if let Some(new) = crate::kubeconfig::with_servers(&old, &shared.master_addresses())
+    if let Some(new) = admin::kubeconfig::with_servers(&old, &shared.master_addresses())
         && let Err(error) = write_private(&path, new.as_bytes())
     {
         tracing::warn!(%error, "the admin's kubeconfig was not brought up to date");

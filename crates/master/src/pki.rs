@@ -1,11 +1,14 @@
-//! Certificates: the cluster's CA, the certificates that it issues, and the certificate files of a
-//! master.
+//! Certificates and keys: the cluster's CA and its other secrets, and the files of one master.
 
 mod authority;
+mod cluster_keys;
 mod files;
+mod sealing_key;
 mod serving;
 
 pub(crate) use authority::certificate_der;
 pub(crate) use authority::{CertificateAuthority, CertificatePurpose, key_and_csr, requested_key};
+pub(crate) use cluster_keys::ClusterKeys;
 pub(crate) use files::{PkiFiles, private_folder, write_private};
+pub(crate) use sealing_key::SealingKey;
 pub(crate) use serving::ServingCertificate;

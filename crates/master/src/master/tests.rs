@@ -16,7 +16,7 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_server::Nodes as _;
 
 use super::*;
-use crate::pki::{CertificatePurpose, certificate_der, key_and_csr};
+use crate::pki::{CertificatePurpose, PkiFiles, certificate_der, key_and_csr};
 use crate::services::{HostService, NodesService};
 
 /// A cluster of one that nobody else reaches.
@@ -181,15 +181,6 @@ async fn sole_master_updates_its_address() {
     assert!(members[0].voter);
     assert_eq!(shared.master_addresses(), ["127.0.0.2:0"]);
     Running { shared, tasks, dir }.stop().await;
-}
-
-#[test]
-fn certificate_renewal_follows_clock_changes() {
-    let issued: Timestamp = "2026-11-24T10:00:00Z".parse().expect("a time");
-    let due =
-        ["2026-11-25T09:59:59Z", "2026-11-25T10:00:00Z", "2026-12-24T10:00:00Z", "1970-01-01T00:00:20Z"]
-            .map(|now| is_renewal_due(issued, now.parse().expect("a time")));
-    assert_eq!(due, [false, true, true, true]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

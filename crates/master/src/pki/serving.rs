@@ -77,8 +77,8 @@ mod tests {
     use xebec_rpc::tls;
 
     use super::*;
-    use crate::listen;
     use crate::pki::{CertificateAuthority, CertificatePurpose, certificate_der};
+    use crate::ports::listen;
 
     /// A client that was never here: it has no session to resume.
     async fn connect(address: &str, ca: &CertificateAuthority) -> TlsStream<TcpStream> {

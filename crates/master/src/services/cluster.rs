@@ -1,5 +1,7 @@
 //! `xebec.v1.Cluster`: status, membership of masters, and join tokens.
 
+mod members;
+
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
@@ -11,7 +13,6 @@ use xebec_rpc::v1;
 
 use crate::bootstrap::FEATURE_LEVEL;
 use crate::master::MasterContext;
-use crate::members;
 use crate::pki::CertificatePurpose;
 use crate::services::administrators_only;
 use crate::tokens::TokenUse;

@@ -12,7 +12,7 @@ use xebec_rpc::node::v1::{UsageRequest, UsageResponse};
 use xebec_rpc::v1::metrics_server::Metrics;
 use xebec_rpc::v1::{NodeMetricsRequest, NodeMetricsResponse, PodMetricsRequest, PodMetricsResponse};
 
-use crate::dialer;
+use crate::agents::dialer;
 use crate::master::MasterContext;
 
 /// The service.

@@ -18,8 +18,8 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::session_up::Message;
 
+use crate::agents::node_name_claim::{self, NodeNameClaim};
 use crate::master::MasterContext;
-use crate::node_name_claim::{self, NodeNameClaim};
 use crate::pki::{CertificatePurpose, requested_key};
 use crate::tokens::TokenUse;
 

@@ -8,8 +8,8 @@ use futures::stream::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_rpc::raft::v1;
 
+use crate::agents::node_sessions::bridge_tunnel;
 use crate::master::MasterContext;
-use crate::node_sessions::bridge_tunnel;
 
 /// The service, on the peer port.
 pub(crate) struct SessionsService(pub Arc<MasterContext>);

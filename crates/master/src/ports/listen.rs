@@ -18,8 +18,8 @@ use tokio_util::sync::CancellationToken;
 use xebec_rpc::tls;
 
 use crate::error::MasterError;
-use crate::master_verifier::MasterVerifier;
 use crate::pki::ServingCertificate;
+use crate::ports::master_verifier::MasterVerifier;
 
 /// The protocols between masters.
 pub(crate) const HTTP2: &[&[u8]] = &[b"h2"];

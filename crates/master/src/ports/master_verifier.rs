@@ -70,8 +70,8 @@ mod tests {
     use xebec_apiserver::clock::{Clock as _, SystemClock};
     use xebec_rpc::tls;
 
-    use crate::listen;
     use crate::pki::{CertificateAuthority, CertificatePurpose, ServingCertificate, certificate_der};
+    use crate::ports::listen;
 
     #[tokio::test]
     async fn node_certificate_is_refused_on_the_peer_port() {

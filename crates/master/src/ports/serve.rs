@@ -12,9 +12,9 @@ use xebec_rpc::raft::v1::host_server::HostServer;
 use xebec_rpc::raft::v1::sessions_server::SessionsServer;
 use xebec_rpc::v1;
 
-use crate::connections::{self, ClientRoutes, MAX_STREAMS};
-use crate::listen;
 use crate::master::MasterContext;
+use crate::ports::connections::{self, ClientRoutes, MAX_STREAMS};
+use crate::ports::listen;
 use crate::services::{ClusterService, NodesService};
 
 /// How long answers to other masters may take during shutdown. Their connections never end by themselves.
@@ -65,7 +65,7 @@ pub(crate) async fn serve_peers(
     shared: tokio::sync::oneshot::Receiver<Arc<MasterContext>>,
     stop: CancellationToken,
 ) {
-    let gate = crate::ready_gate::ReadyGate::new(shared);
+    let gate = crate::ports::ready_gate::ReadyGate::new(shared);
     let server = Server::builder()
         .max_concurrent_streams(MAX_STREAMS)
         .http2_keepalive_interval(Some(Duration::from_secs(1)))

@@ -12,8 +12,8 @@ use xebec_apiserver::pod_streams::NodeDialer;
 use xebec_rpc::raft::v1 as raft;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 
+use crate::agents::node_sessions::{TUNNEL_BYTES, bridge_tunnel};
 use crate::master::MasterContext;
-use crate::node_sessions::{TUNNEL_BYTES, bridge_tunnel};
 
 /// Connects the API server to nodes. Holds the master weakly, so that it can stop.
 pub(crate) struct TunnelDialer(pub(crate) Weak<MasterContext>);

@@ -6,8 +6,7 @@ use xebec_apiserver::service_account::TokenKeys;
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
 use crate::error::MasterError;
-use crate::pki::CertificateAuthority;
-use crate::seal::SealingKey;
+use crate::pki::{CertificateAuthority, SealingKey};
 
 const AUTHORITY: &str = "ca";
 const ACCOUNTS: &str = "serviceaccounts";

@@ -32,7 +32,7 @@ use tonic::transport::server::Connected as _;
 use tower::ServiceExt as _;
 use xebec_apiserver::IdentityObserver;
 
-use crate::listen;
+use crate::ports::listen;
 use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 use permit_stream::PermitStream;
 use request_activity::RequestActivity;

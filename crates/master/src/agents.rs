@@ -1,0 +1,6 @@
+//! The master's side of the node agents: their names, sessions, heartbeats and tunnels.
+
+pub(crate) mod dialer;
+pub(crate) mod liveness;
+pub(crate) mod node_name_claim;
+pub(crate) mod node_sessions;

@@ -1,0 +1,7 @@
+//! A master's client port and peer port: TLS, connection limits, and the services on each.
+
+mod connections;
+pub(crate) mod listen;
+mod master_verifier;
+mod ready_gate;
+pub(crate) mod serve;
