@@ -23,6 +23,7 @@ use xebec_raft::Node;
 
 use crate::admin;
 use crate::agents::dialer::TunnelDialer;
+use crate::agents::heartbeat_reports;
 use crate::agents::liveness::Liveness;
 use crate::agents::node_sessions::NodeSessions;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
@@ -44,8 +45,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The delay between two requests for a vote.
 const PROMOTE_RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// The interval of the session reports to the leader.
-const SESSION_REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to check whether the masters' addresses have changed.
+const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The state that a master's services and loops share.
 pub(crate) struct MasterContext {
     /// Its configuration.
@@ -174,7 +175,8 @@ async fn start(
     let (incoming, accepting) = listen::accept(clients, tls, stop.clone());
     tasks.spawn(accepting);
     tasks.spawn(serve::serve_clients(incoming, shared.clone()));
-    tasks.spawn(report_sessions(shared.clone()));
+    tasks.spawn(publish_master_addresses(shared.clone()));
+    tasks.spawn(heartbeat_reports::run(shared.clone()));
     tasks.spawn(leader::run(shared.clone()));
     tracing::info!(name = shared.config.name, address = shared.config.client_address, "ready");
     Ok((shared, tasks))
@@ -305,30 +307,20 @@ fn refresh_kubeconfig(shared: &MasterContext) {
     }
 }
 
-/// Reports every second to the leader which nodes this master hears from.
-async fn report_sessions(shared: Arc<MasterContext>) {
-    let mut tick = tokio::time::interval(SESSION_REPORT_INTERVAL);
-    let mut known = Vec::new();
-    loop {
-        tokio::select! {
-            _ = tick.tick() => {}
-            () = shared.stop.cancelled() => return,
+/// Passes every change of the masters' addresses on to the agents and to the admin's kubeconfig.
+async fn publish_master_addresses(shared: Arc<MasterContext>) {
+    let mut interval = tokio::time::interval(ADDRESS_CHECK_INTERVAL);
+    let mut published = Vec::new();
+    while shared.stop.run_until_cancelled(interval.tick()).await.is_some() {
+        let addresses = shared.master_addresses();
+        if addresses == published {
+            continue;
         }
-        let masters = shared.master_addresses();
-        if masters != known && shared.config.bootstrap {
+        if shared.config.bootstrap {
             refresh_kubeconfig(&shared);
         }
-        if masters != known {
-            shared.sessions.announce_masters(&masters);
-        }
-        known = masters;
-        let ages = shared.sessions.heartbeat_ages();
-        for (node, age) in &ages {
-            shared.liveness.record_heartbeat(node, *age);
-        }
-        if let Err(error) = shared.node.report_sessions(&ages).await {
-            tracing::debug!(%error, "the leader did not take a report");
-        }
+        shared.sessions.announce_masters(&addresses);
+        published = addresses;
     }
 }
 

@@ -12,7 +12,6 @@
 mod disk;
 mod log;
 mod node;
-mod sessions;
 mod state;
 mod transport;
 mod types;

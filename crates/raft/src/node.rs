@@ -17,6 +17,8 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tonic::transport::Channel;
 use xebec_rpc::raft::v1;
 use xebec_state::{Reply, State, Transaction};
 
@@ -287,6 +289,34 @@ impl Node {
     #[must_use]
     pub fn services(&self) -> (RaftService, PeerService) {
         (service::raft_service(self.handle.clone()), service::peer_service(self.handle.clone()))
+    }
+
+    /// A channel to a member's peer port.
+    ///
+    /// # Errors
+    /// If the member's address is invalid.
+    pub fn peer_channel(&self, member: &Member) -> Result<Channel, ProposeError> {
+        self.handle.peer_channel(member, Traffic::Data)
+    }
+
+    /// The envelope of a message to a peer: the cluster's id, the sender and the receiver.
+    #[must_use]
+    pub fn envelope(&self, to: u64) -> Option<v1::Envelope> {
+        self.handle.peers.envelope(to)
+    }
+
+    /// Accepts only messages of this cluster that are addressed to this master.
+    ///
+    /// # Errors
+    /// FAILED_PRECONDITION for every other message.
+    pub fn admit(&self, envelope: Option<&v1::Envelope>) -> Result<(), Status> {
+        self.handle.admit(envelope)
+    }
+
+    /// The Raft id and addresses of the last known leader, unless that is this master.
+    #[must_use]
+    pub fn remote_leader(&self) -> Option<(u64, Member)> {
+        self.handle.leader().filter(|(id, _)| *id != self.handle.peers.me)
     }
 
     async fn change(&self, change: MembershipChange) -> Result<(), ProposeError> {

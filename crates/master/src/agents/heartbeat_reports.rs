@@ -1,0 +1,48 @@
+//! Reports the heartbeats of this master's nodes to the leader. Reports bypass consensus, so liveness
+//! costs no writes. A failed report is not retried: the next one replaces it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tonic::Status;
+use xebec_raft::Node;
+use xebec_rpc::raft::v1;
+use xebec_rpc::raft::v1::sessions_client::SessionsClient;
+
+use crate::master::MasterContext;
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Records the heartbeats locally and reports them to the leader, until the master stops.
+pub(crate) async fn run(shared: Arc<MasterContext>) {
+    let mut interval = tokio::time::interval(REPORT_INTERVAL);
+    while shared.stop.run_until_cancelled(interval.tick()).await.is_some() {
+        let ages = shared.sessions.heartbeat_ages();
+        for (node, age) in &ages {
+            shared.liveness.record_heartbeat(node, *age);
+        }
+        if let Err(error) = report_to_leader(&shared.node, ages).await {
+            tracing::debug!(%error, "failed to report node heartbeats to the leader");
+        }
+    }
+}
+
+/// Sends the age of each node's last heartbeat. Does nothing on the leader, or if there is none.
+async fn report_to_leader(raft: &Node, ages: BTreeMap<String, Duration>) -> Result<(), Status> {
+    if ages.is_empty() {
+        return Ok(());
+    }
+    let Some((leader_id, leader)) = raft.remote_leader() else { return Ok(()) };
+    let nodes = ages.into_iter().map(|(node_name, age)| v1::report_sessions_request::Seen {
+        node_name,
+        age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+    });
+    let request = v1::ReportSessionsRequest { envelope: raft.envelope(leader_id), nodes: nodes.collect() };
+    let channel = raft.peer_channel(&leader).map_err(|error| Status::unavailable(error.to_string()))?;
+    match tokio::time::timeout(REPORT_TIMEOUT, SessionsClient::new(channel).report_sessions(request)).await {
+        Ok(response) => response.map(drop),
+        Err(_) => Err(Status::deadline_exceeded(format!("no response within {REPORT_TIMEOUT:?}"))),
+    }
+}
