@@ -152,7 +152,11 @@ extern "C" fn fdatasync(fd: c_int) -> c_int {
 
 #[unsafe(no_mangle)]
 extern "C" fn fsync(fd: c_int) -> c_int {
-    fdatasync(fd)
+    match watched(fd) {
+        Some(_) => fdatasync(fd),
+        // SAFETY: takes no pointers.
+        None => unsafe { libc::syscall(libc::SYS_fsync, fd) as c_int },
+    }
 }
 
 #[unsafe(no_mangle)]

@@ -1,15 +1,10 @@
-//! What the tests with child processes share: a cluster of one, and how a test's
-//! binary runs one of its own functions in a process of its own.
+//! A cluster with one member, and the objects that the tests write to it.
 
-use std::io::Write as _;
 use std::path::Path;
 
 use bytes::Bytes;
 use xebec_raft::{Member, Node, NodeOptions, RaftTimings};
 use xebec_state::{Key, Operation, Transaction};
-
-/// The folder that a child works in.
-pub(crate) const FOLDER: &str = "XEBEC_TEST_FOLDER";
 
 /// A member that is its own quorum, leading.
 pub(crate) async fn alone(dir: &Path, new: bool) -> Node {
@@ -43,15 +38,4 @@ pub(crate) fn value(name: &str, bytes: usize) -> Bytes {
 pub(crate) fn put(name: &str, bytes: usize) -> Transaction {
     let operations = vec![Operation::Put(key(name), value(name, bytes))];
     Transaction { operations, ..Transaction::default() }
-}
-
-/// This binary again, with only the ignored test `name` to run.
-pub(crate) fn again(name: &str) -> [String; 5] {
-    let me = std::env::current_exe().expect("known on Linux").display().to_string();
-    [me, name.to_owned(), "--exact".to_owned(), "--ignored".to_owned(), "--nocapture".to_owned()]
-}
-
-/// Tells the parent, in one write.
-pub(crate) fn tell(line: &str) {
-    std::io::stdout().write_all(format!("\n{line}\n").as_bytes()).expect("the parent listens");
 }

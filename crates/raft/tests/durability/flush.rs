@@ -2,13 +2,13 @@
 //! log is on the disk. See `durable.rs`; it depends on linkage, so it is looked at from
 //! outside, with strace.
 
-mod shared;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
 
 use xebec_tests::skips::skip;
+
+use crate::{child_process, single_node};
 
 const WRITES: usize = 20;
 /// Writes that come at once.
@@ -17,17 +17,18 @@ const CROWD: usize = 64;
 #[test]
 #[ignore = "runs only as the child of the test below"]
 fn child_that_writes() {
-    let Some(dir) = std::env::var_os(shared::FOLDER).map(PathBuf::from) else { return };
+    let Some(dir) = std::env::var_os(child_process::FOLDER).map(PathBuf::from) else { return };
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
-        let node = shared::alone(&dir, true).await;
-        shared::tell("ready");
+        let node = single_node::alone(&dir, true).await;
+        child_process::tell("ready");
         for number in 0..WRITES {
-            node.propose(&shared::put(&format!("w-{number}"), 1_000)).await.expect("accepted");
-            shared::tell(&format!("answered {number}"));
+            node.propose(&single_node::put(&format!("w-{number}"), 1_000)).await.expect("accepted");
+            child_process::tell(&format!("answered {number}"));
         }
-        let crowd: Vec<_> = (0..CROWD).map(|number| shared::put(&format!("crowd-{number}"), 1_000)).collect();
-        shared::tell("crowd");
+        let crowd: Vec<_> =
+            (0..CROWD).map(|number| single_node::put(&format!("crowd-{number}"), 1_000)).collect();
+        child_process::tell("crowd");
         let all = futures::future::join_all(crowd.iter().map(|write| node.propose(write))).await;
         assert!(all.iter().all(Result::is_ok), "each is accepted");
         node.shutdown().await;
@@ -44,8 +45,8 @@ fn a_flush_is_an_fdatasync() {
     let status = Command::new("strace")
         .args(["-f", "-y", "-s", "20000", "-e", "trace=write,pwrite64,fdatasync,sync_file_range", "-o"])
         .arg(&trace)
-        .args(shared::again("child_that_writes"))
-        .env(shared::FOLDER, dir.path().join("data"))
+        .args(child_process::again("flush::child_that_writes"))
+        .env(child_process::FOLDER, dir.path().join("data"))
         .stdout(std::process::Stdio::null())
         .status()
         .expect("strace runs");
