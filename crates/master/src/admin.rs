@@ -44,8 +44,9 @@ pub(crate) fn kubeconfig_path(config: &Config) -> PathBuf {
 pub async fn write_kubeconfig(config: &Config, to: Option<&Path>) -> Result<PathBuf, MasterError> {
     let Some(identity) = Identity::load(&config.data_dir, &config.name)? else {
         let dir = config.data_dir.display();
-        let why =
-            format!("data_dir = {dir} holds no master: name the configuration of a master of this host");
+        let why = format!(
+            "data_dir = {dir} contains no master data: pass the configuration of a master on this host"
+        );
         return Err(MasterError::Refused(why));
     };
     if identity.removed {
@@ -97,7 +98,8 @@ async fn connect_to_local_master(
 fn issue_error(config: &Config, why: &str) -> MasterError {
     let (name, address) = (&config.name, &config.peer_address);
     MasterError::Refused(format!(
-        "the master {name} issued no certificate at peer_address = {address:?}: {why}: it must run, on this host"
+        "the master {name} issued no certificate at peer_address = {address:?}: {why}: check that it is \
+         running on this host"
     ))
 }
 

@@ -79,8 +79,8 @@ pub(crate) async fn prepare_membership(
         };
     }
     if config.join.is_empty() {
-        let why = "this master has no data yet: set bootstrap = true on the one that makes the cluster, \
-                   or join = [\"host:port\"] and token_file on every other";
+        let why = "this master has no data yet: set bootstrap = true on the master that creates the cluster, \
+                   or join = [\"host:port\"] and token_file on all others";
         return Err(MasterError::Refused(why.to_owned()));
     }
     join_cluster(config, files).await
@@ -95,7 +95,7 @@ pub(crate) fn record_removal(config: &Config) -> MasterError {
     };
     let known = Identity::load(&config.data_dir, &config.name);
     if let Err(error) = known.and_then(|identity| identity.map_or(Ok(()), keep)) {
-        tracing::warn!(%error, "it is not kept that this master was taken out");
+        tracing::warn!(%error, "failed to record the removal of this master");
     }
     removed_error(config)
 }
@@ -124,7 +124,7 @@ fn set_aside_leftovers(dir: &Path) -> Result<bool, MasterError> {
         let path = dir.join(name);
         if path.exists() {
             let aside = dir.join(format!("{name}.aside-{}", std::process::id()));
-            tracing::warn!(path = %path.display(), aside = %aside.display(), "set aside: it belongs to no identity");
+            tracing::warn!(path = %path.display(), aside = %aside.display(), "moving aside a database without an identity");
             std::fs::rename(&path, &aside).map_err(|source| MasterError::Io { path, source })?;
             any = true;
         }
@@ -161,7 +161,7 @@ fn create_cluster(
 async fn join_cluster(config: &Config, files: PkiFiles) -> Result<BootstrappedMaster, MasterError> {
     let path = config.token_file.as_ref().ok_or_else(|| {
         MasterError::Refused(
-            "token_file: name a file with a master token (`xctl token create --master`)".into(),
+            "token_file: must be a file that contains a master token (`xctl token create --master`)".into(),
         )
     })?;
     let bytes = std::fs::read(path).map_err(|source| MasterError::Io { path: path.clone(), source })?;
@@ -183,7 +183,7 @@ async fn join_cluster(config: &Config, files: PkiFiles) -> Result<BootstrappedMa
     };
     let answer = request_join(&config.join, &token.ca_hash, request).await?;
     if xebec_rpc::pinned::hash(&crate::pki::certificate_der(&answer.ca_certificate)?) != token.ca_hash {
-        return Err(MasterError::Join("the answer's CA is not the one that the token pins".into()));
+        return Err(MasterError::Join("the CA in the response does not match the token".into()));
     }
     files.write("sealing.key", &answer.sealing_key)?;
     files.write("ca.crt", &answer.ca_certificate)?;
@@ -310,7 +310,7 @@ pub(crate) async fn update_own_address(config: &Config, node: &Node, me: u64) ->
         return Ok(());
     }
     node.update_sole_member(member_from_config(config)).await?;
-    tracing::info!(address = config.client_address, "the cluster's only master has another address");
+    tracing::info!(address = config.client_address, "updated the address of the cluster's only master");
     Ok(())
 }
 
@@ -320,9 +320,9 @@ pub(crate) fn address_mismatch(config: &Config, known: &Member) -> Option<String
     let Member { name, client_address, peer_address } = known;
     (member_from_config(config) != *known).then(|| {
         format!(
-            "the cluster knows this master as {name:?}, with client_address = {client_address:?} and peer_address = \
-             {peer_address:?}, and looks for it there: set its configuration back, or take it out (`xctl cluster \
-             remove-master {name}`), {}",
+            "the cluster knows this master as {name:?}, with client_address = {client_address:?} and \
+             peer_address = {peer_address:?}: restore these values in its configuration, or remove it \
+             (`xctl cluster remove-master {name}`), {}",
             xebec_raft::identity::fresh_join_instructions(&config.data_dir)
         )
     })

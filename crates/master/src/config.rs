@@ -101,20 +101,22 @@ impl Config {
             [("client_address", &self.client_address), ("peer_address", &self.peer_address)]
         {
             address.parse::<std::net::SocketAddr>().map_err(|_| {
-                format!("{field} = {address:?}: write an IP address and a port, such as \"10.0.0.1:6443\"")
+                format!("{field} = {address:?}: expected an IP address and a port, such as \"10.0.0.1:6443\"")
             })?;
         }
         self.cluster.pod_security.check().map_err(|why| format!("cluster.pod_security.{why}"))?;
         self.external_ip_ranges().map_err(|why| format!("cluster.external_ip_ranges: {why}"))?;
         if self.service_prefix().is_none() {
             let found = &self.cluster.service_cidr;
-            return Err(format!("cluster.service_cidr = {found:?}: write a /16, such as \"10.43.0.0/16\""));
+            return Err(format!(
+                "cluster.service_cidr = {found:?}: expected a /16, such as \"10.43.0.0/16\""
+            ));
         }
         let found = &self.cluster.pod_cidr;
         match self.pods_share_addresses_with_services() {
-            None => Err(format!("cluster.pod_cidr = {found:?}: write a network, such as \"10.42.0.0/16\"")),
+            None => Err(format!("cluster.pod_cidr = {found:?}: expected a CIDR, such as \"10.42.0.0/16\"")),
             Some(true) => Err(format!(
-                "cluster.pod_cidr = {found:?} shares addresses with cluster.service_cidr = {:?}: take another one",
+                "cluster.pod_cidr = {found:?} overlaps cluster.service_cidr = {:?}: choose another range",
                 self.cluster.service_cidr
             )),
             Some(false) => Ok(()),
@@ -158,7 +160,7 @@ impl Config {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "a configuration may name its environment")]
+#[allow(clippy::disallowed_methods, reason = "configurations expand environment variables")]
 fn environment(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
@@ -186,12 +188,12 @@ mod tests {
             ("boostrap = true", "unknown field `boostrap`"),
             ("[cluster]\nservice_cidr = \"10.43.0.0/24\"", "cluster.service_cidr"),
             ("[cluster]\npod_cidr = \"10.42.0.0\"", "cluster.pod_cidr"),
-            ("[cluster]\npod_cidr = \"10.43.8.0/21\"", "shares addresses with cluster.service_cidr"),
+            ("[cluster]\npod_cidr = \"10.43.8.0/21\"", "overlaps cluster.service_cidr"),
             ("[cluster]\nexternal_ip_ranges = [\"anywhere\"]", "cluster.external_ip_ranges: \"anywhere\""),
             ("[cluster.pod_security]\nenforce = \"strict\"", "cluster.pod_security.enforce = \"strict\""),
             ("[cluster.pod_security]\nwarn_version = \"1.33\"", "cluster.pod_security.warn_version"),
-            ("[cluster]\npod_cidr = \"10.0.0.0/8\"", "shares addresses with cluster.service_cidr"),
-            ("[cluster]\nservice_cidr = \"10.42.0.0/16\"", "shares addresses with cluster.service_cidr"),
+            ("[cluster]\npod_cidr = \"10.0.0.0/8\"", "overlaps cluster.service_cidr"),
+            ("[cluster]\nservice_cidr = \"10.42.0.0/16\"", "overlaps cluster.service_cidr"),
         ] {
             let error = parse(&format!("{GOOD}{change}\n")).expect_err(change);
             assert!(error.contains(wanted), "{error}");

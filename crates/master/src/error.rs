@@ -24,7 +24,7 @@ pub enum MasterError {
         source: io::Error,
     },
     /// A port is in use, or its address does not belong to this host.
-    #[error("{field} = {address:?}: {source}: choose a free port of this host, or stop what listens there")]
+    #[error("{field} = {address:?}: {source}: choose a free port on this host, or stop the process using it")]
     Listen {
         /// The configuration's field.
         field: &'static str,
@@ -64,11 +64,11 @@ pub enum MasterError {
     #[error("join: {0}")]
     Join(String),
     /// Raft has stopped on this master: a disk failure, or an entry that cannot be applied.
-    #[error("this master takes no part any more: {0}")]
+    #[error("Raft has stopped on this master: {0}")]
     Stopped(String),
     /// This master was removed from the cluster.
     #[error(
-        "master {name} was taken out of the cluster, and takes no part any more; to join anew: {}",
+        "master {name} was removed from the cluster; to join again: {}",
         xebec_raft::identity::fresh_join_instructions(.data_dir)
     )]
     Removed {

@@ -139,20 +139,20 @@ pub(crate) async fn lead(
             event_aggregator: Arc::default(),
             over: over.clone(),
         });
-        tracing::info!(term, "this master leads: its loops run");
+        tracing::info!(term, "became leader; started the leader loops");
         // The order matters: loops that end because of a stop have not failed.
         let failed = tokio::select! {
             biased;
             () = stop.cancelled() => false,
             _ = leadership.wait_for(|leadership| leadership.leading != Some(term)) => false,
             ended = loops.join_next() => {
-                tracing::error!(term, ?ended, "one of the leader's loops failed: all start again");
+                tracing::error!(term, ?ended, "a leader loop failed; restarting all loops");
                 true
             }
         };
         over.cancel();
         while loops.join_next().await.is_some() {}
-        tracing::info!(term, "the leader's loops have stopped");
+        tracing::info!(term, "stopped the leader loops");
         if failed {
             tokio::select! {
                 () = stop.cancelled() => return,

@@ -235,7 +235,7 @@ async fn promote(node: &Node, id: u64) -> Result<(), MasterError> {
         match asked.await {
             Ok(()) => return Ok(()),
             Err(error) if tokio::time::Instant::now() >= deadline => return Err(error.into()),
-            Err(error) => tracing::debug!(%error, "no vote yet"),
+            Err(error) => tracing::debug!(%error, "promotion to voter failed; will retry"),
         }
         tokio::time::sleep(PROMOTE_RETRY_INTERVAL).await;
     }
@@ -303,7 +303,7 @@ fn refresh_kubeconfig(shared: &MasterContext) {
     if let Some(new) = admin::kubeconfig::with_servers(&old, &shared.master_addresses())
         && let Err(error) = write_private(&path, new.as_bytes())
     {
-        tracing::warn!(%error, "the admin's kubeconfig was not brought up to date");
+        tracing::warn!(%error, "failed to update the admin kubeconfig");
     }
 }
 
@@ -339,9 +339,9 @@ async fn transfer_leadership(node: &Node) {
         Ok::<(), xebec_raft::ProposeError>(())
     };
     match tokio::time::timeout(TRANSFER_TIMEOUT, moved).await {
-        Ok(Ok(())) => tracing::info!("leadership was handed over"),
-        Ok(Err(error)) => tracing::warn!(%error, "leadership was not handed over"),
-        Err(_) => tracing::warn!("nobody took leadership over in time"),
+        Ok(Ok(())) => tracing::info!("transferred leadership"),
+        Ok(Err(error)) => tracing::warn!(%error, "failed to transfer leadership"),
+        Err(_) => tracing::warn!("leadership transfer timed out"),
     }
 }
 
@@ -351,7 +351,7 @@ async fn wait_until_follower(node: &Node) {
     let mut leadership = node.leadership();
     let followed = leadership.wait_for(|leadership| leadership.leading.is_none());
     if tokio::time::timeout(TRANSFER_TIMEOUT, followed).await.is_err() {
-        tracing::warn!("nobody took leadership over in time");
+        tracing::warn!("leadership transfer timed out");
     }
 }
 

@@ -74,7 +74,7 @@ impl JoinToken {
     /// # Errors
     /// If the text is invalid. The message shows the correct format.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let form = "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it";
+        let form = "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the entire token";
         let rest = text.trim().strip_prefix(PREFIX).ok_or(form)?;
         let mut parts = rest.split('.');
         let (Some(ca_hash), Some(id), Some(secret), None) =
@@ -135,7 +135,7 @@ impl JoinToken {
             return Ok(None);
         }
         if record.used_by.len() >= uses as usize {
-            let why = "the token was used as often as it may be: make a new one with `xctl token create`";
+            let why = "the token has no uses left: create a new one with `xctl token create`";
             return Err(why.to_owned());
         }
         record.used_by.push(holder.to_owned());
@@ -147,7 +147,7 @@ impl JoinToken {
     }
 
     fn find(&self, r#use: TokenUse, state: &State, now: Timestamp) -> Result<(TokenRecord, u64), String> {
-        let unknown = "the token is not known here: make a new one with `xctl token create`";
+        let unknown = "the token is unknown: create a new one with `xctl token create`";
         let entry = state.get(&self.key()).ok_or(unknown)?;
         let record: TokenRecord = serde_json::from_slice(&entry.value).map_err(|_| unknown)?;
         // Both are hashes of random secrets, so the comparison's timing reveals nothing useful.
@@ -155,7 +155,7 @@ impl JoinToken {
             return Err(unknown.to_owned());
         }
         if record.expires <= now.as_second() {
-            return Err("the token has expired: make a new one with `xctl token create`".to_owned());
+            return Err("the token has expired: create a new one with `xctl token create`".to_owned());
         }
         if record.r#use != r#use {
             let (is, wanted) = (record.r#use, r#use);
@@ -242,7 +242,7 @@ mod tests {
         let wrong = read.verify(TokenUse::Master, &state, at(99)).expect_err("a node's token");
         assert_eq!(wrong, "this is a node token, but a master token is needed");
         let other = JoinToken { secret: "00".into(), ..read };
-        assert!(other.verify(TokenUse::Node, &state, at(99)).expect_err("wrong").contains("is not known"));
+        assert!(other.verify(TokenUse::Node, &state, at(99)).expect_err("wrong").contains("is unknown"));
     }
 
     #[test]
@@ -258,10 +258,7 @@ mod tests {
             Err(why) => why,
         };
         assert_eq!(["n1", "n1", "n2", "n1"].map(&mut joins), ["counted", "known", "counted", "known"]);
-        assert_eq!(
-            joins("n3"),
-            "the token was used as often as it may be: make a new one with `xctl token create`"
-        );
+        assert_eq!(joins("n3"), "the token has no uses left: create a new one with `xctl token create`");
         let (unlimited, state) = stored(TokenUse::Node, None);
         for holder in ["n1", "n2", "n3"] {
             assert_eq!(unlimited.count_use(TokenUse::Node, holder, &state, at(1)), Ok(None));

@@ -121,19 +121,19 @@ impl Node {
     pub async fn bootstrap(&self, member: Member) -> Result<(), ProposeError> {
         let members = BTreeMap::from([(self.handle.peers.me, member)]);
         let outcome = self.handle.raft.initialize(members).await;
-        outcome.map_err(|error| ProposeError::Refused(format!("no new cluster can be made here: {error}")))
+        outcome.map_err(|error| ProposeError::Refused(format!("cannot bootstrap a cluster: {error}")))
     }
 
     /// Stops Raft, and waits until everything is on disk.
     pub async fn shutdown(self) {
         let Self { handle, barrier, stop, tasks, log_closed, .. } = self;
         if let Err(error) = handle.raft.shutdown().await {
-            tracing::warn!(%error, "Raft did not stop in order");
+            tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         stop.cancel();
         for task in tasks {
             if let Err(error) = task.await {
-                tracing::warn!(%error, "a task of the store did not stop in order");
+                tracing::warn!(%error, "a task of the store did not shut down cleanly");
             }
         }
         drop((handle, barrier));
@@ -255,11 +255,11 @@ impl Node {
             if let Err(fatal) = &metrics.borrow_watched().running_state {
                 let why = fatal.to_string();
                 let fault = DataDirError::from_message(&self.dir, &why);
-                let unknown = || format!("{why}: see the log, mend the cause, and start it again");
+                let unknown = || format!("{why}: check the logs, fix the cause and restart");
                 return fault.map_or_else(unknown, |fault| fault.to_string());
             }
             if metrics.changed().await.is_err() {
-                return "Raft has ended".to_owned();
+                return "Raft has stopped".to_owned();
             }
         }
     }
@@ -281,7 +281,7 @@ impl Node {
     pub async fn stop(&self) {
         self.stop.cancel();
         if let Err(error) = self.handle.raft.shutdown().await {
-            tracing::warn!(%error, "Raft did not stop in order");
+            tracing::warn!(%error, "Raft did not shut down cleanly");
         }
     }
 

@@ -68,7 +68,7 @@ impl fmt::Display for ReplyShown {
 
 /// A message or a record without a required field.
 #[derive(Debug, thiserror::Error)]
-#[error("a damaged Raft message: no {0}")]
+#[error("invalid Raft message: missing {0}")]
 pub(crate) struct MissingField(pub(crate) &'static str);
 
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
@@ -125,7 +125,7 @@ pub(crate) fn membership_from_wire(wire: v1::Membership) -> Result<Membership, M
     if configs.is_empty() && members.is_empty() {
         return Ok(Membership::default());
     }
-    Membership::new(configs, members).map_err(|_| MissingField("member of a voter"))
+    Membership::new(configs, members).map_err(|_| MissingField("member entry for a voter"))
 }
 
 pub(crate) fn entry_to_wire(entry: &Entry) -> v1::Entry {
@@ -220,10 +220,10 @@ mod tests {
             entry_from_wire(v1::Entry { log_id: id, payload: None }).expect_err("refused"),
         ];
         expect_test::expect![[r#"
-            a damaged Raft message: no vote
-            a damaged Raft message: no member of a voter
-            a damaged Raft message: no log id
-            a damaged Raft message: no payload"#]]
+            invalid Raft message: missing vote
+            invalid Raft message: missing member entry for a voter
+            invalid Raft message: missing log id
+            invalid Raft message: missing payload"#]]
         .assert_eq(&refusals.map(|refusal| refusal.to_string()).join("\n"));
     }
 }

@@ -101,7 +101,7 @@ impl State {
         }
         // A ring always keeps its newest event.
         if newest != self.revision {
-            return Err(SnapshotError::Malformed("the events do not end with the state"));
+            return Err(SnapshotError::Malformed("the last event is not at the state's revision"));
         }
         self.floor = floor;
         Ok(self)
@@ -128,7 +128,7 @@ impl State {
                 let now = || self.get(&key).map(|entry| (entry.revision, entry.value.clone()));
                 let (revision, value) = later.remove(&name).or_else(now).unwrap_or_default();
                 if revision != record.revision {
-                    return Err(SnapshotError::Malformed("an event does not join on to the next one"));
+                    return Err(SnapshotError::Malformed("gap between two events of an object"));
                 }
                 value
             };
@@ -163,7 +163,7 @@ fn encode_event(event: Event) -> Bytes {
 fn event_kind(number: u32) -> Result<EventKind, SnapshotError> {
     let kinds = [EventKind::Added, EventKind::Modified, EventKind::Deleted];
     let kind = kinds.into_iter().find(|kind| *kind as u32 == number);
-    kind.ok_or(SnapshotError::Malformed("an unknown kind of event"))
+    kind.ok_or(SnapshotError::Malformed("unknown event kind"))
 }
 
 #[cfg(test)]

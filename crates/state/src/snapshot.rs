@@ -29,13 +29,13 @@ const FRAME_HEADER_BYTES: usize = 8;
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// A record is not valid protobuf.
-    #[error("a damaged snapshot record: {0}")]
+    #[error("invalid snapshot record: {0}")]
     Damaged(#[from] prost::DecodeError),
     /// A frame does not match its checksum.
     #[error("a snapshot record fails its checksum")]
     Checksum,
     /// The records contradict each other.
-    #[error("a damaged snapshot: {0}")]
+    #[error("invalid snapshot: {0}")]
     Malformed(&'static str),
     /// Written by a newer binary.
     #[error("snapshot format {found} is newer than this binary's {FORMAT}: upgrade this master")]
@@ -262,10 +262,10 @@ mod tests {
             .collect();
         expect_test::expect![[r#"
             [
-                "a damaged snapshot: it has no head",
+                "invalid snapshot: missing head record",
                 "snapshot format 9 is newer than this binary's 1: upgrade this master",
-                "a damaged snapshot: a record is too large",
-                "a damaged snapshot: there are bytes behind its end",
+                "invalid snapshot: a record is too large",
+                "invalid snapshot: trailing bytes after the end record",
             ]
         "#]]
         .assert_debug_eq(&errors);

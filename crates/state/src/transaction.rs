@@ -88,7 +88,7 @@ pub enum Refusal {
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes are not valid protobuf.
-    #[error("a damaged {what}: {source}")]
+    #[error("invalid {what}: {source}")]
     Damaged {
         /// `transaction` or `reply`.
         what: &'static str,
@@ -96,7 +96,7 @@ pub enum DecodeError {
         source: prost::DecodeError,
     },
     /// The fields contradict each other.
-    #[error("a damaged {what}: {why}")]
+    #[error("invalid {what}: {why}")]
     Malformed {
         /// `transaction` or `reply`.
         what: &'static str,
@@ -289,9 +289,10 @@ mod wire {
                 (false, None) => Ok(Self::Absent(key)),
                 (true, None) => Ok(Self::Exists(key)),
                 (true, Some(revision)) => Ok(Self::AtRevision(key, revision)),
-                (false, Some(_)) => {
-                    Err(DecodeError::Malformed { what: "transaction", why: "absent at a revision" })
-                }
+                (false, Some(_)) => Err(DecodeError::Malformed {
+                    what: "transaction",
+                    why: "an `Absent` precondition has a revision",
+                }),
             }
         }
     }

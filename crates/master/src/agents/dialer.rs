@@ -34,7 +34,7 @@ async fn channel(shared: &Arc<MasterContext>, node: &str) -> Result<Channel, Str
     let stream = dial(shared, node).await?;
     let mut stream = Some(TokioIo::new(stream));
     let connector = tower::service_fn(move |_: Uri| {
-        let stream = stream.take().ok_or_else(|| std::io::Error::other("a tunnel is used once"));
+        let stream = stream.take().ok_or_else(|| std::io::Error::other("a tunnel cannot reconnect"));
         std::future::ready(stream)
     });
     let endpoint = Endpoint::from_static("http://node");

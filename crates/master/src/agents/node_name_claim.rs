@@ -51,14 +51,14 @@ pub(crate) fn check_renewal(
 ) -> Result<(), ApiError> {
     let name = applicant.name;
     if present_key != Some(applicant.key) {
-        let why =
-            format!("node {name:?}: a certificate is renewed for its own key only: send a csr of that key");
+        let why = format!("node {name:?}: renewal cannot change the key: send a CSR for the current key");
         return Err(ApiError::new(Reason::BadRequest, why));
     }
     let Some(node) = node else {
         let why = format!(
-            "there is no Node {name:?}: a running agent registers it again and gets its certificate then; a host whose \
-             certificate has expired joins by a new token (`xctl token create`)"
+            "there is no Node {name:?}: a running agent registers it again and then renews its \
+             certificate; a host whose certificate has expired must join with a new token (`xctl token \
+             create`)"
         );
         return Err(ApiError::new(Reason::Forbidden, why));
     };

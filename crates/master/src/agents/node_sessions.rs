@@ -108,7 +108,7 @@ impl NodeSessions {
         let order = v1::SessionDown { message: Some(v1::session_down::Message::OpenTunnel(open)) };
         let outcome = async {
             orders.send(Ok(order)).await.map_err(|_| format!("the session of node {node} just ended"))?;
-            waiting.await.map_err(|_| "gone".to_owned())
+            waiting.await.map_err(|_| "the tunnel request was canceled".to_owned())
         };
         let outcome = tokio::time::timeout(TUNNEL_OPEN_TIMEOUT, outcome).await;
         Some(
@@ -128,9 +128,9 @@ impl NodeSessions {
         frames: Streaming<v1::TunnelFrame>,
     ) -> Result<BoxStream<'static, Result<v1::TunnelFrame, Status>>, Status> {
         let waiting = self.pending_tunnels().remove(tunnel_id);
-        let waiting = waiting.ok_or_else(|| Status::not_found("nobody waits for this tunnel"))?;
+        let waiting = waiting.ok_or_else(|| Status::not_found("no pending request for this tunnel"))?;
         let (ours, theirs) = tokio::io::duplex(TUNNEL_BYTES);
-        waiting.send(theirs).map_err(|_| Status::cancelled("nobody waits for this tunnel any more"))?;
+        waiting.send(theirs).map_err(|_| Status::cancelled("the tunnel request was canceled"))?;
         let incoming = frames.map(|frame| frame.map(|frame| frame.data));
         let outgoing = bridge_tunnel(ours, incoming.boxed());
         Ok(outgoing.map(|data| Ok(v1::TunnelFrame { tunnel_id: String::new(), data })).boxed())

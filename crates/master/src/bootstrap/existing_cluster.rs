@@ -21,7 +21,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 pub(crate) async fn find_existing_cluster(config: &Config, cut_short: bool) -> Option<String> {
     let kubeconfig = config.admin_kubeconfig.as_ref().filter(|path| !cut_short && path.exists());
     if let Some(path) = kubeconfig {
-        return Some(format!("its admin_kubeconfig is there, {}", path.display()));
+        return Some(format!("its admin_kubeconfig exists at {}", path.display()));
     }
     let others = config.join.iter().filter(|address| **address != config.client_address);
     let answers = join_all(others.map(|address| answers(address))).await;
@@ -43,11 +43,11 @@ pub(crate) fn can_join_existing(config: &Config) -> bool {
 pub(crate) fn second_cluster_error(config: &Config, trace: &str) -> MasterError {
     let (dir, name) = (config.data_dir.display(), &config.name);
     MasterError::Refused(format!(
-        "data_dir = {dir} holds no master, but a cluster was made before ({trace}): bootstrap would make a second \
-         one; if its disk is not mounted: mount it, and start again; if its data are lost, to rejoin: take the old \
-         member out (`xctl cluster remove-master {name}`), make a master token (`xctl token create --master`) into \
-         token_file, name the other masters in join, and start again; \
-         to give the old cluster up instead: stop its masters and remove the admin's kubeconfig"
+        "data_dir = {dir} contains no master data, but a cluster already exists ({trace}): bootstrap would \
+         create a second one; if the data disk is not mounted, mount it and restart; if the data is lost, \
+         to rejoin: remove the old member (`xctl cluster remove-master {name}`), save a master token (`xctl \
+         token create --master`) to token_file, list the other masters in join, and restart; to abandon the \
+         old cluster instead: stop its masters and remove the admin's kubeconfig"
     ))
 }
 
@@ -57,8 +57,8 @@ mod tests {
 
     fn config(more: &str) -> Config {
         let text = format!(
-            "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"127.0.0.1:1\"\npeer_address = \"127.0.0.1:2\"\n\
-             bootstrap = true\n{more}"
+            "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"127.0.0.1:1\"\npeer_address = \
+             \"127.0.0.1:2\"\nbootstrap = true\n{more}"
         );
         Config::parse(&text, &|_| None).expect("good")
     }
@@ -77,7 +77,7 @@ mod tests {
         std::fs::write(&path, "{}").expect("written");
         let again = config(&format!("admin_kubeconfig = {path:?}"));
         let found = find_existing_cluster(&again, false).await;
-        assert_eq!(found, Some(format!("its admin_kubeconfig is there, {}", path.display())));
+        assert_eq!(found, Some(format!("its admin_kubeconfig exists at {}", path.display())));
         assert_eq!(find_existing_cluster(&again, true).await, None);
         let refused = second_cluster_error(&again, &found.expect("a trace")).to_string();
         assert!(

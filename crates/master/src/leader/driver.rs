@@ -152,13 +152,7 @@ impl ControllerDriver {
         if plan.is_err() {
             let (resource, namespace, name) = (&key.resource, &key.namespace, &key.name);
             let controller = controller.name();
-            tracing::error!(
-                controller,
-                resource,
-                namespace,
-                name,
-                "a controller panicked: tried again later"
-            );
+            tracing::error!(controller, resource, namespace, name, "controller panicked; will retry");
         }
         plan.ok()
     }
@@ -205,8 +199,8 @@ fn log_plan_error(controller: &str, key: &ObjectKey, error: &ApiError) {
     let (resource, namespace, name) = (&key.resource, &key.namespace, &key.name);
     match error.reason {
         Reason::Conflict | Reason::AlreadyExists | Reason::ServiceUnavailable => {
-            tracing::debug!(controller, resource, namespace, name, "tried again later: {error}");
+            tracing::debug!(controller, resource, namespace, name, "plan failed; will retry: {error}");
         }
-        _ => tracing::warn!(controller, resource, namespace, name, "tried again later: {error}"),
+        _ => tracing::warn!(controller, resource, namespace, name, "plan failed; will retry: {error}"),
     }
 }

@@ -28,7 +28,7 @@ async fn sweep(term: &LeaderTerm) {
     let api = &term.context.api;
     let context = RequestContext::system("event-expiry", term.number);
     if let Err(error) = api.move_separate_events(&context).await {
-        tracing::debug!("events of an earlier version were not moved: {error}");
+        tracing::debug!("failed to migrate events of an earlier version: {error}");
     }
     let row = resource_table::find("", "events").expect("events are in the table");
     let now = term.context.clock.now();
@@ -41,7 +41,7 @@ async fn sweep(term: &LeaderTerm) {
         .collect();
     for target in expired {
         if let Err(error) = api.delete(&context, &target, &DeleteOptions::default()).await {
-            tracing::debug!(event = target.name, "not deleted: {error}");
+            tracing::debug!(event = target.name, "failed to delete an expired event: {error}");
         }
     }
 }

@@ -25,7 +25,7 @@ const MIN_WRITE_INTERVAL_SECONDS: i64 = 1;
 /// Records an Event, or increases its count.
 pub(crate) async fn record(term: &LeaderTerm, context: &RequestContext, event: &EventRecord) {
     if let Err(error) = Box::pin(write(term, context, event)).await {
-        tracing::debug!(reason = event.reason, "an event was not recorded: {error}");
+        tracing::debug!(reason = event.reason, "failed to record an event: {error}");
     }
 }
 

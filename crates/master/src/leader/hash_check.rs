@@ -28,7 +28,7 @@ pub(crate) async fn run(term: LeaderTerm) {
         };
         match term.over.run_until_cancelled(store.propose(transaction)).await {
             Some(Ok(_)) => {}
-            Some(Err(error)) => tracing::debug!(%error, "the states were not compared"),
+            Some(Err(error)) => tracing::debug!(%error, "failed to propose the state hash"),
             None => return,
         }
     }

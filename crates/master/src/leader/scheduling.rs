@@ -180,7 +180,7 @@ impl Scheduler {
                     let message = format!("Successfully assigned {namespace}/{name} to {node}");
                     events.extend(pod.map(|pod| event(pod, EventType::Normal, "Scheduled", message)));
                 }
-                Err(error) => tracing::debug!(namespace, name, node, "not bound: {error}"),
+                Err(error) => tracing::debug!(namespace, name, node, "failed to bind a pod: {error}"),
             }
         }
         for chunk in events.chunks(MAX_CONCURRENT_EVENTS) {
@@ -207,7 +207,7 @@ impl Scheduler {
         let target = Target::object(row, pod.namespace(), pod.name()).subresource("status");
         let waiting = unschedulable(pod, message, &rfc3339(self.term.context.clock.now()));
         let Err(error) = api.update(&self.context, &target, waiting).await else { return true };
-        tracing::debug!(pod = pod.name(), "its condition was not written: {error}");
+        tracing::debug!(pod = pod.name(), "failed to update the PodScheduled condition: {error}");
         // For other errors, the pod or the term has changed or will change.
         !matches!(error.reason, Reason::ServiceUnavailable | Reason::Timeout | Reason::TooManyRequests)
     }

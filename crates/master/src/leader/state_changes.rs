@@ -71,7 +71,7 @@ fn parse_object(value: &[u8], revision: u64) -> Option<Object> {
             Some(object)
         }
         Err(error) => {
-            tracing::error!(revision, %error, "a stored object cannot be read");
+            tracing::error!(revision, %error, "failed to decode a stored object");
             None
         }
     }

@@ -50,7 +50,7 @@ pub(super) async fn renew_port_certificates_daily(shared: Arc<MasterContext>, fi
         match renew_port_certificates(&shared, &files, &ports) {
             Ok(()) => issued = now,
             Err(error) => {
-                tracing::error!(%error, "the certificates were not renewed; tried again in a minute")
+                tracing::error!(%error, "failed to renew the certificates; retrying in a minute")
             }
         }
     }

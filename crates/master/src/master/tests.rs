@@ -123,9 +123,9 @@ async fn node_can_renew_only_its_own_certificate() {
     drop(service);
     master.stop().await;
     expect![[r#"
-        an admin: PermissionDenied: User "xebec-admin" is no node's agent
-        a master: PermissionDenied: User "m1" is no node's agent
-        a node by name only: PermissionDenied: User "system:node:n1" is no node's agent
+        an admin: PermissionDenied: User "xebec-admin" is not a node agent
+        a master: PermissionDenied: User "m1" is not a node agent
+        a node by name only: PermissionDenied: User "system:node:n1" is not a node agent
         nobody: Unauthenticated: Unauthorized: no credentials: present a client certificate of this cluster's CA, or a bearer token
         a node without a request: InvalidArgument: certificates: csr: Could not parse certificate signing request
     "#]]
@@ -163,7 +163,7 @@ fn address_mismatch_is_explained() {
     let before = xebec_raft::Member { peer_address: "10.0.0.1:6444".to_owned(), ..known };
     let told = bootstrap::address_mismatch(&config, &before).expect("another address");
     let start = "the cluster knows this master as \"m1\", with client_address = \"127.0.0.1:0\" and peer_address = \
-                 \"10.0.0.1:6444\", and looks for it there: set its configuration back, or take it out";
+                 \"10.0.0.1:6444\": restore these values in its configuration, or remove it";
     assert!(told.starts_with(start), "{told}");
 }
 
@@ -195,7 +195,8 @@ async fn damaged_master_file_error_says_how_to_recover() {
         let started = Box::pin(start(config(&dir), CancellationToken::new())).await;
         let refused = started.err().expect(file).to_string();
         assert!(refused.starts_with(&format!("{}/", pki.display())) && refused.contains(file), "{refused}");
-        let way = "the data folder is damaged; to rejoin: take the old member out (`xctl cluster remove-master m1`)";
+        let way =
+            "the data folder is damaged; to rejoin: remove the old member (`xctl cluster remove-master m1`)";
         assert!(refused.contains(way), "{refused}");
         std::fs::write(pki.join(file), whole).expect("written");
     }

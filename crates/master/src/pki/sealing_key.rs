@@ -21,7 +21,7 @@ impl SealingKey {
     /// If the system provides no randomness.
     pub(crate) fn generate() -> Result<[u8; KEY_BYTES], MasterError> {
         let mut key = [0; KEY_BYTES];
-        SystemRandom::new().fill(&mut key).map_err(|_| failed("no randomness"))?;
+        SystemRandom::new().fill(&mut key).map_err(|_| failed("failed to generate random bytes"))?;
         Ok(key)
     }
 
@@ -30,8 +30,8 @@ impl SealingKey {
     /// # Errors
     /// If the length is wrong.
     pub(crate) fn new(key: &[u8]) -> Result<Self, MasterError> {
-        let key =
-            UnboundKey::new(&CHACHA20_POLY1305, key).map_err(|_| failed("a sealing key has 32 bytes"))?;
+        let key = UnboundKey::new(&CHACHA20_POLY1305, key)
+            .map_err(|_| failed("a sealing key must be 32 bytes long"))?;
         Ok(Self(LessSafeKey::new(key)))
     }
 
@@ -41,11 +41,11 @@ impl SealingKey {
     /// If the system provides no randomness.
     pub(crate) fn close(&self, name: &str, text: &str) -> Result<String, MasterError> {
         let mut nonce = [0; NONCE_LEN];
-        SystemRandom::new().fill(&mut nonce).map_err(|_| failed("no randomness"))?;
+        SystemRandom::new().fill(&mut nonce).map_err(|_| failed("failed to generate random bytes"))?;
         let mut sealed = text.as_bytes().to_vec();
         let aad = Aad::from(name.as_bytes());
         let done = self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut sealed);
-        done.map_err(|_| failed("sealing failed"))?;
+        done.map_err(|_| failed("encryption failed"))?;
         Ok(STANDARD.encode([nonce.as_slice(), &sealed].concat()))
     }
 
@@ -54,7 +54,7 @@ impl SealingKey {
     /// # Errors
     /// If the key or the name differs, or the text was modified.
     pub(crate) fn open(&self, name: &str, sealed: &str) -> Result<String, MasterError> {
-        let wrong = || failed(&format!("{name} does not open with this master's sealing key"));
+        let wrong = || failed(&format!("cannot decrypt {name} with this master's sealing key"));
         let bytes = STANDARD.decode(sealed).map_err(|_| wrong())?;
         let (nonce, rest) = bytes.split_at_checked(NONCE_LEN).ok_or_else(wrong)?;
         let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| wrong())?;

@@ -86,7 +86,7 @@ pub(crate) async fn serve(mut incoming: listen::Incoming, routes: ClientRoutes, 
                 let Some(permit) = acquire_permit(&limiter, &stream) else { continue };
                 connections.spawn(async move { serve_one(&server, stream, permit, routes, stop).await });
             }
-            Some(Err(error)) => tracing::debug!(%error, "a connection was not accepted"),
+            Some(Err(error)) => tracing::debug!(%error, "failed to accept a connection"),
             None => break,
         }
     }
@@ -106,7 +106,7 @@ fn acquire_permit(
     let is_authenticated = tls.peer_certificates().is_some_and(|chain| !chain.is_empty());
     let permit = limiter.acquire(from, is_authenticated);
     if permit.is_none() {
-        tracing::warn!(%from, "refused: this address has all connections that one may have, or there are no more");
+        tracing::warn!(%from, "refused: the total or per-address connection limit is reached");
     }
     permit.map(Arc::new)
 }
@@ -175,7 +175,7 @@ async fn serve_one(
     };
     tokio::select! {
         () = serve_http(&server, stream, &activity, answer, stop) => {}
-        () = eviction.cancelled() => tracing::debug!("a connection without an identity gave way"),
+        () = eviction.cancelled() => tracing::debug!("evicted an unauthenticated connection"),
     }
 }
 
@@ -214,7 +214,7 @@ async fn serve_http<F>(
         }
     };
     if let Err(error) = outcome {
-        tracing::debug!(%error, "a client's connection ended");
+        tracing::debug!(%error, "client connection failed");
     }
 }
 

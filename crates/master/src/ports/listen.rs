@@ -125,7 +125,7 @@ pub(crate) fn accept(
                 Ok(accepted) => accepted,
                 Err(error) => {
                     // For example too many open files. Open connections continue, so try again.
-                    tracing::warn!(%error, "a connection could not be accepted");
+                    tracing::warn!(%error, "failed to accept a connection");
                     tokio::time::sleep(Duration::from_millis(50)).await;
                     continue;
                 }
@@ -141,7 +141,7 @@ pub(crate) fn accept(
                 let shaken = tokio::select! {
                     shaken = accept_tls(acceptor, tcp, from) => shaken,
                     () = cancellation.cancelled() => {
-                        tracing::debug!(%from, "a TLS handshake gave way to others");
+                        tracing::debug!(%from, "canceled a slow TLS handshake to free its slot");
                         None
                     }
                 };
@@ -182,7 +182,7 @@ async fn accept_tls(acceptor: TlsAcceptor, tcp: TcpStream, from: SocketAddr) -> 
             tracing::warn!(%from, %error, "refused: the TLS handshake failed");
             let _ = tokio::time::timeout(ALERT_TIMEOUT, drain_after_alert(tcp)).await;
         }
-        Err(_) => tracing::debug!(%from, "a TLS handshake took too long"),
+        Err(_) => tracing::debug!(%from, "TLS handshake timed out"),
     }
     None
 }

@@ -83,6 +83,6 @@ pub(crate) async fn serve_peers(
         () = deadline => Ok(()),
     };
     if let Err(error) = outcome {
-        tracing::error!(%error, "the peers' port stopped");
+        tracing::error!(%error, "the peer server failed");
     }
 }

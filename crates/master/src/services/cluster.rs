@@ -74,7 +74,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         administrators_only(&context, "remove masters").map_err(|error| to_status(&error))?;
         let name = request.into_inner().name;
         self.0.remove_master(&name).await.map_err(|error| to_status(&error))?;
-        tracing::info!(user = context.user.name, name, "a master was taken out");
+        tracing::info!(user = context.user.name, name, "removed a master");
         Ok(Response::new(v1::RemoveMasterResponse {}))
     }
 
@@ -83,7 +83,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::TransferLeadershipRequest>,
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "move leadership").map_err(|error| to_status(&error))?;
+        administrators_only(&context, "transfer leadership").map_err(|error| to_status(&error))?;
         let to = request.into_inner().to;
         let id = if to.is_empty() {
             None
@@ -100,7 +100,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::CreateTokenRequest>,
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "make join tokens").map_err(|error| to_status(&error))?;
+        administrators_only(&context, "create join tokens").map_err(|error| to_status(&error))?;
         let made = self.0.create_token(&context.user.name, &request.into_inner()).await;
         made.map(Response::new).map_err(|error| to_status(&error))
     }
@@ -110,7 +110,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::ListTokensRequest>,
     ) -> Result<Response<v1::ListTokensResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "see join tokens").map_err(|error| to_status(&error))?;
+        administrators_only(&context, "list join tokens").map_err(|error| to_status(&error))?;
         let tokens = self.0.list_tokens().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListTokensResponse { tokens }))
     }
@@ -120,10 +120,10 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::DeleteTokenRequest>,
     ) -> Result<Response<v1::DeleteTokenResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "take join tokens back").map_err(|error| to_status(&error))?;
+        administrators_only(&context, "delete join tokens").map_err(|error| to_status(&error))?;
         let id = request.into_inner().id;
         self.0.delete_token(&id).await.map_err(|error| to_status(&error))?;
-        tracing::info!(user = context.user.name, id, "a join token was taken back");
+        tracing::info!(user = context.user.name, id, "deleted a join token");
         Ok(Response::new(v1::DeleteTokenResponse {}))
     }
 }
@@ -163,7 +163,7 @@ impl MasterContext {
         if is_new {
             self.node.add_learner(request.raft_id, member).await.map_err(api_error)?;
         }
-        tracing::info!(name = request.name, "a master joins");
+        tracing::info!(name = request.name, "admitted a joining master");
         Ok(v1::JoinMasterResponse {
             cluster_id: self.cluster_id.clone(),
             ca_certificate: self.keys.authority.certificate().to_owned(),

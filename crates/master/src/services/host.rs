@@ -24,7 +24,7 @@ impl v1::host_server::Host for HostService {
         self.0.node.admit(request.envelope.as_ref())?;
         let issued = self.0.keys.authority.sign(&request.csr, &admin::certificate_purpose(), self.0.now());
         let certificate = issued.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        tracing::info!(?from, "the admin was given a new certificate");
+        tracing::info!(?from, "issued an admin certificate");
         let client_addresses = self.0.master_addresses();
         Ok(Response::new(v1::IssueAdminResponse { certificate, client_addresses }))
     }

@@ -30,8 +30,7 @@ impl MasterContext {
             ProtoUse::Node | ProtoUse::Unspecified => TokenUse::Node,
         };
         if request.uses > MAX_USES {
-            let why =
-                format!("uses = {}: at most {MAX_USES} can be counted; 0 means any number", request.uses);
+            let why = format!("uses = {}: must be at most {MAX_USES}, or 0 for unlimited", request.uses);
             return Err(ApiError::new(Reason::BadRequest, why));
         }
         let uses = Some(request.uses).filter(|uses| *uses > 0);
@@ -45,9 +44,9 @@ impl MasterContext {
         let preconditions = vec![Precondition::Absent(token.key())];
         let transaction = Transaction { preconditions, operations, ..Transaction::default() };
         if let Reply::Refused(_) = self.node.propose(&transaction).await.map_err(api_error)? {
-            return Err(ApiError::new(Reason::Conflict, "another token has the same id: make it again"));
+            return Err(ApiError::new(Reason::Conflict, "another token has the same id: try again"));
         }
-        tracing::info!(user, id = token.id, ?r#use, uses, "a join token was made");
+        tracing::info!(user, id = token.id, ?r#use, uses, "created a join token");
         Ok(v1::CreateTokenResponse { token: token.to_string(), expires_at: time(expires) })
     }
 
@@ -69,8 +68,7 @@ impl MasterContext {
         match self.node.propose(&transaction).await.map_err(api_error)? {
             Reply::Applied { .. } => Ok(()),
             Reply::Refused(_) => {
-                let why =
-                    format!("there is no join token {id:?}: `xctl token ls` shows those that there are");
+                let why = format!("there is no join token {id:?}: `xctl token ls` lists the existing ones");
                 Err(ApiError::new(Reason::NotFound, why))
             }
         }
@@ -85,7 +83,7 @@ impl MasterContext {
     ) -> Result<JoinToken, ApiError> {
         let token = JoinToken::parse(text).map_err(refused)?;
         if token.ca_hash != self.keys.authority.hash() {
-            return Err(refused("the token is another cluster's".to_owned()));
+            return Err(refused("the token belongs to another cluster".to_owned()));
         }
         self.node.barrier().await.map_err(api_error)?;
         token.verify(r#use, &self.node.state(), now).map_err(refused)?;
@@ -108,7 +106,7 @@ impl MasterContext {
             }
             self.node.barrier().await.map_err(api_error)?;
         }
-        Err(ApiError::new(Reason::ServiceUnavailable, "many others join by this token: try again"))
+        Err(ApiError::new(Reason::ServiceUnavailable, "too many concurrent joins with this token: try again"))
     }
 }
 

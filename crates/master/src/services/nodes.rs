@@ -64,7 +64,7 @@ impl v1::nodes_server::Nodes for NodesService {
         let mut up = request.into_inner();
         let hello = match up.message().await?.and_then(|up| up.message) {
             Some(Message::Hello(hello)) => hello,
-            _ => return Err(Status::invalid_argument("a session opens with hello")),
+            _ => return Err(Status::invalid_argument("a session must start with a hello message")),
         };
         if hello.node_name != node {
             let why = format!("node {node:?} may not open a session as {:?}", hello.node_name);
@@ -107,8 +107,10 @@ impl v1::nodes_server::Nodes for NodesService {
     ) -> Result<Response<Self::TunnelStream>, Status> {
         self.node_of(&request)?;
         let mut frames = request.into_inner();
-        let first =
-            frames.message().await?.ok_or_else(|| Status::invalid_argument("a tunnel opens with its id"))?;
+        let first = frames
+            .message()
+            .await?
+            .ok_or_else(|| Status::invalid_argument("a tunnel must start with its id"))?;
         self.0.sessions.accept_tunnel(&first.tunnel_id, frames).map(Response::new)
     }
 }
@@ -118,7 +120,7 @@ impl NodesService {
     fn node_of<T>(&self, request: &Request<T>) -> Result<(String, Option<String>), Status> {
         let context = authenticate(&self.0.api, request).map_err(|error| to_status(&error))?;
         let node = context.user.node().ok_or_else(|| {
-            let why = format!("User {:?} is no node's agent", context.user.name);
+            let why = format!("User {:?} is not a node agent", context.user.name);
             to_status(&ApiError::new(Reason::Forbidden, why))
         })?;
         Ok((node.to_owned(), node_key::proven_by(&context.user).map(str::to_owned)))
@@ -157,7 +159,7 @@ impl MasterContext {
     /// session, because it needs a leader and the session does not.
     pub(crate) async fn bind_registered(&self, name: &str, key: &str) {
         if let Err(error) = self.bind(name, key).await {
-            tracing::warn!(node = name, %error, "the node's key is not remembered yet");
+            tracing::warn!(node = name, %error, "failed to bind the Node to its key");
         }
     }
 
@@ -181,7 +183,7 @@ impl MasterContext {
                 Err(error) if error.reason == Reason::Conflict && attempts < BIND_ATTEMPTS => {}
                 outcome => {
                     outcome?;
-                    tracing::info!(node = name, key, "the node's key is remembered");
+                    tracing::info!(node = name, key, "bound the Node to its key");
                     return Ok(());
                 }
             }

@@ -24,8 +24,8 @@ const READ_BYTES: usize = 256 << 10;
 pub enum DataDirError {
     /// The disk is full.
     #[error(
-        "{path}: the disk mounted at {mount} is full: {} KiB are free, and {} KiB more are needed: make room there, \
-         and start again", .free_bytes / 1024, .missing_bytes / 1024
+        "{path}: the disk mounted at {mount} is full: {} KiB are free, and {} KiB more are needed: free up \
+         space and restart", .free_bytes / 1024, .missing_bytes / 1024
     )]
     Full {
         /// The path that could not be written.
@@ -38,9 +38,7 @@ pub enum DataDirError {
         missing_bytes: u64,
     },
     /// Another process holds the database's lock.
-    #[error(
-        "{path}: another process has it open, such as a master that still runs: stop that one, and start again"
-    )]
+    #[error("{path}: locked by another process, such as a running master: stop that process and restart")]
     Locked {
         /// The database.
         path: PathBuf,
@@ -167,23 +165,24 @@ fn system_code(error: &io::Error) -> Option<i32> {
 
 fn advice(error: &io::Error) -> &'static str {
     match error.raw_os_error().map(Errno::from_raw) {
-        Some(Errno::EACCES | Errno::EPERM) => {
-            "let the user that the master runs as read and write it, and start again"
-        }
+        Some(Errno::EACCES | Errno::EPERM) => "grant the master's user read and write access and restart",
         Some(Errno::EROFS) => {
-            "its disk is mounted read-only, perhaps since it failed: see `dmesg`, mount it for writing, and start again"
+            "the disk is read-only, possibly after a failure: check `dmesg`, remount it read-write and \
+             restart"
         }
         Some(Errno::EMFILE | Errno::ENFILE) => {
-            "raise the limit of open files (`LimitNOFILE` of a service, `ulimit -n`), and start again"
+            "raise the limit of open files (`LimitNOFILE` of a service, `ulimit -n`) and restart"
         }
         Some(Errno::EAGAIN | Errno::ENOMEM) => {
-            "the host is short of processes or memory: raise the limits (`TasksMax`, `MemoryMax` of a service), and start \
-             again"
+            "the host is out of processes or memory: raise the limits (`TasksMax`, `MemoryMax` of a \
+             service) and restart"
         }
         Some(Errno::ENOSPC | Errno::EDQUOT) => {
-            "its disk, or this user's share of it, has no room: see `df`, `df -i` and `quota`, and start again"
+            "the disk or the user's quota is full: check `df`, `df -i` and `quota`, then restart"
         }
-        Some(Errno::EIO) => "its disk fails: see `dmesg`, and keep the folder: its data may be whole",
-        _ => "mend the cause, and start again: nothing says that the data are damaged",
+        Some(Errno::EIO) => {
+            "the disk is failing: check `dmesg`, and keep the folder because its data may be intact"
+        }
+        _ => "fix the cause and restart; there is no sign of damaged data",
     }
 }

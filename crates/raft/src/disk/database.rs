@@ -51,7 +51,7 @@ pub enum Damage {
         found: u8,
     },
     /// sled panicked.
-    #[error("{what}: its files make no sense to sled: {why}")]
+    #[error("{what}: sled panicked while reading the database: {why}")]
     Panicked {
         /// The database.
         what: String,
@@ -88,7 +88,7 @@ pub(crate) fn catch_sled_panic<T>(
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(open));
     outcome.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
-        let why = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it panicked");
+        let why = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message");
         Err(Damage::Panicked { what: path.display().to_string(), why: why.to_owned() })
     })
 }

@@ -64,7 +64,7 @@ pub enum IdentityError {
         found: u64,
     },
     /// The file has a field that this version does not know.
-    #[error("{path}: {field:?} is of a newer Xebec: upgrade this master")]
+    #[error("{path}: field {field:?} is from a newer Xebec: upgrade this master")]
     UnknownField {
         /// The file.
         path: PathBuf,
@@ -128,7 +128,7 @@ impl Identity {
 #[must_use]
 pub fn rejoin_instructions(path: &Path, name: &str) -> String {
     let anew = fresh_join_instructions(path.parent().unwrap_or(path));
-    format!("to rejoin: take the old member out (`xctl cluster remove-master {name}`), {anew}")
+    format!("to rejoin: remove the old member (`xctl cluster remove-master {name}`), {anew}")
 }
 
 /// Instructions for joining with a free name and an unusable data folder.
@@ -136,8 +136,8 @@ pub fn rejoin_instructions(path: &Path, name: &str) -> String {
 pub fn fresh_join_instructions(folder: &Path) -> String {
     let folder = folder.display();
     format!(
-        "move {folder} aside, make a master token (`xctl token create --master`) into token_file, name the other \
-         masters in join, and start again"
+        "move {folder} aside, save a master token (`xctl token create --master`) to token_file, list the \
+         other masters in join, and restart"
     )
 }
 
@@ -170,7 +170,7 @@ mod tests {
         let newer = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 2, "shard": 7}"#);
         assert_eq!(newer, "DIR/meta.json: format 2 is newer than this binary's 1: upgrade this master");
         let unknown = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 1, "shard": 7}"#);
-        assert_eq!(unknown, "DIR/meta.json: \"shard\" is of a newer Xebec: upgrade this master");
+        assert_eq!(unknown, "DIR/meta.json: field \"shard\" is from a newer Xebec: upgrade this master");
     }
 
     #[test]
@@ -178,7 +178,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         fs::write(dir.path().join(FILE), "{").expect("written");
         let error = Identity::load(dir.path(), "m1").expect_err("damaged").to_string();
-        let first = "to rejoin: take the old member out (`xctl cluster remove-master m1`), move ";
+        let first = "to rejoin: remove the old member (`xctl cluster remove-master m1`), move ";
         assert!(error.contains(first), "{error}");
     }
 }

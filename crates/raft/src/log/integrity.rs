@@ -57,9 +57,9 @@ impl LogSummary {
         }
         if applied.map(|id| id.index) < self.purged.map(|id| id.index) {
             let purged = self.purged.map_or(0, |purged| purged.index);
-            let applied = applied.map_or("nothing".to_owned(), |id| format!("entry {}", id.index));
+            let applied = applied.map_or("no entry".to_owned(), |id| format!("entry {}", id.index));
             return missing(format!(
-                "the log begins behind entry {purged}, but the state ends with {applied}"
+                "the log begins after entry {purged}, but the state ends with {applied}"
             ));
         }
         Ok(())
@@ -106,7 +106,7 @@ pub(crate) fn verify(tree: &Tree, purged: Option<LogId>) -> Result<Option<LogId>
             let found = entry.log_id.index;
             if found != wanted || last > Some(entry.log_id) {
                 return Err(Damage::Missing {
-                    what: format!("entry {wanted} of the log is lost, {found} is there"),
+                    what: format!("entry {wanted} of the log is missing, found entry {found}"),
                 });
             }
             last = Some(entry.log_id);

@@ -50,7 +50,7 @@ pub(crate) fn read_entries(tree: &Tree, from: u64, to: u64) -> Result<Vec<Entry>
         let what = || format!("entry {index} of the log");
         let (count, part) = database::unseal_chunk(&record, &what)?;
         if key[..] != database::chunk_key(&entry_key(index), seen) {
-            return Err(Damage::Missing { what: format!("part {seen} of an entry of the log is lost") });
+            return Err(Damage::Missing { what: format!("chunk {seen} of an entry of the log is lost") });
         }
         whole.extend_from_slice(part);
         seen += 1;
@@ -66,7 +66,7 @@ pub(crate) fn read_entries(tree: &Tree, from: u64, to: u64) -> Result<Vec<Entry>
         }
     }
     if seen > 0 {
-        return Err(Damage::Missing { what: format!("part {seen} of the last entry of the log is lost") });
+        return Err(Damage::Missing { what: format!("chunk {seen} of the last entry of the log is lost") });
     }
     Ok(entries)
 }

@@ -79,7 +79,7 @@ impl LogStore {
         let durable_position = SharedDurablePosition::default();
         durable_position.set(cache.summary().durable_position());
         let writer = LogWriter::start(tree.clone(), durable_position)
-            .map_err(|error| Damage::Sled { what: "start the log's writer".into(), source: error.into() })?;
+            .map_err(|error| Damage::Sled { what: "start the log writer".into(), source: error.into() })?;
         let (closed, when_closed) = oneshot::channel();
         let shared = LogInner { writer, tree, cache: Mutex::new(cache), _db: db, _closed: closed };
         Ok((Self(Arc::new(shared)), when_closed))

@@ -78,7 +78,7 @@ impl LogWriter {
         queue
             .send(write)
             .await
-            .map_err(|_| io::Error::other("the log's writer has ended after a failed write"))
+            .map_err(|_| io::Error::other("the log writer has stopped after a failed write"))
     }
 
     /// Queues a write and waits until it is on disk.
@@ -97,7 +97,7 @@ impl LogWriter {
             progress,
         })
         .await?;
-        waiter.await.map_err(|_| io::Error::other("the log's writer has ended"))?
+        waiter.await.map_err(|_| io::Error::other("the log writer has stopped"))?
     }
 }
 
@@ -132,7 +132,7 @@ fn run(tree: &Tree, mut requests: mpsc::Receiver<LogWrite>, durable_position: &S
             notify_listener(write.listener, &outcome);
         }
         if let Err(error) = outcome {
-            tracing::error!(%error, "the log could not be written: this master stops taking part");
+            tracing::error!(%error, "failed to write the log; stopping Raft on this master");
             return;
         }
     }

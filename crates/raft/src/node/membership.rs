@@ -96,7 +96,9 @@ impl RaftHandle {
         let _alone = self.membership_lock.lock().await;
         let (me, metrics) = (self.peers.me, self.raft.metrics().borrow_watched().clone());
         if metrics.membership_config.membership().nodes().any(|(id, _)| *id != me) {
-            return Err(ProposeError::Refused("a master among others does not move".to_owned()));
+            return Err(ProposeError::Refused(
+                "a master's address can change only if it is the sole member".to_owned(),
+            ));
         }
         let moved = ChangeMembers::SetNodes(BTreeMap::from([(me, member)]));
         self.raft.change_membership(moved, true).await.map(drop).map_err(change_error)
@@ -126,8 +128,8 @@ impl RaftHandle {
             }
         };
         timeout(PROPOSE_TIMEOUT, ready).await.map_err(|_| {
-            let why = "it does not answer, or has not caught up with the log";
-            ProposeError::Refused(format!("the member {id} gets no vote: {why}"))
+            let why = "it is unreachable or has not caught up with the log";
+            ProposeError::Refused(format!("cannot promote member {id}: {why}"))
         })
     }
 
@@ -144,10 +146,10 @@ impl RaftHandle {
                 let nothing_more = ChangeMembers::AddVoterIds(BTreeSet::new());
                 match timeout(PROPOSE_TIMEOUT, self.raft.change_membership(nothing_more, false)).await {
                     Ok(Ok(_)) => {
-                        tracing::info!("a change of the membership that was left half done is ended")
+                        tracing::info!("completed an interrupted membership change")
                     }
-                    Ok(Err(error)) => tracing::debug!(%error, "a change of the membership is not ended yet"),
-                    Err(_) => tracing::debug!("a change of the membership is not ended yet"),
+                    Ok(Err(error)) => tracing::debug!(%error, "failed to complete a membership change"),
+                    Err(_) => tracing::debug!("timed out completing a membership change"),
                 }
             }
         }
@@ -169,11 +171,11 @@ impl RaftHandle {
         let to = match to {
             Some(to) if to == me && metrics.state == ServerState::Leader => return Ok(()),
             Some(to) if !metrics.membership_config.membership().voter_ids().any(|voter| voter == to) => {
-                return refused("who has no vote cannot lead");
+                return refused("cannot transfer leadership to a non-voter");
             }
             to => to.or_else(|| choose_successor(&metrics, me)),
         };
-        let Some(to) = to else { return refused("there is no other voter to lead") };
+        let Some(to) = to else { return refused("cannot transfer leadership: there is no other voter") };
         let outcome = self.raft.trigger().transfer_leader(to).await;
         outcome.map_err(|error| ProposeError::Stopped(error.to_string()))
     }
@@ -211,7 +213,7 @@ fn is_ready_to_vote(metrics: &RaftMetrics<TypeConfig>, id: u64, wanted: Option<u
 fn change_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> ProposeError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => {
-            ProposeError::NoLeader("leadership just moved".to_owned())
+            ProposeError::NoLeader("the leader has changed".to_owned())
         }
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_) => {
             ProposeError::Unknown(format!("the membership may have changed: {error}"))

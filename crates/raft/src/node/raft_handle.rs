@@ -50,7 +50,7 @@ pub enum ProposeError {
     #[error("the outcome is unknown: {0}")]
     Unknown(String),
     /// This master is not the leader, and the proposal must not be forwarded.
-    #[error("this master does not lead any more")]
+    #[error("this master is no longer the leader")]
     NotLeading,
     /// The request is invalid.
     #[error("{0}")]
@@ -72,7 +72,7 @@ impl From<LocalProposeError> for ProposeError {
         match error {
             LocalProposeError::Failed(error) => error,
             LocalProposeError::At(..) | LocalProposeError::Nobody => {
-                Self::NoLeader("leadership just moved".to_owned())
+                Self::NoLeader("the leader has changed".to_owned())
             }
         }
     }
@@ -123,7 +123,8 @@ impl RaftHandle {
     pub(crate) async fn propose_as_leader(&self, bytes: Bytes) -> Result<(Reply, u64), LocalProposeError> {
         let failed = |error| Err(LocalProposeError::Failed(error));
         if bytes.len() > MAX_TRANSACTION_BYTES {
-            let why = format!("a transaction of {} bytes; {MAX_TRANSACTION_BYTES} are allowed", bytes.len());
+            let why =
+                format!("transaction of {} bytes exceeds the limit of {MAX_TRANSACTION_BYTES}", bytes.len());
             return failed(ProposeError::Refused(why));
         }
         if let Some(ended) = self.stopped_error() {
@@ -143,7 +144,7 @@ impl RaftHandle {
             Ok(Err(RaftError::APIError(error))) => failed(ProposeError::Unknown(error.to_string())),
             // The entry may be in the log already, and other masters may still commit it.
             Ok(Err(RaftError::Fatal(error))) => {
-                failed(ProposeError::Unknown(format!("this master ended meanwhile: {error}")))
+                failed(ProposeError::Unknown(format!("this master stopped during the proposal: {error}")))
             }
         }
     }
@@ -295,7 +296,7 @@ pub(crate) fn from_status(status: &Status) -> ProposeError {
 pub(crate) fn to_status(error: ProposeError) -> Status {
     match error {
         ProposeError::NoLeader(why) => Status::failed_precondition(why),
-        ProposeError::NotLeading => Status::failed_precondition("leadership moved"),
+        ProposeError::NotLeading => Status::failed_precondition("the leader has changed"),
         ProposeError::Refused(why) => Status::invalid_argument(why),
         ProposeError::Unknown(why) => Status::unknown(why),
         ProposeError::Stopped(why) => Status::unavailable(why),
@@ -331,7 +332,7 @@ mod tests {
         expect_test::expect![[r#"
             [
                 "no leader can be reached: a",
-                "no leader can be reached: leadership moved",
+                "no leader can be reached: the leader has changed",
                 "b",
                 "the outcome is unknown: c",
                 "the outcome is unknown: d",

@@ -13,7 +13,7 @@ pub enum StartError {
     #[error("the data folder cannot be used: {0}")]
     Fault(#[from] DataDirError),
     /// Another version of Xebec wrote the data folder.
-    #[error("the data folder {dir} is of another version: {damage}")]
+    #[error("the data folder {dir} was written by another version: {damage}")]
     OtherVersion {
         /// The folder.
         dir: PathBuf,
@@ -34,8 +34,9 @@ pub enum StartError {
     },
     /// The log of a former member is missing.
     #[error(
-        "the data folder {dir} has an identity but no log: if {dir}/log lies on a disk of its own, mount that and start \
-         again; if it is lost, votes of this master may be lost with it, so it must not take part again; {}",
+        "the data folder {dir} has an identity but no log: if {dir}/log is on a separate disk, mount it \
+         and restart; if the log is lost, this master may have forgotten its votes and must not reuse its \
+         identity; {}",
         identity::rejoin_instructions(&.dir.join("log"), .name)
     )]
     LostLog {

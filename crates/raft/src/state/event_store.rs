@@ -51,7 +51,7 @@ impl EventStore {
             Err(error) => {
                 tracing::warn!(
                     error,
-                    "the stored events are of no use: watches from before this start begin anew"
+                    "discarding inconsistent stored events; existing watches must list again"
                 );
                 without(state)
             }

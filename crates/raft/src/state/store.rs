@@ -123,7 +123,7 @@ impl StateStore {
                 });
                 drop((tree, db));
             })
-            .map_err(|e| Damage::Sled { what: "start the state's writer".into(), source: e.into() })?;
+            .map_err(|e| Damage::Sled { what: "start the state writer".into(), source: e.into() })?;
         Ok((Self { shared, thread: Some(thread) }, loaded))
     }
 
@@ -219,13 +219,13 @@ fn run(
         let outcome = catch_unwind(AssertUnwindSafe(|| write(&applied, &dirty, replace_all)));
         let outcome = match outcome {
             Ok(written) => written.map_err(|error| error.to_string()),
-            Err(_) => Err("the state's files make no sense to sled".to_owned()),
+            Err(_) => Err("sled panicked while writing the state".to_owned()),
         };
         let mut pending = shared.lock();
         match outcome {
             Ok(()) => pending.written = applied.last,
             Err(error) => {
-                tracing::error!(%error, "the state could not be written: snapshots stop here");
+                tracing::error!(%error, "failed to write the state; no further snapshots are possible");
                 pending.failed = Some(error);
             }
         }
@@ -291,7 +291,7 @@ fn state_record(applied: &AppliedState, durable_position: DurablePosition) -> St
 }
 
 fn load(tree: &Tree) -> Result<(LoadedState, EventStore), Damage> {
-    let what = || "the state's own record".to_owned();
+    let what = || "the state record".to_owned();
     let sled_error = |source| Damage::Sled { what: "read the state".into(), source };
     let Some(record) = tree.get(STATE_RECORD_KEY).map_err(sled_error)? else {
         return Ok(Default::default());

@@ -127,7 +127,7 @@ async fn missing_database_is_detected() {
         tree.insert(PURGED, record).expect("inserted");
     });
     let lost = open(&purged).err().expect("noticed").to_string();
-    assert_eq!(lost, "the log begins behind entry 9, but the state ends with nothing");
+    assert_eq!(lost, "the log begins after entry 9, but the state ends with no entry");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -180,8 +180,8 @@ async fn missing_log_entry_is_damage() {
     ];
     expect_test::expect![[r#"
         [
-            "entry 30 of the log is lost, 31 is there",
-            "part 1 of an entry of the log is lost",
+            "entry 30 of the log is missing, found entry 31",
+            "chunk 1 of an entry of the log is lost",
             "the log ends with entry 118, but had reached 119",
             "the vote of term 1 is lost",
             "the log's mvote: a record fails its checksum",
@@ -226,7 +226,7 @@ fn log_is_checked_against_the_state() {
             "the log ends with entry 3, but had reached 5",
             "the end of the log is lost",
             "the vote of term 2 is lost",
-            "the log begins behind entry 7, but the state ends with entry 2",
+            "the log begins after entry 7, but the state ends with entry 2",
         ]
     "#]]
     .assert_debug_eq(&told);

@@ -2,8 +2,8 @@
 //!
 //! openraft answers a heartbeat only after all accepted entries are on disk. During a large write the
 //! leader would therefore miss its quorum and lose its term. When openraft takes longer than
-//! [`RAFT_ANSWER_TIMEOUT`], this module acknowledges the leader instead. That is safe while the vote on disk is
-//! for this leader: a follower persists a new vote before it follows anyone else.
+//! [`RAFT_ANSWER_TIMEOUT`], this module acknowledges the leader instead. That is safe while the vote on
+//! disk is for this leader: a follower persists a new vote before it follows anyone else.
 
 use std::time::Duration;
 

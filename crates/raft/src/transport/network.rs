@@ -287,7 +287,7 @@ async fn call_with_timeout<T>(
 ) -> Result<T, RpcError> {
     match tokio::time::timeout(option.hard_ttl(), call).await {
         Ok(answer) => answer.map_err(rpc_error),
-        Err(_) => Err(RPCError::Network(NetworkError::from_string("no answer in time"))),
+        Err(_) => Err(RPCError::Network(NetworkError::from_string("request timed out"))),
     }
 }
 

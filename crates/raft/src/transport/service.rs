@@ -117,13 +117,13 @@ impl v1::raft_server::Raft for RaftRpc {
     ) -> Result<Response<v1::InstallSnapshotResponse>, Status> {
         let mut chunks = request.into_inner();
         let Some(Part::Header(header)) = next_part(&mut chunks).await? else {
-            return Err(Status::invalid_argument("a snapshot starts with its header"));
+            return Err(Status::invalid_argument("snapshot must start with a header"));
         };
         self.0.admit(header.envelope.as_ref())?;
         let mut reader = SnapshotReader::default();
         while let Some(part) = next_part(&mut chunks).await? {
             let Part::Data(data) = part else {
-                return Err(Status::invalid_argument("a snapshot has one header"));
+                return Err(Status::invalid_argument("snapshot has more than one header"));
             };
             reader.add(&data).map_err(|error| Status::data_loss(error.to_string()))?;
         }

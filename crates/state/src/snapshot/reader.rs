@@ -34,7 +34,7 @@ impl SnapshotReader {
         self.buffer.extend_from_slice(piece);
         while let Some(body) = self.next_body()? {
             let record = wire::Frame::decode(body)?.record;
-            self.take(record.ok_or(SnapshotError::Malformed("an unknown record"))?)?;
+            self.take(record.ok_or(SnapshotError::Malformed("unknown record type"))?)?;
         }
         Ok(())
     }
@@ -44,8 +44,8 @@ impl SnapshotReader {
     /// # Errors
     /// If the end is missing, or the objects do not match the hash.
     pub fn finish(mut self) -> Result<State, SnapshotError> {
-        let head = self.head.ok_or(SnapshotError::Malformed("it has no head"))?;
-        let end = self.end.ok_or(SnapshotError::Malformed("it ends early"))?;
+        let head = self.head.ok_or(SnapshotError::Malformed("missing head record"))?;
+        let end = self.end.ok_or(SnapshotError::Malformed("missing end record"))?;
         if (end.objects, end.events) != (self.objects, self.events) {
             return Err(SnapshotError::Malformed("records are missing"));
         }
@@ -56,7 +56,7 @@ impl SnapshotReader {
 
     fn next_body(&mut self) -> Result<Option<Bytes>, SnapshotError> {
         if self.end.is_some() && !self.buffer.is_empty() {
-            return Err(SnapshotError::Malformed("there are bytes behind its end"));
+            return Err(SnapshotError::Malformed("trailing bytes after the end record"));
         }
         if self.buffer.len() < FRAME_HEADER_BYTES {
             return Ok(None);
@@ -82,8 +82,8 @@ impl SnapshotReader {
     fn take(&mut self, record: Record) -> Result<(), SnapshotError> {
         match (record, self.head.is_some()) {
             (Record::Head(head), false) => self.take_head(head),
-            (Record::Head(_), true) => Err(SnapshotError::Malformed("it has two heads")),
-            (_, false) => Err(SnapshotError::Malformed("it does not start with its head")),
+            (Record::Head(_), true) => Err(SnapshotError::Malformed("duplicate head record")),
+            (_, false) => Err(SnapshotError::Malformed("the first record is not the head")),
             (Record::Ring(ring), true) => {
                 let resource: Arc<str> = ring.resource.into();
                 self.ring = Some(resource.clone());
@@ -101,7 +101,7 @@ impl SnapshotReader {
 
     fn take_head(&mut self, head: wire::Head) -> Result<(), SnapshotError> {
         if head.magic != MAGIC {
-            return Err(SnapshotError::Malformed("it is no snapshot"));
+            return Err(SnapshotError::Malformed("wrong magic number"));
         }
         if head.format > FORMAT {
             return Err(SnapshotError::Newer { found: head.format });
@@ -119,7 +119,7 @@ impl SnapshotReader {
             0 => EventKind::Added,
             1 => EventKind::Modified,
             2 => EventKind::Deleted,
-            _ => return Err(SnapshotError::Malformed("an unknown kind of event")),
+            _ => return Err(SnapshotError::Malformed("unknown event kind")),
         };
         let key = Key { resource, namespace: event.namespace.into(), name: event.name.into() };
         let known = self.received.get(&key);

@@ -91,13 +91,14 @@ async fn token_does_not_permit_another_hosts_name() {
     let refused = other.join(&master, &token, "n1", "").await.expect_err("it is taken");
     assert_eq!(
         refused,
-        "AlreadyExists: node \"n1\" is in the cluster already, with another key: if its host was installed anew, \
-         delete the Node (`xctl delete node n1`) and let it join again; else give this host another name"
+        "AlreadyExists: node \"n1\" is in the cluster already, with another key: if its host was installed \
+         anew, delete the Node (`xctl delete node n1`) and let it join again; else give this host another \
+         name"
     );
     host.join(&master, &token, "n1", "").await.expect("the same host, whose answer was lost");
     host.renew(&master, &first).await.expect("renewed");
     let other_key = other.renew(&master, &first).await.expect_err("another key");
-    assert!(other_key.starts_with("InvalidArgument: node \"n1\": a certificate is renewed for its own key"));
+    assert!(other_key.starts_with("InvalidArgument: node \"n1\": renewal cannot change the key"));
 
     // The name is forgotten with the Node, and given anew.
     let admin = RequestContext::internal("test");
@@ -163,7 +164,7 @@ async fn tokens_are_counted_listed_and_deleted() {
         host.join(&master, &once, "n1", "").await.expect("the first, also when it asks again");
     }
     let spent = other.join(&master, &once, "n2", "").await.expect_err("the second");
-    assert!(spent.starts_with("Unauthenticated: the token was used as often as it may be"), "{spent}");
+    assert!(spent.starts_with("Unauthenticated: the token has no uses left"), "{spent}");
     other.join(&master, &many, "n2", "").await.expect("any number");
 
     let admin = || Some(master.certificate("xebec-admin", "system:masters"));
@@ -186,7 +187,7 @@ async fn tokens_are_counted_listed_and_deleted() {
     let again = remove(admin(), &id(&many)).await.expect_err("gone");
     assert!(again.starts_with("NotFound: there is no join token"), "{again}");
     let late = Host::new().join(&master, &many, "n3", "").await.expect_err("taken back");
-    assert!(late.starts_with("Unauthenticated: the token is not known here"), "{late}");
+    assert!(late.starts_with("Unauthenticated: the token is unknown"), "{late}");
     drop(service);
     master.stop().await;
 }

@@ -48,8 +48,8 @@ pub(crate) fn is_new_member(members: &[MemberStatus], id: u64, joining: &Member)
     }
     let name = &member.name;
     Err(format!(
-        "a master named {name:?} is a member already: take it out first (`xctl cluster remove-master {name}`), \
-         or choose another name"
+        "a master named {name:?} is already a member: remove it first (`xctl cluster remove-master \
+         {name}`), or choose another name"
     ))
 }
 
@@ -73,8 +73,8 @@ pub(crate) fn check_removal(
     let mut silent: Vec<&str> = away.iter().map(|member| member.member.name.as_str()).collect();
     silent.sort_unstable();
     Err(format!(
-        "the masters that would be left had no majority, and nothing could be written any more: no answer from {}; \
-         start what does not answer, or take it out first",
+        "the remaining masters would have no majority, which would block all writes: no answer from {}; \
+         start or remove the unreachable masters first",
         silent.join(", ")
     ))
 }
@@ -110,7 +110,7 @@ mod tests {
             ("another address", 2, moved),
         ] {
             let refused = is_new_member(&members, id, &twin).expect_err(why);
-            assert!(refused.contains("is a member already: take it out first"), "{why}: {refused}");
+            assert!(refused.contains("is already a member: remove it first"), "{why}: {refused}");
         }
     }
 
@@ -123,8 +123,8 @@ mod tests {
         assert_eq!(check_removal(&three, &all, 2), Ok(()));
         assert_eq!(
             check_removal(&three, &without_2, 3).expect_err("one of two would be left"),
-            "the masters that would be left had no majority, and nothing could be written any more: no answer \
-             from m2; start what does not answer, or take it out first"
+            "the remaining masters would have no majority, which would block all writes: no answer \
+             from m2; start or remove the unreachable masters first"
         );
         // Who has no vote does not count.
         let learning = [member(1, true), member(2, false)];

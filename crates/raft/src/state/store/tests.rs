@@ -105,5 +105,5 @@ fn writer_panic_is_reported_to_callers() {
     let store = StateStore { shared, thread: Some(thread) };
     store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
     let why = store.wait_written().expect_err("nothing was written").to_string();
-    assert_eq!(why, "the state's files make no sense to sled");
+    assert_eq!(why, "sled panicked while writing the state");
 }

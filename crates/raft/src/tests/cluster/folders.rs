@@ -91,7 +91,7 @@ async fn full_disk_is_reported_and_keeps_its_data() {
             full += 1;
             let start = "the data folder cannot be used: DIR/m1";
             assert!(told.starts_with(start) && told.contains("the disk mounted at DIR is full: "), "{told}");
-            assert!(told.ends_with("KiB more are needed: make room there, and start again"), "{told}");
+            assert!(told.ends_with("KiB more are needed: free up space and restart"), "{told}");
         }
         fs::remove_file(ballast).expect("there");
         is_whole(disk.0.path()).await;
@@ -120,9 +120,9 @@ async fn inaccessible_folder_is_not_reported_as_damaged() {
     let locked = refusal(dir).await.expect("refused");
     running.stop().await;
     expect_test::expect![[r#"
-        the data folder cannot be used: DIR/m1/log/db: Read-only file system (os error 30): its disk is mounted read-only, perhaps since it failed: see `dmesg`, mount it for writing, and start again
-        the data folder cannot be used: DIR/m1/log/db: Input/output error (os error 5): its disk fails: see `dmesg`, and keep the folder: its data may be whole
-        the data folder cannot be used: DIR/m1: another process has it open, such as a master that still runs: stop that one, and start again"#]].assert_eq(&[read_only, failing, locked].join("\n"));
+        the data folder cannot be used: DIR/m1/log/db: Read-only file system (os error 30): the disk is read-only, possibly after a failure: check `dmesg`, remount it read-write and restart
+        the data folder cannot be used: DIR/m1/log/db: Input/output error (os error 5): the disk is failing: check `dmesg`, and keep the folder because its data may be intact
+        the data folder cannot be used: DIR/m1: locked by another process, such as a running master: stop that process and restart"#]].assert_eq(&[read_only, failing, locked].join("\n"));
     is_whole(dir).await;
 }
 
@@ -132,10 +132,10 @@ fn io_errors_include_advice() {
     let told = errors
         .map(|code| describe_io_error(Path::new("/nowhere/log"), &std::io::Error::from_raw_os_error(code)));
     expect_test::expect![[r#"
-        /nowhere/log: Permission denied (os error 13): let the user that the master runs as read and write it, and start again
-        /nowhere/log: Too many open files (os error 24): raise the limit of open files (`LimitNOFILE` of a service, `ulimit -n`), and start again
-        /nowhere/log: Disk quota exceeded (os error 122): its disk, or this user's share of it, has no room: see `df`, `df -i` and `quota`, and start again
-        /nowhere/log: Resource temporarily unavailable (os error 11): the host is short of processes or memory: raise the limits (`TasksMax`, `MemoryMax` of a service), and start again
-        /nowhere/log: Invalid argument (os error 22): mend the cause, and start again: nothing says that the data are damaged
+        /nowhere/log: Permission denied (os error 13): grant the master's user read and write access and restart
+        /nowhere/log: Too many open files (os error 24): raise the limit of open files (`LimitNOFILE` of a service, `ulimit -n`) and restart
+        /nowhere/log: Disk quota exceeded (os error 122): the disk or the user's quota is full: check `df`, `df -i` and `quota`, then restart
+        /nowhere/log: Resource temporarily unavailable (os error 11): the host is out of processes or memory: raise the limits (`TasksMax`, `MemoryMax` of a service) and restart
+        /nowhere/log: Invalid argument (os error 22): fix the cause and restart; there is no sign of damaged data
         /nowhere/log: No such file or directory (os error 2)"#]].assert_eq(&told.join("\n"));
 }

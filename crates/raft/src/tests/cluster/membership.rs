@@ -86,11 +86,11 @@ async fn second_bootstrap_and_removal_of_the_last_voter_are_refused() {
     alone.node.bootstrap(alone.member.clone()).await.expect("one cluster");
     leader_of(std::slice::from_ref(&alone)).await;
     let again = alone.node.bootstrap(alone.member.clone()).await.expect_err("refused").to_string();
-    assert!(again.starts_with("no new cluster can be made here: "), "{again}");
+    assert!(again.starts_with("cannot bootstrap a cluster: "), "{again}");
     let last = alone.node.remove(1).await.expect_err("refused").to_string();
     assert!(last.starts_with("the membership was not changed: "), "{last}");
     let nobody = alone.node.transfer(None).await.expect_err("refused").to_string();
-    assert_eq!(nobody, "there is no other voter to lead");
+    assert_eq!(nobody, "cannot transfer leadership: there is no other voter");
     let unknown = alone.node.promote(77).await.expect_err("refused");
     assert!(matches!(unknown, ProposeError::Refused(_)), "{unknown}");
     alone.node.propose(&create("still", 10)).await.expect("nothing changed");
@@ -113,11 +113,11 @@ async fn unreachable_learner_gets_no_vote() {
     let refused = alone.node.promote(2).await.expect_err("refused");
     assert_eq!(
         refused.to_string(),
-        "the member 2 gets no vote: it does not answer, or has not caught up with the log"
+        "cannot promote member 2: it is unreachable or has not caught up with the log"
     );
     // It can never lead either: waiting for it would end all writes.
     let refused = alone.node.transfer(Some(2)).await.expect_err("refused");
-    assert_eq!(refused.to_string(), "who has no vote cannot lead");
+    assert_eq!(refused.to_string(), "cannot transfer leadership to a non-voter");
     alone.node.transfer(Some(1)).await.expect("it leads already");
     alone.node.propose(&create("still", 10)).await.expect("one is a majority of one");
     alone.stop().await;

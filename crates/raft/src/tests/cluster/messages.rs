@@ -42,8 +42,8 @@ async fn messages_without_their_parts_are_refused() {
     let told = statuses.map(|status| format!("{:?}: {}", status.code(), status.message()));
     expect_test::expect![[r#"
         InvalidArgument: envelope: missing
-        InvalidArgument: a damaged Raft message: no vote
-        InvalidArgument: a damaged Raft message: no vote
+        InvalidArgument: invalid Raft message: missing vote
+        InvalidArgument: invalid Raft message: missing vote
         InvalidArgument: envelope: missing
         InvalidArgument: envelope: missing
         InvalidArgument: change: missing"#]]
@@ -102,13 +102,13 @@ async fn invalid_snapshot_is_refused() {
         told.push(format!("{:?}: {}", refused.code(), refused.message()));
     }
     expect_test::expect![[r#"
-        InvalidArgument: a snapshot starts with its header
-        InvalidArgument: a snapshot starts with its header
-        DataLoss: a damaged snapshot: it has no head
-        InvalidArgument: a snapshot has one header
-        DataLoss: a damaged snapshot: it ends early
-        DataLoss: a damaged snapshot: a record is too large
-        InvalidArgument: a damaged Raft message: no vote"#]]
+        InvalidArgument: snapshot must start with a header
+        InvalidArgument: snapshot must start with a header
+        DataLoss: invalid snapshot: missing head record
+        InvalidArgument: snapshot has more than one header
+        DataLoss: invalid snapshot: missing end record
+        DataLoss: invalid snapshot: a record is too large
+        InvalidArgument: invalid Raft message: missing vote"#]]
     .assert_eq(&told.join("\n"));
     assert_eq!(one.node.state().revision(), 0);
     one.stop().await;

@@ -101,7 +101,7 @@ async fn oversized_transaction_is_refused() {
     let large = create("large", crate::MAX_TRANSACTION_BYTES);
     for running in &all {
         let refused = running.node.propose(&large).await.expect_err("refused").to_string();
-        assert!(refused.ends_with("16777216 are allowed"), "{refused}");
+        assert!(refused.ends_with("exceeds the limit of 16777216"), "{refused}");
     }
     let largest = create("largest", crate::MAX_TRANSACTION_BYTES - 200);
     all[0].node.propose(&largest).await.expect("just fits");

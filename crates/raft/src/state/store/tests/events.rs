@@ -107,7 +107,7 @@ fn stale_events_of_an_older_version_are_ignored() {
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "a", "1".into());
     drop(store);
-    // It writes the state's own record anew, without what it does not know.
+    // It writes the state record anew, without what it does not know.
     without_events_floor(dir.path());
     let (store, mut again) = open(dir.path());
     assert_eq!(again.state.events_after("pods", 0), Err(Compacted { floor: 1 }), "as that version has it");
