@@ -19,7 +19,7 @@ use crate::bootstrap;
 use crate::config::Config;
 use crate::error::MasterError;
 use crate::pki::{
-    CertificatePurpose, PkiFiles, ServingCertificate, certificate_der, key_and_csr, write_private,
+    CertificatePurpose, PkiFiles, ServingCertificate, certificate_der, generate_key_and_csr, write_private,
 };
 use crate::ports::listen;
 
@@ -55,12 +55,12 @@ pub async fn write_kubeconfig(config: &Config, to: Option<&Path>) -> Result<Path
     let files = PkiFiles::open(&config.data_dir)?;
     let ca = files.read_text("ca.crt")?;
     let mut client = HostClient::new(connect_to_local_master(config, &files, &ca).await?);
-    let (key, csr) = key_and_csr()?;
-    let (me, cluster_id) = (identity.raft_id, identity.cluster_id);
-    let envelope = Some(v1::Envelope { cluster_id, from: me, to: me });
-    let answer = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
-    let answer = answer.map_err(|status| issue_error(config, status.message()))?.into_inner();
-    let text = kubeconfig::admin(&answer.client_addresses, &ca, &answer.certificate, &key);
+    let (key, csr) = generate_key_and_csr()?;
+    let (own_id, cluster_id) = (identity.raft_id, identity.cluster_id);
+    let envelope = Some(v1::Envelope { cluster_id, from: own_id, to: own_id });
+    let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
+    let response = response.map_err(|status| issue_error(config, status.message()))?.into_inner();
+    let text = kubeconfig::render(&response.client_addresses, &ca, &response.certificate, &key);
     let path = to.map_or_else(|| kubeconfig_path(config), Path::to_owned);
     store_kubeconfig(&path, &text)?;
     Ok(path)
@@ -110,8 +110,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kubeconfig_may_lie_in_a_folder_that_is_not_there_yet() {
-        let root = tempfile::tempdir().expect("a folder");
+    fn missing_kubeconfig_folder_is_created() {
+        let root = tempfile::tempdir().expect("temporary folder");
         let path = root.path().join("etc/xebec/admin.kubeconfig");
         store_kubeconfig(&path, "apiVersion: v1\n").expect("written");
         assert_eq!(std::fs::read_to_string(&path).expect("a file"), "apiVersion: v1\n");

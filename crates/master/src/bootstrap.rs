@@ -9,7 +9,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::text_file;
 use xebec_raft::identity::Identity;
-use xebec_raft::{Member, Node, NodeOptions, RaftTimings};
+use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftTimings};
 use xebec_rpc::pinned::OTHER_CLUSTER;
 use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
@@ -18,7 +18,8 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use crate::config::Config;
 use crate::error::MasterError;
 use crate::pki::{
-    CertificateAuthority, CertificatePurpose, ClusterKeys, PkiFiles, SealingKey, key_and_csr, private_folder,
+    CertificateAuthority, CertificatePurpose, ClusterKeys, PkiFiles, SealingKey, create_private_folder,
+    generate_key_and_csr,
 };
 use crate::tokens::JoinToken;
 
@@ -34,7 +35,7 @@ pub(crate) struct BootstrappedMaster {
     /// Its own id and its cluster's id.
     pub identity: Identity,
     /// Decrypts the cluster's keys in the store.
-    pub seal: SealingKey,
+    pub cipher: SealingKey,
     /// Its certificates and keys.
     pub files: PkiFiles,
     /// How it became a member.
@@ -60,22 +61,22 @@ pub(crate) async fn prepare_membership(
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
     let dir = &config.data_dir;
-    private_folder(dir)?;
+    create_private_folder(dir)?;
     let files = PkiFiles::open(dir)?;
     if let Some(identity) = Identity::load(dir, &config.name)? {
         if identity.removed {
             return Err(removed_error(config));
         }
-        let seal = files.read("sealing.key").and_then(|key| SealingKey::new(&key));
-        let seal = seal.map_err(|error| damaged_file_error(config, "sealing.key", error))?;
-        return Ok(BootstrappedMaster { identity, seal, files, origin: MembershipOrigin::Member });
+        let cipher = files.read("sealing.key").and_then(|key| SealingKey::new(&key));
+        let cipher = cipher.map_err(|error| damaged_file_error(config, "sealing.key", error))?;
+        return Ok(BootstrappedMaster { identity, cipher, files, origin: MembershipOrigin::Member });
     }
-    let cut_short = set_aside_leftovers(dir)?;
+    let was_interrupted = set_aside_leftovers(dir)?;
     if config.bootstrap {
-        return match existing_cluster::find_existing_cluster(config, cut_short).await {
+        return match existing_cluster::find_existing_cluster(config, was_interrupted).await {
             None => create_cluster(config, files, now),
             Some(_) if existing_cluster::can_join_existing(config) => join_cluster(config, files).await,
-            Some(trace) => Err(existing_cluster::second_cluster_error(config, &trace)),
+            Some(evidence) => Err(existing_cluster::second_cluster_error(config, &evidence)),
         };
     }
     if config.join.is_empty() {
@@ -89,12 +90,12 @@ pub(crate) async fn prepare_membership(
 /// Records in the data folder that this master was removed, so that the next start fails without
 /// asking others. Returns the error to exit with.
 pub(crate) fn record_removal(config: &Config) -> MasterError {
-    let keep = |mut identity: Identity| {
+    let mark_removed = |mut identity: Identity| {
         identity.removed = true;
         identity.store(&config.data_dir)
     };
     let known = Identity::load(&config.data_dir, &config.name);
-    if let Err(error) = known.and_then(|identity| identity.map_or(Ok(()), keep)) {
+    if let Err(error) = known.and_then(|identity| identity.map_or(Ok(()), mark_removed)) {
         tracing::warn!(%error, "failed to record the removal of this master");
     }
     removed_error(config)
@@ -119,17 +120,21 @@ pub(crate) fn removed_error(config: &Config) -> MasterError {
 /// Moves databases without an identity aside: they belong to an interrupted first start. Returns
 /// whether there were any.
 fn set_aside_leftovers(dir: &Path) -> Result<bool, MasterError> {
-    let mut any = false;
+    let mut found_any = false;
     for name in ["log", "state"] {
         let path = dir.join(name);
         if path.exists() {
             let aside = dir.join(format!("{name}.aside-{}", std::process::id()));
-            tracing::warn!(path = %path.display(), aside = %aside.display(), "moving aside a database without an identity");
+            tracing::warn!(
+                path = %path.display(),
+                aside = %aside.display(),
+                "moving aside a database without an identity"
+            );
             std::fs::rename(&path, &aside).map_err(|source| MasterError::Io { path, source })?;
-            any = true;
+            found_any = true;
         }
     }
-    Ok(any)
+    Ok(found_any)
 }
 
 fn create_cluster(
@@ -152,7 +157,7 @@ fn create_cluster(
     let identity = Identity::new(random_id(), &cluster_id);
     Ok(BootstrappedMaster {
         identity,
-        seal: SealingKey::new(&sealing_key)?,
+        cipher: SealingKey::new(&sealing_key)?,
         files,
         origin: MembershipOrigin::Founder(keys),
     })
@@ -168,8 +173,8 @@ async fn join_cluster(config: &Config, files: PkiFiles) -> Result<BootstrappedMa
     let token = text_file::decode(bytes).map_err(|error| error.to_string());
     let token = token.and_then(|text| JoinToken::parse(&text));
     let token = token.map_err(|why| MasterError::Join(format!("{}: {why}", path.display())))?;
-    let (serving_key, serving_csr) = key_and_csr()?;
-    let (peer_key, peer_csr) = key_and_csr()?;
+    let (serving_key, serving_csr) = generate_key_and_csr()?;
+    let (peer_key, peer_csr) = generate_key_and_csr()?;
     let raft_id = random_id();
     let request = v1::JoinMasterRequest {
         token: token.to_string(),
@@ -181,20 +186,20 @@ async fn join_cluster(config: &Config, files: PkiFiles) -> Result<BootstrappedMa
         peer_csr,
         feature_level: FEATURE_LEVEL,
     };
-    let answer = request_join(&config.join, &token.ca_hash, request).await?;
-    if xebec_rpc::pinned::hash(&crate::pki::certificate_der(&answer.ca_certificate)?) != token.ca_hash {
+    let response = request_join(&config.join, &token.ca_hash, request).await?;
+    if xebec_rpc::pinned::hash(&crate::pki::certificate_der(&response.ca_certificate)?) != token.ca_hash {
         return Err(MasterError::Join("the CA in the response does not match the token".into()));
     }
-    files.write("sealing.key", &answer.sealing_key)?;
-    files.write("ca.crt", &answer.ca_certificate)?;
+    files.write("sealing.key", &response.sealing_key)?;
+    files.write("ca.crt", &response.ca_certificate)?;
     files.write("serving.key", serving_key)?;
-    files.write("serving.crt", &answer.serving_certificate)?;
+    files.write("serving.crt", &response.serving_certificate)?;
     files.write("peer.key", peer_key)?;
-    files.write("peer.crt", &answer.peer_certificate)?;
-    let identity = Identity::new(raft_id, &answer.cluster_id);
+    files.write("peer.crt", &response.peer_certificate)?;
+    let identity = Identity::new(raft_id, &response.cluster_id);
     Ok(BootstrappedMaster {
         identity,
-        seal: SealingKey::new(&answer.sealing_key)?,
+        cipher: SealingKey::new(&response.sealing_key)?,
         files,
         origin: MembershipOrigin::Joiner,
     })
@@ -207,14 +212,14 @@ async fn request_join(
     request: v1::JoinMasterRequest,
 ) -> Result<v1::JoinMasterResponse, MasterError> {
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
-    let mut last = String::new();
+    let mut last_error = String::new();
     while tokio::time::Instant::now() < deadline {
         for address in addresses {
             let channel = match xebec_rpc::pinned::connect(address, ca_hash).await {
                 Ok(channel) => channel,
                 Err(error) => {
-                    last = format!("{address}: {}", xebec_rpc::error::with_causes(&error));
-                    if last.contains(OTHER_CLUSTER) {
+                    last_error = format!("{address}: {}", xebec_rpc::error::with_causes(&error));
+                    if last_error.contains(OTHER_CLUSTER) {
                         return Err(MasterError::Join(format!("{address}: {OTHER_CLUSTER}")));
                     }
                     continue;
@@ -222,17 +227,17 @@ async fn request_join(
             };
             let mut client = ClusterClient::new(channel);
             match tokio::time::timeout(JOIN_ANSWER_TIMEOUT, client.join_master(request.clone())).await {
-                Ok(Ok(answer)) => return Ok(answer.into_inner()),
+                Ok(Ok(response)) => return Ok(response.into_inner()),
                 Ok(Err(status)) if is_retryable(status.code()) => {
-                    last = format!("{address}: {}", status.message());
+                    last_error = format!("{address}: {}", status.message());
                 }
                 Ok(Err(status)) => return Err(MasterError::Join(format!("{address}: {}", status.message()))),
-                Err(_) => last = format!("{address}: no answer within {JOIN_ANSWER_TIMEOUT:?}"),
+                Err(_) => last_error = format!("{address}: no answer within {JOIN_ANSWER_TIMEOUT:?}"),
             }
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    Err(MasterError::Join(format!("no master answered within {JOIN_TIMEOUT:?}: {last}")))
+    Err(MasterError::Join(format!("no master answered within {JOIN_TIMEOUT:?}: {last_error}")))
 }
 
 /// Whether to repeat the request: there is no leader, the outcome is unknown, or another membership
@@ -245,7 +250,7 @@ fn is_retryable(code: tonic::Code) -> bool {
 #[must_use]
 pub(crate) fn port_certificate_purposes(config: &Config) -> (CertificatePurpose, CertificatePurpose) {
     let host = |address: &str| {
-        address.parse::<std::net::SocketAddr>().map(|a| a.ip().to_string()).unwrap_or_default()
+        address.parse::<std::net::SocketAddr>().map(|address| address.ip().to_string()).unwrap_or_default()
     };
     let [first, second] = config.service_prefix().unwrap_or([10, 43]);
     let mut names =
@@ -273,8 +278,8 @@ pub(crate) async fn start_node(
     config: &Config,
     membership: &BootstrappedMaster,
     peer_tls: Connector,
-) -> Result<Node, MasterError> {
-    let options = NodeOptions {
+) -> Result<RaftNode, MasterError> {
+    let options = RaftNodeOptions {
         dir: config.data_dir.clone(),
         cluster_id: membership.identity.cluster_id.clone(),
         raft_id: membership.identity.raft_id,
@@ -283,7 +288,7 @@ pub(crate) async fn start_node(
         timings: RaftTimings::default(),
         expect_log: matches!(membership.origin, MembershipOrigin::Member),
     };
-    Ok(Node::start(options).await?)
+    Ok(RaftNode::start(options).await?)
 }
 
 /// The name and addresses of this master.
@@ -301,9 +306,13 @@ pub(crate) fn member_from_config(config: &Config) -> Member {
 ///
 /// # Errors
 /// [`MasterError::Propose`].
-pub(crate) async fn update_own_address(config: &Config, node: &Node, me: u64) -> Result<(), MasterError> {
+pub(crate) async fn update_own_address(
+    config: &Config,
+    node: &RaftNode,
+    own_id: u64,
+) -> Result<(), MasterError> {
     let members = node.members();
-    let known = members.iter().find(|known| known.raft_id == me);
+    let known = members.iter().find(|known| known.raft_id == own_id);
     let Some(why) = known.and_then(|known| address_mismatch(config, &known.member)) else { return Ok(()) };
     if members.len() > 1 {
         tracing::error!("{why}");

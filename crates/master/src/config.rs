@@ -113,7 +113,7 @@ impl Config {
             ));
         }
         let found = &self.cluster.pod_cidr;
-        match self.pods_share_addresses_with_services() {
+        match self.pod_cidr_overlaps_service_cidr() {
             None => Err(format!("cluster.pod_cidr = {found:?}: expected a CIDR, such as \"10.42.0.0/16\"")),
             Some(true) => Err(format!(
                 "cluster.pod_cidr = {found:?} overlaps cluster.service_cidr = {:?}: choose another range",
@@ -124,7 +124,7 @@ impl Config {
     }
 
     /// `None` if either range is invalid.
-    fn pods_share_addresses_with_services(&self) -> Option<bool> {
+    fn pod_cidr_overlaps_service_cidr(&self) -> Option<bool> {
         let [first, second] = self.service_prefix()?;
         let (address, length) = self.cluster.pod_cidr.split_once('/')?;
         let pods = u32::from(address.parse::<std::net::Ipv4Addr>().ok()?);
@@ -169,22 +169,22 @@ fn environment(name: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    const GOOD: &str = "name = \"m1\"\ndata_dir = \"${BASE}/m1\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\n";
+    const VALID: &str = "name = \"m1\"\ndata_dir = \"${BASE}/m1\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\n";
 
     fn parse(text: &str) -> Result<Config, String> {
         Config::parse(text, &|name| (name == "BASE").then(|| "/data".to_owned()))
     }
 
     #[test]
-    fn the_environment_is_filled_in() {
-        assert_eq!(parse(GOOD).expect("good").data_dir, Path::new("/data/m1"));
-        let error = parse(&GOOD.replace("BASE", "NOWHERE")).expect_err("not set");
+    fn variables_are_expanded() {
+        assert_eq!(parse(VALID).expect("valid").data_dir, Path::new("/data/m1"));
+        let error = parse(&VALID.replace("BASE", "NOWHERE")).expect_err("not set");
         assert_eq!(error, "${NOWHERE}: the environment has no NOWHERE");
     }
 
     #[test]
-    fn mistakes_are_named() {
-        for (change, wanted) in [
+    fn errors_name_the_invalid_field() {
+        for (change, expected) in [
             ("boostrap = true", "unknown field `boostrap`"),
             ("[cluster]\nservice_cidr = \"10.43.0.0/24\"", "cluster.service_cidr"),
             ("[cluster]\npod_cidr = \"10.42.0.0\"", "cluster.pod_cidr"),
@@ -195,25 +195,25 @@ mod tests {
             ("[cluster]\npod_cidr = \"10.0.0.0/8\"", "overlaps cluster.service_cidr"),
             ("[cluster]\nservice_cidr = \"10.42.0.0/16\"", "overlaps cluster.service_cidr"),
         ] {
-            let error = parse(&format!("{GOOD}{change}\n")).expect_err(change);
-            assert!(error.contains(wanted), "{error}");
+            let error = parse(&format!("{VALID}{change}\n")).expect_err(change);
+            assert!(error.contains(expected), "{error}");
         }
-        let error = parse(&GOOD.replace("10.0.0.1:6443", "here")).expect_err("no address");
+        let error = parse(&VALID.replace("10.0.0.1:6443", "here")).expect_err("invalid address");
         assert!(error.starts_with("client_address = \"here\""), "{error}");
     }
 
     #[test]
     fn cluster_settings_are_parsed() {
         let text = "[cluster]\nexternal_ip_ranges = []\n[cluster.pod_security]\nenforce = \"baseline\"\n";
-        let config = parse(&format!("{GOOD}{text}")).expect("good");
+        let config = parse(&format!("{VALID}{text}")).expect("valid");
         assert_eq!(config.external_ip_ranges(), Ok(Some(Vec::new())));
         let levels = PodSecurityDefaults { enforce: "baseline".to_owned(), ..PodSecurityDefaults::default() };
         assert_eq!(config.cluster.pod_security, levels);
-        assert_eq!(parse(GOOD).expect("good").external_ip_ranges(), Ok(None));
+        assert_eq!(parse(VALID).expect("valid").external_ip_ranges(), Ok(None));
     }
 
     #[test]
-    fn every_topologys_masters_parse() {
+    fn example_configurations_parse() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster-configs");
         let lookup = |name: &str| match name {
             "XEBEC_DEMO_DIR" => Some("/demo".to_owned()),
@@ -226,7 +226,7 @@ mod tests {
             for file in std::fs::read_dir(topology.path()).expect("files") {
                 let path = file.expect("a file").path();
                 let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
-                assert!(name.starts_with(['m', 'n']), "{}: a master or a node?", path.display());
+                assert!(name.starts_with(['m', 'n']), "{}: neither a master nor a node", path.display());
                 if name.starts_with('n') {
                     continue;
                 }
@@ -241,8 +241,8 @@ mod tests {
         assert_eq!(masters, ["single/m1", "three-masters/m1", "three-masters/m2", "three-masters/m3"]);
     }
     #[test]
-    fn a_file_may_be_saved_by_any_editor() {
-        let folder = tempfile::tempdir().expect("a folder");
+    fn common_encodings_and_line_endings_are_accepted() {
+        let folder = tempfile::tempdir().expect("temporary folder");
         let path = folder.path().join("config.toml");
         let text = "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\nbootstrap = true\n";
         let load = |bytes: Vec<u8>| {
@@ -250,7 +250,7 @@ mod tests {
             Config::load(&path)
                 .map_err(|error| error.to_string().replace(&path.display().to_string(), "config.toml"))
         };
-        let clean = load(text.into()).expect("good");
+        let clean = load(text.into()).expect("valid");
         let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
         let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [
@@ -262,13 +262,13 @@ mod tests {
             assert_eq!(load(bytes), Ok(clean.clone()));
         }
         let quotes = text.replacen("\"m1\"", "“m1”", 1);
-        let told = load(quotes.into()).expect_err("typographic quotes");
-        assert!(told.starts_with("config.toml: line 1 (name = “m1”): "), "{told}");
-        assert!(told.ends_with("it has a typographic quote “ (U+201C): write \""), "{told}");
-        let told = load([b"# Gr\xfc\xdfe\n", text.as_bytes()].concat()).expect_err("a code page");
+        let error = load(quotes.into()).expect_err("typographic quotes");
+        assert!(error.starts_with("config.toml: line 1 (name = “m1”): "), "{error}");
+        assert!(error.ends_with("it has a typographic quote “ (U+201C): write \""), "{error}");
+        let error = load([b"# Gr\xfc\xdfe\n", text.as_bytes()].concat()).expect_err("a code page");
         assert!(
-            told.starts_with("config.toml: line 1 is not UTF-8 (byte 0xfc): save the file as UTF-8"),
-            "{told}"
+            error.starts_with("config.toml: line 1 is not UTF-8 (byte 0xfc): save the file as UTF-8"),
+            "{error}"
         );
     }
 }

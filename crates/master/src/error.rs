@@ -19,7 +19,7 @@ pub enum MasterError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
@@ -30,7 +30,7 @@ pub enum MasterError {
         field: &'static str,
         /// Its value.
         address: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },

@@ -5,7 +5,7 @@
 //! old leader, even while its loops are still stopping.
 //!
 //! ```text
-//! applied state ─► feed (what changed) ─► index ─► keys ─► work queue ─► reconcile
+//! applied state ─► state changes ───────► index ─► keys ─► work queue ─► reconcile
 //!        ▲                                                                  │ plan
 //!        └──────────────── API server, fenced by the term ◄─ execute ◄──────┘
 //! ```
@@ -42,10 +42,10 @@ use crate::master::MasterContext;
 /// The delay before the loops restart after a failure.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
-/// When a node was last heard of.
+/// When a node was last heard from.
 pub(crate) type LastSeen = Arc<dyn Fn(&str) -> Option<Timestamp> + Send + Sync>;
 /// The client addresses of the masters, `host:port`, in a stable order.
-pub(crate) type Masters = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
+pub(crate) type MasterAddresses = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
 
 /// What the leader's loops work with.
 pub(crate) struct LeaderContext {
@@ -55,12 +55,12 @@ pub(crate) struct LeaderContext {
     pub(crate) settings: ClusterSettings,
     /// The clock.
     pub(crate) clock: Arc<dyn Clock>,
-    /// When each node was last heard of.
+    /// When each node was last heard from.
     pub(crate) last_seen: LastSeen,
     /// The addresses of the masters.
-    pub(crate) masters: Masters,
-    /// Notified when a node is heard of for the first time, or after a silence.
-    pub(crate) returned: Arc<Notify>,
+    pub(crate) masters: MasterAddresses,
+    /// Notified when a node is heard from for the first time, or after a silence.
+    pub(crate) node_returned: Arc<Notify>,
 }
 
 /// One term of this master's leadership.
@@ -71,7 +71,7 @@ pub(crate) struct LeaderTerm {
     pub(crate) since: Instant,
     pub(crate) context: Arc<LeaderContext>,
     pub(crate) event_aggregator: Arc<EventAggregator>,
-    pub(crate) over: CancellationToken,
+    pub(crate) cancellation: CancellationToken,
 }
 
 /// Runs the loops whenever this master leads, until the master stops.
@@ -91,21 +91,21 @@ impl LeaderContext {
             ca_pem: shared.keys.authority.certificate().to_owned(),
             ..ClusterSettings::default()
         };
-        let (seen, members) = (shared.clone(), shared.clone());
+        let (for_liveness, members) = (shared.clone(), shared.clone());
         Self {
             api: shared.api.clone(),
             settings,
             clock: Arc::new(SystemClock),
             last_seen: Arc::new(move |node| {
-                Some(time_before(SystemClock.now(), seen.liveness.silence(node)?))
+                Some(time_before(SystemClock.now(), for_liveness.liveness.silence(node)?))
             }),
             masters: Arc::new(move || {
-                let mut all: Vec<String> =
+                let mut addresses: Vec<String> =
                     members.node.members().into_iter().map(|member| member.member.client_address).collect();
-                all.sort();
-                all
+                addresses.sort();
+                addresses
             }),
-            returned: shared.liveness.returned(),
+            node_returned: shared.liveness.node_returned(),
         }
     }
 }
@@ -126,18 +126,18 @@ pub(crate) async fn lead(
         let term = tokio::select! {
             biased;
             () = stop.cancelled() => return,
-            leads = leadership.wait_for(|leadership| leadership.leading.is_some()) => match leads {
-                Ok(leads) => leads.leading.expect("waited for it"),
+            elected = leadership.wait_for(|leadership| leadership.leading.is_some()) => match elected {
+                Ok(elected) => elected.leading.expect("checked by wait_for"),
                 Err(_) => return,
             },
         };
-        let over = stop.child_token();
+        let cancellation = stop.child_token();
         let mut loops = start(&LeaderTerm {
             number: term,
             since: Instant::now(),
             context: context.clone(),
             event_aggregator: Arc::default(),
-            over: over.clone(),
+            cancellation: cancellation.clone(),
         });
         tracing::info!(term, "became leader; started the leader loops");
         // The order matters: loops that end because of a stop have not failed.
@@ -150,7 +150,7 @@ pub(crate) async fn lead(
                 true
             }
         };
-        over.cancel();
+        cancellation.cancel();
         while loops.join_next().await.is_some() {}
         tracing::info!(term, "stopped the leader loops");
         if failed {

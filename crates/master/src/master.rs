@@ -2,7 +2,7 @@
 //!
 //! States of a master:
 //!
-//! - Starting: both ports are bound. The peer port serves Raft, and answers UNAVAILABLE for everything
+//! - Starting: both ports are bound. The peer port serves Raft, and answers UNAVAILABLE foreverything
 //!   that needs the API server.
 //! - Joining: the master waits for the cluster's keys, and for its vote if it is new.
 //! - Ready: both ports serve.
@@ -19,12 +19,12 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::{ApiServer, RequestContext, Settings, system_objects};
-use xebec_raft::Node;
+use xebec_raft::RaftNode;
 
 use crate::admin;
 use crate::agents::dialer::TunnelDialer;
 use crate::agents::heartbeat_reports;
-use crate::agents::liveness::Liveness;
+use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
 use crate::config::Config;
@@ -54,7 +54,7 @@ pub(crate) struct MasterContext {
     /// The cluster's id.
     pub cluster_id: String,
     /// The local member of the replicated store.
-    pub node: Arc<Node>,
+    pub node: Arc<RaftNode>,
     /// The API server on top of the store.
     pub api: Arc<ApiServer>,
     /// The cluster's keys.
@@ -63,8 +63,8 @@ pub(crate) struct MasterContext {
     pub sealing_key: Vec<u8>,
     /// The sessions of nodes with this master.
     pub sessions: NodeSessions,
-    /// When each node was last heard of.
-    pub liveness: Liveness,
+    /// When each node was last heard from.
+    pub liveness: NodeLiveness,
     /// Stops all tasks.
     pub stop: CancellationToken,
 }
@@ -91,7 +91,7 @@ impl MasterContext {
 /// # Errors
 /// [`MasterError`]. The message says what to do.
 pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), MasterError> {
-    // Cancelled after the leadership transfer, and whenever this function returns.
+    // Canceled after the leadership transfer, and whenever this function returns.
     let stop = CancellationToken::new();
     let _stopped = stop.clone().drop_guard();
     let started = tokio::select! {
@@ -143,8 +143,8 @@ async fn start(
     tasks.spawn(serve::serve_peers(peer_incoming, raft, peer, context_receiver, stop.clone()));
 
     let keys = obtain_cluster_keys(&config, &membership, &node).await?;
-    let me = membership.identity.raft_id;
-    bootstrap::update_own_address(&config, &node, me).await?;
+    let own_id = membership.identity.raft_id;
+    bootstrap::update_own_address(&config, &node, own_id).await?;
     let api = create_api_server(&config, &node, &keys, &stop)?;
     let shared = Arc::new(MasterContext {
         cluster_id: membership.identity.cluster_id.clone(),
@@ -153,7 +153,7 @@ async fn start(
         keys,
         sealing_key,
         sessions: NodeSessions::default(),
-        liveness: Liveness::default(),
+        liveness: NodeLiveness::default(),
         stop: stop.clone(),
         config: Arc::new(config),
     });
@@ -164,7 +164,7 @@ async fn start(
     if matches!(membership.origin, MembershipOrigin::Founder(_)) {
         create_default_objects(&shared).await?;
         // Store the identity before clients are served. Without an identity the next start creates
-        // the cluster anew, which would lose acknowledged writes.
+        // the cluster again, which would lose acknowledged writes.
         membership.identity.store(&shared.config.data_dir)?;
     }
     let certificate = load_port_certificate(&shared.config, &membership, "serving", &ca)?;
@@ -186,12 +186,13 @@ async fn start(
 async fn obtain_cluster_keys(
     config: &Config,
     membership: &BootstrappedMaster,
-    node: &Node,
+    node: &RaftNode,
 ) -> Result<ClusterKeys, MasterError> {
     match &membership.origin {
         MembershipOrigin::Founder(keys) => {
             node.bootstrap(bootstrap::member_from_config(config)).await?;
-            let transaction = keys.founding(&membership.identity.cluster_id, &membership.seal)?;
+            let transaction =
+                keys.bootstrap_transaction(&membership.identity.cluster_id, &membership.cipher)?;
             node.propose(&transaction).await?;
         }
         MembershipOrigin::Joiner | MembershipOrigin::Member => {}
@@ -199,7 +200,7 @@ async fn obtain_cluster_keys(
     let mut revisions = node.revisions();
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
     let keys = loop {
-        if let Some(keys) = ClusterKeys::load(&node.state(), &membership.seal)? {
+        if let Some(keys) = ClusterKeys::load(&node.state(), &membership.cipher)? {
             break keys;
         }
         let changed = tokio::time::timeout_at(deadline, revisions.changed()).await;
@@ -211,12 +212,13 @@ async fn obtain_cluster_keys(
         }
     };
     let id = membership.identity.raft_id;
-    let waits = |node: &Node| node.members().iter().any(|member| member.raft_id == id && !member.voter);
+    let is_learner =
+        |node: &RaftNode| node.members().iter().any(|member| member.raft_id == id && !member.voter);
     if matches!(membership.origin, MembershipOrigin::Joiner) {
         // Store the identity before the vote: a master that may have voted must remember that.
         membership.identity.store(&config.data_dir)?;
         promote(node, id).await?;
-    } else if waits(node) {
+    } else if is_learner(node) {
         // An earlier start ended between joining and the vote.
         promote(node, id).await?;
     }
@@ -225,14 +227,14 @@ async fn obtain_cluster_keys(
 
 /// Requests a vote once this master has caught up. Retries while another membership change is in
 /// progress.
-async fn promote(node: &Node, id: u64) -> Result<(), MasterError> {
+async fn promote(node: &RaftNode, id: u64) -> Result<(), MasterError> {
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
     loop {
-        let asked = async {
+        let promotion = async {
             node.barrier().await?;
             node.promote(id).await
         };
-        match asked.await {
+        match promotion.await {
             Ok(()) => return Ok(()),
             Err(error) if tokio::time::Instant::now() >= deadline => return Err(error.into()),
             Err(error) => tracing::debug!(%error, "promotion to voter failed; will retry"),
@@ -243,7 +245,7 @@ async fn promote(node: &Node, id: u64) -> Result<(), MasterError> {
 
 fn create_api_server(
     config: &Config,
-    node: &Arc<Node>,
+    node: &Arc<RaftNode>,
     keys: &ClusterKeys,
     stop: &CancellationToken,
 ) -> Result<Arc<ApiServer>, MasterError> {
@@ -287,12 +289,12 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
     let term = leading.ok().and_then(|leadership| leadership.leading).unwrap_or_default();
     let context = RequestContext::system("bootstrap", term);
     for object in system_objects::all() {
-        let made = shared.api.apply_missing(&context, object).await;
-        made.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
+        let created = shared.api.apply_missing(&context, object).await;
+        created.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
     }
     let (key, certificate) = shared.keys.authority.issue(&admin::certificate_purpose(), shared.now())?;
     let servers = shared.master_addresses();
-    let text = admin::kubeconfig::admin(&servers, shared.keys.authority.certificate(), &certificate, &key);
+    let text = admin::kubeconfig::render(&servers, shared.keys.authority.certificate(), &certificate, &key);
     admin::store_kubeconfig(&admin::kubeconfig_path(&shared.config), &text)
 }
 
@@ -326,19 +328,19 @@ async fn publish_master_addresses(shared: Arc<MasterContext>) {
 
 /// Transfers leadership before shutdown, so that writes pause only briefly instead of for an
 /// election. Best effort.
-async fn transfer_leadership(node: &Node) {
+async fn transfer_leadership(node: &RaftNode) {
     let mut leadership = node.leadership();
     let others = node.members().iter().filter(|member| member.voter).count() > 1;
     if leadership.borrow().leading.is_none() || !others {
         return;
     }
-    let moved = async {
+    let transfer = async {
         node.transfer(None).await?;
         // An error means that the store has stopped, so there is no leadership left to transfer.
         let _ = leadership.wait_for(|leadership| leadership.leading.is_none()).await;
         Ok::<(), xebec_raft::ProposeError>(())
     };
-    match tokio::time::timeout(TRANSFER_TIMEOUT, moved).await {
+    match tokio::time::timeout(TRANSFER_TIMEOUT, transfer).await {
         Ok(Ok(())) => tracing::info!("transferred leadership"),
         Ok(Err(error)) => tracing::warn!(%error, "failed to transfer leadership"),
         Err(_) => tracing::warn!("leadership transfer timed out"),
@@ -347,10 +349,10 @@ async fn transfer_leadership(node: &Node) {
 
 /// Waits until another master leads. A removed leader transfers leadership by itself, and serves
 /// until then.
-async fn wait_until_follower(node: &Node) {
+async fn wait_until_follower(node: &RaftNode) {
     let mut leadership = node.leadership();
-    let followed = leadership.wait_for(|leadership| leadership.leading.is_none());
-    if tokio::time::timeout(TRANSFER_TIMEOUT, followed).await.is_err() {
+    let stepped_down = leadership.wait_for(|leadership| leadership.leading.is_none());
+    if tokio::time::timeout(TRANSFER_TIMEOUT, stepped_down).await.is_err() {
         tracing::warn!("leadership transfer timed out");
     }
 }

@@ -17,7 +17,7 @@ pub(crate) use nodes::NodesService;
 pub(crate) use sessions::SessionsService;
 
 /// Refuses everyone except the cluster's administrators.
-pub(crate) fn administrators_only(context: &RequestContext, what: &str) -> Result<(), ApiError> {
+pub(crate) fn require_administrator(context: &RequestContext, what: &str) -> Result<(), ApiError> {
     if context.user.groups.iter().any(|group| group == "system:masters") {
         return Ok(());
     }

@@ -74,17 +74,17 @@ impl JoinToken {
     /// # Errors
     /// If the text is invalid. The message shows the correct format.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let form = "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the entire token";
-        let rest = text.trim().strip_prefix(PREFIX).ok_or(form)?;
+        let format_hint = "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole token";
+        let rest = text.trim().strip_prefix(PREFIX).ok_or(format_hint)?;
         let mut parts = rest.split('.');
         let (Some(ca_hash), Some(id), Some(secret), None) =
             (parts.next(), parts.next(), parts.next(), parts.next())
         else {
-            return Err(form.to_owned());
+            return Err(format_hint.to_owned());
         };
         let is_hex = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_hexdigit());
         if ca_hash.len() != 64 || ![ca_hash, id, secret].into_iter().all(is_hex) {
-            return Err(form.to_owned());
+            return Err(format_hint.to_owned());
         }
         Ok(Self { ca_hash: ca_hash.to_owned(), id: id.to_owned(), secret: secret.to_owned() })
     }
@@ -158,8 +158,10 @@ impl JoinToken {
             return Err("the token has expired: create a new one with `xctl token create`".to_owned());
         }
         if record.r#use != r#use {
-            let (is, wanted) = (record.r#use, r#use);
-            return Err(format!("this is a {is:?} token, but a {wanted:?} token is needed").to_lowercase());
+            let (actual, expected) = (record.r#use, r#use);
+            return Err(
+                format!("this is a {actual:?} token, but a {expected:?} token is needed").to_lowercase()
+            );
         }
         Ok((record, entry.revision))
     }
@@ -225,7 +227,7 @@ mod tests {
     }
 
     /// A state with one token, which expires at 100.
-    fn stored(r#use: TokenUse, uses: Option<u32>) -> (JoinToken, State) {
+    fn state_with_token(r#use: TokenUse, uses: Option<u32>) -> (JoinToken, State) {
         let token = JoinToken::generate(&"a".repeat(64));
         let record = token.record(r#use, 100, uses, "test");
         let mut state = State::default();
@@ -234,20 +236,22 @@ mod tests {
     }
 
     #[test]
-    fn token_permits_one_use_until_it_expires() {
-        let (token, state) = stored(TokenUse::Node, None);
+    fn token_is_valid_for_its_role_until_it_expires() {
+        let (token, state) = state_with_token(TokenUse::Node, None);
         let read = JoinToken::parse(&token.to_string()).expect("reads back");
         assert_eq!(read.verify(TokenUse::Node, &state, at(99)), Ok(()));
-        assert!(read.verify(TokenUse::Node, &state, at(100)).expect_err("late").contains("has expired"));
-        let wrong = read.verify(TokenUse::Master, &state, at(99)).expect_err("a node's token");
-        assert_eq!(wrong, "this is a node token, but a master token is needed");
+        assert!(read.verify(TokenUse::Node, &state, at(100)).expect_err("expired").contains("has expired"));
+        let error = read.verify(TokenUse::Master, &state, at(99)).expect_err("a node's token");
+        assert_eq!(error, "this is a node token, but a master token is needed");
         let other = JoinToken { secret: "00".into(), ..read };
-        assert!(other.verify(TokenUse::Node, &state, at(99)).expect_err("wrong").contains("is unknown"));
+        assert!(
+            other.verify(TokenUse::Node, &state, at(99)).expect_err("wrong secret").contains("is unknown")
+        );
     }
 
     #[test]
     fn token_uses_are_limited_and_retries_are_free() {
-        let (token, mut state) = stored(TokenUse::Node, Some(2));
+        let (token, mut state) = state_with_token(TokenUse::Node, Some(2));
         let mut joins = |holder: &str| match token.count_use(TokenUse::Node, holder, &state, at(1)) {
             Ok(Some(transaction)) => {
                 let reply = state.apply(&transaction, 1).expect("applies");
@@ -259,25 +263,25 @@ mod tests {
         };
         assert_eq!(["n1", "n1", "n2", "n1"].map(&mut joins), ["counted", "known", "counted", "known"]);
         assert_eq!(joins("n3"), "the token has no uses left: create a new one with `xctl token create`");
-        let (unlimited, state) = stored(TokenUse::Node, None);
+        let (unlimited, state) = state_with_token(TokenUse::Node, None);
         for holder in ["n1", "n2", "n3"] {
             assert_eq!(unlimited.count_use(TokenUse::Node, holder, &state, at(1)), Ok(None));
         }
     }
 
-    /// Two masters that let somebody in at once count from the same state.
+    /// Two masters may admit hosts concurrently, based on the same state.
     #[test]
     fn concurrent_token_uses_are_counted_separately() {
-        let (token, mut state) = stored(TokenUse::Node, Some(1));
+        let (token, mut state) = state_with_token(TokenUse::Node, Some(1));
         let [one, other] = ["n1", "n2"].map(|holder| {
-            token.count_use(TokenUse::Node, holder, &state, at(1)).expect("good").expect("counted")
+            token.count_use(TokenUse::Node, holder, &state, at(1)).expect("valid").expect("counted")
         });
         assert!(matches!(state.apply(&one, 1).expect("applies"), xebec_state::Reply::Applied { .. }));
         assert!(matches!(state.apply(&other, 1).expect("applies"), xebec_state::Reply::Refused(_)));
     }
 
     #[test]
-    fn a_record_without_a_count_is_read_and_written_as_before() {
+    fn record_without_a_count_is_read_and_written_as_before() {
         let text = r#"{"hash":"00","use":"node","expires":100,"description":"old"}"#;
         let record: TokenRecord = serde_json::from_str(text).expect("reads");
         assert_eq!((record.uses, record.used_by.len()), (None, 0));
@@ -285,8 +289,8 @@ mod tests {
     }
 
     #[test]
-    fn expired_tokens_are_not_listed_and_go_a_day_later() {
-        let (token, mut state) = stored(TokenUse::Master, Some(3));
+    fn expired_tokens_are_hidden_and_deleted_a_day_later() {
+        let (token, mut state) = state_with_token(TokenUse::Master, Some(3));
         assert_eq!(
             list(&state, at(99)),
             [(token.id.clone(), token.record(TokenUse::Master, 100, Some(3), "test"))]

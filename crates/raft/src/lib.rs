@@ -1,4 +1,4 @@
-//! The replicated store of a master: openraft over sled and gRPC, behind one [`Node`].
+//! The replicated store of a master: openraft over sled and gRPC, behind one [`RaftNode`].
 //!
 //! ```text
 //! Node::propose ─► openraft ─► log::store ─► log::writer (one thread, one fdatasync per batch)
@@ -17,14 +17,14 @@ mod transport;
 mod types;
 
 pub use disk::data_dir_error::{DataDirError, describe_io_error};
-pub use disk::database::Damage;
+pub use disk::database::DatabaseError;
 pub use disk::fdatasync::sync_file_range;
 pub use disk::identity;
 pub use node::leadership::Leadership;
-pub use node::options::{NodeOptions, RaftTimings};
+pub use node::options::{RaftNodeOptions, RaftTimings};
 pub use node::raft_handle::{MAX_TRANSACTION_BYTES, ProposeError};
 pub use node::start_error::StartError;
-pub use node::{MemberStatus, Node};
+pub use node::{MemberStatus, RaftNode};
 pub use transport::service::{PeerService, RaftService};
 pub use types::Member;
 

@@ -27,13 +27,13 @@ use crate::disk::database::catch_sled_panic;
 use crate::log::store::LogStore;
 use crate::node::leadership::Leadership;
 use crate::node::membership::MembershipChange;
-use crate::node::options::{NodeOptions, raft_config};
+use crate::node::options::{RaftNodeOptions, raft_config};
 use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, RaftInstance, from_status};
 use crate::node::read_barrier::ReadBarrier;
 use crate::node::start_error::StartError;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::{LoadedState, StateStore};
-use crate::transport::channels::Traffic;
+use crate::transport::channels::TrafficClass;
 use crate::transport::network::PeerNetwork;
 use crate::transport::service::{self, PeerService, RaftService};
 use crate::types::Member;
@@ -51,8 +51,8 @@ pub struct MemberStatus {
     pub matched_index: Option<u64>,
 }
 
-/// A running member. Call [`Node::shutdown`] before dropping it, otherwise its tasks keep running.
-pub struct Node {
+/// A running member. Call [`RaftNode::shutdown`] before dropping it, otherwise its tasks keep running.
+pub struct RaftNode {
     pub(crate) handle: RaftHandle,
     dir: PathBuf,
     barrier: ReadBarrier,
@@ -62,16 +62,16 @@ pub struct Node {
     log_closed: oneshot::Receiver<()>,
 }
 
-impl Node {
+impl RaftNode {
     /// Opens the databases, recovers the state, and starts Raft.
     ///
     /// # Errors
     /// [`StartError`].
-    pub async fn start(options: NodeOptions) -> Result<Self, StartError> {
+    pub async fn start(options: RaftNodeOptions) -> Result<Self, StartError> {
         let (dir, name) = (&options.dir, &options.member.name);
-        let damaged = |damage| StartError::from_damage(dir, name, damage);
+        let damaged = |damage| StartError::from_database_error(dir, name, damage);
         let raft_error = |error: String| match DataDirError::find(dir) {
-            Some(fault) => StartError::Fault(fault),
+            Some(fault) => StartError::DataDir(fault),
             None => StartError::Raft(error),
         };
         let (log_dir, state_dir) = (options.dir.join("log"), options.dir.join("state"));
@@ -87,7 +87,8 @@ impl Node {
         let published = PublishedState::new(&applied);
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
-        let config = Arc::new(raft_config(options.timings).map_err(|e| StartError::Raft(e.to_string()))?);
+        let config =
+            Arc::new(raft_config(options.timings).map_err(|error| StartError::Raft(error.to_string()))?);
         let observer = log.observer();
         let raft = RaftInstance::new(options.raft_id, config, peers.clone(), log, machine).await;
         let raft = raft.map_err(|error| raft_error(error.to_string()))?;
@@ -119,7 +120,7 @@ impl Node {
     /// # Errors
     /// [`ProposeError::Refused`] if there is a cluster already.
     pub async fn bootstrap(&self, member: Member) -> Result<(), ProposeError> {
-        let members = BTreeMap::from([(self.handle.peers.me, member)]);
+        let members = BTreeMap::from([(self.handle.peers.own_id, member)]);
         let outcome = self.handle.raft.initialize(members).await;
         outcome.map_err(|error| ProposeError::Refused(format!("cannot bootstrap a cluster: {error}")))
     }
@@ -143,7 +144,7 @@ impl Node {
         }
     }
 
-    /// Replicates a transaction. Returns once this master's own [`Node::state`] contains it.
+    /// Replicates a transaction. Returns once this master's own [`RaftNode::state`] contains it.
     /// Without a fence the transaction is forwarded to the leader, and waits some seconds for one.
     ///
     /// # Errors
@@ -156,7 +157,7 @@ impl Node {
         self.handle.propose(bytes).await
     }
 
-    /// Waits until [`Node::state`] contains every write that any master acknowledged before this
+    /// Waits until [`RaftNode::state`] contains every write that any master acknowledged before this
     /// call.
     ///
     /// # Errors
@@ -171,7 +172,7 @@ impl Node {
         self.handle.published.state.load_full()
     }
 
-    /// The revision of [`Node::state`]. The receiver is notified of every change.
+    /// The revision of [`RaftNode::state`]. The receiver is notified of every change.
     #[must_use]
     pub fn revisions(&self) -> watch::Receiver<u64> {
         self.handle.published.revision.subscribe()
@@ -247,7 +248,7 @@ impl Node {
         self.change(MembershipChange::Transfer(to)).await
     }
 
-    /// Waits until Raft has stopped on this master: after [`Node::stop`], a disk failure, or an
+    /// Waits until Raft has stopped on this master: after [`RaftNode::stop`], a disk failure, or an
     /// entry that cannot be applied. Returns the reason and what to do.
     pub async fn stopped(&self) -> String {
         let mut metrics = self.handle.raft.metrics();
@@ -270,7 +271,7 @@ impl Node {
     pub async fn removed(&self) {
         let applied = self.handle.published.membership.subscribe();
         removal::wait_until_removed(
-            self.handle.peers.me,
+            self.handle.peers.own_id,
             applied,
             self.handle.peers.removal_evidence.subscribe(),
         )
@@ -296,7 +297,7 @@ impl Node {
     /// # Errors
     /// If the member's address is invalid.
     pub fn peer_channel(&self, member: &Member) -> Result<Channel, ProposeError> {
-        self.handle.peer_channel(member, Traffic::Data)
+        self.handle.peer_channel(member, TrafficClass::Data)
     }
 
     /// The envelope of a message to a peer: the cluster's id, the sender and the receiver.
@@ -308,7 +309,7 @@ impl Node {
     /// Accepts only messages of this cluster that are addressed to this master.
     ///
     /// # Errors
-    /// FAILED_PRECONDITION for every other message.
+    /// FAILED_PRECONDITION forevery other message.
     pub fn admit(&self, envelope: Option<&v1::Envelope>) -> Result<(), Status> {
         self.handle.admit(envelope)
     }
@@ -316,35 +317,39 @@ impl Node {
     /// The Raft id and addresses of the last known leader, unless that is this master.
     #[must_use]
     pub fn remote_leader(&self) -> Option<(u64, Member)> {
-        self.handle.leader().filter(|(id, _)| *id != self.handle.peers.me)
+        self.handle.leader().filter(|(id, _)| *id != self.handle.peers.own_id)
     }
 
     async fn change(&self, change: MembershipChange) -> Result<(), ProposeError> {
         let (id, member) = self.wait_for_leader().await?;
-        if id == self.handle.peers.me {
+        if id == self.handle.peers.own_id {
             return self.handle.change_membership_as_leader(change).await;
         }
         let request = v1::ChangeMembershipRequest {
             envelope: self.handle.peers.envelope(id),
             change: Some(change.to_wire()),
         };
-        let mut client = self.handle.peer_client(&member, Traffic::Signals)?;
+        let mut client = self.handle.peer_client(&member, TrafficClass::Control)?;
         client.change_membership(request).await.map_err(|status| from_status(&status))?;
         Ok(())
     }
 
     async fn wait_for_leader(&self) -> Result<(u64, Member), ProposeError> {
         let mut leadership = self.leadership.clone();
-        let found = tokio::time::timeout(PROPOSE_TIMEOUT, leadership.wait_for(|l| l.leader.is_some())).await;
+        let found = tokio::time::timeout(
+            PROPOSE_TIMEOUT,
+            leadership.wait_for(|leadership| leadership.leader.is_some()),
+        )
+        .await;
         match found {
-            Ok(Ok(leadership)) => Ok(leadership.leader.clone().expect("waited for one")),
+            Ok(Ok(leadership)) => Ok(leadership.leader.clone().expect("checked by wait_for")),
             Ok(Err(_)) => Err(ProposeError::Stopped("this master is shutting down".to_owned())),
             Err(_) => Err(ProposeError::NoLeader(format!("none was elected within {PROPOSE_TIMEOUT:?}"))),
         }
     }
 }
 
-/// Discards the result of a task that may have been cancelled.
+/// Discards the result of a task that may have been canceled.
 trait MapToUnit {
     fn map_to_unit(self) -> impl Future<Output = ()> + Send;
 }

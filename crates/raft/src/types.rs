@@ -15,7 +15,7 @@ openraft::declare_raft_types!(
     /// The types of this openraft instance: ids and terms are u64, and each term has one leader.
     pub(crate) TypeConfig:
         D = Command,
-        R = Option<ReplyShown>,
+        R = Option<DisplayReply>,
         NodeId = u64,
         Node = Member,
         Term = u64,
@@ -58,9 +58,9 @@ impl fmt::Display for Command {
 
 /// A reply that implements `Display`, as openraft requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ReplyShown(pub(crate) Reply);
+pub(crate) struct DisplayReply(pub(crate) Reply);
 
-impl fmt::Display for ReplyShown {
+impl fmt::Display for DisplayReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&self.0, f)
     }
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn entries_survive_the_wire() {
         for entry in entries() {
-            assert_eq!(entry_from_wire(entry_to_wire(&entry)).expect("whole"), entry);
+            assert_eq!(entry_from_wire(entry_to_wire(&entry)).expect("valid"), entry);
         }
     }
 
@@ -198,24 +198,24 @@ mod tests {
     fn votes_survive_the_wire() {
         for committed in [false, true] {
             let vote = Vote { leader_id: LeaderId { term: 9, voted_for: 4 }, committed };
-            assert_eq!(vote_from_wire(Some(&vote_to_wire(&vote))).expect("whole"), vote);
+            assert_eq!(vote_from_wire(Some(&vote_to_wire(&vote))).expect("valid"), vote);
         }
     }
 
     #[test]
-    fn an_empty_membership_survives_the_wire() {
+    fn empty_membership_survives_the_wire() {
         let none = Membership::default();
-        assert_eq!(membership_from_wire(membership_to_wire(&none)).expect("whole"), none);
+        assert_eq!(membership_from_wire(membership_to_wire(&none)).expect("valid"), none);
     }
 
     #[test]
-    fn what_is_missing_is_named() {
+    fn errors_name_the_missing_field() {
         let voter = v1::membership::Config { voters: vec![1] };
-        let lonely = v1::Membership { configs: vec![voter], ..Default::default() };
+        let without_members = v1::Membership { configs: vec![voter], ..Default::default() };
         let id = Some(v1::LogId::default());
-        let refusals = [
+        let errors = [
             vote_from_wire(None).expect_err("refused"),
-            membership_from_wire(lonely).expect_err("refused"),
+            membership_from_wire(without_members).expect_err("refused"),
             entry_from_wire(v1::Entry::default()).expect_err("refused"),
             entry_from_wire(v1::Entry { log_id: id, payload: None }).expect_err("refused"),
         ];
@@ -224,6 +224,6 @@ mod tests {
             invalid Raft message: missing member entry for a voter
             invalid Raft message: missing log id
             invalid Raft message: missing payload"#]]
-        .assert_eq(&refusals.map(|refusal| refusal.to_string()).join("\n"));
+        .assert_eq(&errors.map(|error| error.to_string()).join("\n"));
     }
 }

@@ -63,14 +63,14 @@ impl State {
         let (key, holds): (_, fn(Option<u64>, u64) -> bool) = match precondition {
             Precondition::Absent(key) => (key, |found, _| found.is_none()),
             Precondition::Exists(key) => (key, |found, _| found.is_some()),
-            Precondition::AtRevision(key, _) => (key, |found, wanted| found == Some(wanted)),
+            Precondition::AtRevision(key, _) => (key, |found, expected| found == Some(expected)),
         };
-        let wanted = match precondition {
+        let expected = match precondition {
             Precondition::AtRevision(_, revision) => *revision,
             Precondition::Absent(_) | Precondition::Exists(_) => 0,
         };
         let found = self.get(key).map(|entry| entry.revision);
-        if holds(found, wanted) { Ok(()) } else { Err(found) }
+        if holds(found, expected) { Ok(()) } else { Err(found) }
     }
 
     fn apply_operation(&mut self, operation: &Operation, id: Option<ProposalId>) -> u64 {

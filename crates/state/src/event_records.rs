@@ -93,10 +93,10 @@ impl State {
         rings: impl IntoIterator<Item = StoredRing>,
     ) -> Result<Self, SnapshotError> {
         let mut newest = floor;
-        for stored in rings {
-            newest = newest.max(stored.extent.last);
-            let resource = stored.resource.clone();
-            let ring = self.restore_ring(stored)?;
+        for stored_ring in rings {
+            newest = newest.max(stored_ring.extent.last);
+            let resource = stored_ring.resource.clone();
+            let ring = self.restore_ring(stored_ring)?;
             self.rings.insert(resource, ring);
         }
         // A ring always keeps its newest event.
@@ -107,8 +107,8 @@ impl State {
         Ok(self)
     }
 
-    fn restore_ring(&self, stored: StoredRing) -> Result<EventRing, SnapshotError> {
-        let StoredRing { resource, extent, records } = stored;
+    fn restore_ring(&self, stored_ring: StoredRing) -> Result<EventRing, SnapshotError> {
+        let StoredRing { resource, extent, records } = stored_ring;
         // Each object as it was before the next event. For the newest event this is the stored
         // object.
         let mut later: HashMap<(Arc<str>, Arc<str>), (u64, Bytes)> = HashMap::new();
@@ -174,16 +174,16 @@ mod tests {
     use crate::tests::{replica, transactions};
     use crate::{Compacted, Operation, StateBuilder, Transaction, encode_object};
 
-    /// The state as a master finds it on its disk: objects only.
+    /// The state as it is loaded from disk, before its events are added.
     fn reloaded(state: &State) -> State {
         let mut builder = StateBuilder::default();
         for (key, entry) in state.objects() {
             builder.add(encode_object(&key, entry)).expect("a record");
         }
-        builder.finish(state.revision(), state.hash()).expect("whole")
+        builder.finish(state.revision(), state.hash()).expect("valid")
     }
 
-    fn stored(state: &State) -> Vec<StoredRing> {
+    fn stored_rings(state: &State) -> Vec<StoredRing> {
         let ring = |(resource, extent): (&Arc<str>, RingExtent)| {
             let records = state.event_records(resource, 0).map(|(_, record)| record).collect();
             StoredRing { resource: resource.clone(), extent, records }
@@ -198,11 +198,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_with_its_stored_events_is_the_state_that_was_written(history in transactions()) {
+        fn stored_events_restore_the_same_state(history in transactions()) {
             let state = replica(&history);
-            let again = reloaded(&state).with_events(state.events_floor(), stored(&state)).expect("joins on");
-            // Everything is printed: objects, revisions, rings, floors and the hash.
-            prop_assert_eq!(format!("{again:?}"), format!("{state:?}"));
+            let restored = reloaded(&state).with_events(state.events_floor(), stored_rings(&state));
+            let restored = restored.expect("events are contiguous");
+            // The debug output covers objects, revisions, rings, floors and the hash.
+            prop_assert_eq!(format!("{restored:?}"), format!("{state:?}"));
         }
 
         #[test]
@@ -210,7 +211,7 @@ mod tests {
             history in transactions(), ring in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(),
         ) {
             let state = replica(&history);
-            let mut rings = stored(&state);
+            let mut rings = stored_rings(&state);
             prop_assume!(!rings.is_empty());
             let ring = ring.index(rings.len());
             let at = at.index(rings[ring].records.len());
@@ -223,9 +224,9 @@ mod tests {
     fn events_of_an_earlier_state_are_refused() {
         let mut state = State::default();
         put(&mut state, "a", "1".into());
-        let rings = stored(&state);
+        let rings = stored_rings(&state);
         for name in ["a", "b"] {
-            // What a version wrote that keeps no events.
+            // A write by a version that stores no events.
             let mut newer = state.clone();
             put(&mut newer, name, "2".into());
             assert!(reloaded(&newer).with_events(0, rings.clone()).is_err(), "{name}");
@@ -233,34 +234,34 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_stored_once_and_shared_again() {
+    fn value_is_stored_once_and_shared_again() {
         let mut state = State::default();
         for round in 0..10_u8 {
             put(&mut state, "big", vec![round; 100_000].into());
         }
-        let rings = stored(&state);
+        let rings = stored_rings(&state);
         let bytes: usize = rings[0].records.iter().map(Bytes::len).sum();
-        assert!(
-            (900_000..901_000).contains(&bytes),
-            "nine values that are gone, and not the object: {bytes}"
-        );
-        let again = reloaded(&state).with_events(0, rings).expect("joins on");
-        let events = again.events_after("pods", 0).expect("all there");
-        let object = again.get(&Key::new("pods", "default", "big")).expect("there");
+        assert!((900_000..901_000).contains(&bytes), "only the nine replaced values are stored: {bytes}");
+        let restored = reloaded(&state).with_events(0, rings).expect("events are contiguous");
+        let events = restored.events_after("pods", 0).expect("events are retained");
+        let object = restored.get(&Key::new("pods", "default", "big")).expect("exists");
         assert_eq!(events[9].value.as_ptr(), object.value.as_ptr());
         assert_eq!(events[8].value.as_ptr(), events[9].previous.as_ptr());
     }
 
     #[test]
-    fn a_ring_that_dropped_events_says_so_again() {
+    fn restored_ring_keeps_its_floor() {
         let mut state = State::default();
         for round in 0..100_u8 {
             put(&mut state, "big", vec![round; 100_000].into());
         }
         let compacted = state.events_after("pods", 1).expect_err("dropped");
-        let again = reloaded(&state).with_events(0, stored(&state)).expect("joins on");
-        assert_eq!(again.events_after("pods", 1), Err(compacted));
-        assert_eq!(again.events_after("pods", compacted.floor), state.events_after("pods", compacted.floor));
+        let restored = reloaded(&state).with_events(0, stored_rings(&state)).expect("events are contiguous");
+        assert_eq!(restored.events_after("pods", 1), Err(compacted));
+        assert_eq!(
+            restored.events_after("pods", compacted.floor),
+            state.events_after("pods", compacted.floor)
+        );
         assert!(matches!(compacted, Compacted { floor } if floor > 50));
     }
 }

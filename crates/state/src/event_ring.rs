@@ -60,11 +60,11 @@ pub(crate) struct EventRing {
 
 impl EventRing {
     pub(crate) fn push(&mut self, event: Event) {
-        self.bytes += size(&event);
+        self.bytes += event_bytes(&event);
         self.events.push_back(event);
         while self.bytes > MAX_RING_BYTES && self.events.len() > 1 {
             let oldest = self.events.pop_front().expect("more than one event");
-            self.bytes -= size(&oldest);
+            self.bytes -= event_bytes(&oldest);
             self.floor = oldest.revision;
         }
     }
@@ -85,6 +85,6 @@ impl EventRing {
     }
 }
 
-fn size(event: &Event) -> usize {
+fn event_bytes(event: &Event) -> usize {
     event.value.len() + event.previous.len() + event.key.name.len() + 64
 }

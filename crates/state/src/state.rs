@@ -10,12 +10,12 @@ use crate::Key;
 use crate::event_ring::{Compacted, Event, EventKind, EventRing};
 
 /// Namespace and name, the order of lists.
-type Name = (Arc<str>, Arc<str>);
+type NamespacedName = (Arc<str>, Arc<str>);
 
 /// The replicated state. Clones share memory, and a clone never changes.
 #[derive(Clone, Debug, Default)]
 pub struct State {
-    pub(crate) objects: OrdMap<Arc<str>, OrdMap<Name, Entry>>,
+    pub(crate) objects: OrdMap<Arc<str>, OrdMap<NamespacedName, Entry>>,
     pub(crate) rings: OrdMap<Arc<str>, EventRing>,
     pub(crate) revision: u64,
     pub(crate) hash: u64,
@@ -77,8 +77,8 @@ impl State {
         let objects = self.objects.get(resource);
         objects
             .into_iter()
-            .flat_map(move |objects| objects.range::<_, Name>((from.clone(), Bound::Unbounded)))
-            .take_while(move |((found, _), _)| namespace.is_none_or(|wanted| **found == *wanted))
+            .flat_map(move |objects| objects.range::<_, NamespacedName>((from.clone(), Bound::Unbounded)))
+            .take_while(move |((found, _), _)| namespace.is_none_or(|expected| **found == *expected))
             .map(|((namespace, name), entry)| (namespace, name, entry))
     }
 

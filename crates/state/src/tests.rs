@@ -12,7 +12,7 @@ use crate::{
     StateHash, Transaction,
 };
 
-/// Few keys, so that histories meet each other.
+/// Few keys, so that transactions often touch the same object.
 fn keys() -> impl Strategy<Value = Key> {
     let resources = prop::sample::select(vec!["pods", "apps/deployments", "nodes"]);
     let namespaces = prop::sample::select(vec!["", "a", "b"]);
@@ -67,14 +67,14 @@ pub(crate) fn replica(history: &[(Transaction, u64)]) -> State {
     state
 }
 
-/// What `apply` must do, told with a plain map.
+/// A model of `apply` on a plain map.
 #[derive(Default)]
-struct Model {
+struct ReferenceModel {
     objects: BTreeMap<Key, (Bytes, u64)>,
     revision: u64,
 }
 
-impl Model {
+impl ReferenceModel {
     fn apply(&mut self, transaction: &Transaction, term: u64) -> Reply {
         if transaction.fence.is_some_and(|fence| fence != term) {
             return Reply::Refused(Refusal::Fenced { term });
@@ -86,7 +86,7 @@ impl Model {
             let holds = match precondition {
                 Precondition::Absent(_) => found.is_none(),
                 Precondition::Exists(_) => found.is_some(),
-                Precondition::AtRevision(_, wanted) => found == Some(*wanted),
+                Precondition::AtRevision(_, expected) => found == Some(*expected),
             };
             if !holds {
                 return Reply::Refused(Refusal::Precondition { index, found });
@@ -111,11 +111,11 @@ impl Model {
 
 proptest! {
     #[test]
-    fn two_replicas_are_equal_to_the_last_bit(history in transactions()) {
+    fn replicas_are_identical(history in transactions()) {
         let (mut one, mut other) = (State::default(), State::default());
         for (transaction, term) in &history {
             // The other replica gets it from the log.
-            let decoded = Transaction::decode(transaction.encode()).expect("our own bytes");
+            let decoded = Transaction::decode(transaction.encode()).expect("encoding round-trips");
             prop_assert_eq!(one.apply(transaction, *term), other.apply(&decoded, *term));
             prop_assert_eq!(one.hash(), other.hash());
         }
@@ -123,8 +123,8 @@ proptest! {
     }
 
     #[test]
-    fn apply_does_what_the_model_does(history in transactions()) {
-        let (mut state, mut model) = (State::default(), Model::default());
+    fn apply_matches_the_model(history in transactions()) {
+        let (mut state, mut model) = (State::default(), ReferenceModel::default());
         for (transaction, term) in &history {
             prop_assert_eq!(state.apply(transaction, *term), Ok(model.apply(transaction, *term)));
         }
@@ -134,7 +134,7 @@ proptest! {
     }
 
     #[test]
-    fn a_clone_never_changes(before in transactions(), after in transactions()) {
+    fn clone_never_changes(before in transactions(), after in transactions()) {
         let mut state = replica(&before);
         let (clone, printed) = (state.clone(), format!("{state:?}"));
         for (transaction, term) in &after {
@@ -144,17 +144,17 @@ proptest! {
     }
 
     #[test]
-    fn events_from_any_revision_lead_to_the_present(before in transactions(), after in transactions()) {
+    fn replaying_events_yields_the_current_state(before in transactions(), after in transactions()) {
         let mut state = replica(&before);
         let (past, from) = (state.clone(), state.revision());
         for (transaction, term) in &after {
             state.apply(transaction, *term).expect("no hash is compared");
         }
         for resource in ["pods", "apps/deployments", "nodes"] {
-            let mut objects: BTreeMap<Key, Bytes> = listed(&past, resource);
+            let mut objects: BTreeMap<Key, Bytes> = listing(&past, resource);
             let mut last = from;
             for event in state.events_after(resource, from).expect("small histories stay in the ring") {
-                prop_assert!(event.revision > last, "in order, none twice");
+                prop_assert!(event.revision > last, "revisions increase strictly");
                 last = event.revision;
                 let old = match event.kind {
                     EventKind::Deleted => objects.remove(&event.key),
@@ -163,12 +163,12 @@ proptest! {
                 prop_assert_eq!(old.is_none(), event.kind == EventKind::Added);
                 prop_assert_eq!(old.unwrap_or_default(), event.previous);
             }
-            prop_assert_eq!(objects, listed(&state, resource));
+            prop_assert_eq!(objects, listing(&state, resource));
         }
     }
 
     #[test]
-    fn what_happened_can_be_undone(before in transactions(), after in transactions()) {
+    fn earlier_revisions_can_be_restored(before in transactions(), after in transactions()) {
         let mut state = replica(&before);
         let past = state.clone();
         for (transaction, term) in &after {
@@ -187,30 +187,30 @@ proptest! {
     ) {
         let expect_hash = hash.map(|(revision, hash)| StateHash { revision, hash });
         let transaction = Transaction { expect_hash, ..transaction };
-        prop_assert_eq!(Transaction::decode(transaction.encode()).expect("our own bytes"), transaction);
+        prop_assert_eq!(Transaction::decode(transaction.encode()).expect("encoding round-trips"), transaction);
     }
 
     #[test]
     fn replies_survive_their_encoding(reply in replies()) {
-        prop_assert_eq!(Reply::decode(reply.encode()).expect("our own bytes"), reply);
+        prop_assert_eq!(Reply::decode(reply.encode()).expect("encoding round-trips"), reply);
     }
 
     #[test]
-    fn foreign_bytes_never_panic(bytes in vec(any::<u8>(), 0..200)) {
-        // Whether they happen to mean something is of no account.
+    fn decoding_arbitrary_bytes_never_panics(bytes in vec(any::<u8>(), 0..200)) {
+        // Any result is acceptable, as long as nothing panics.
         let _ = Transaction::decode(bytes.clone().into());
         let _ = Reply::decode(bytes.into());
     }
 
     #[test]
-    fn a_list_is_a_range_of_the_objects(history in transactions(), key in keys()) {
+    fn list_is_a_range_of_the_objects(history in transactions(), key in keys()) {
         let state = replica(&history);
         let after = Some((&*key.namespace, &*key.name));
-        let listed = state.list_after(&key.resource, Some(&key.namespace), after);
+        let listing = state.list_after(&key.resource, Some(&key.namespace), after);
         let expected = state.objects().filter(|(found, _)| {
             (&found.resource, &found.namespace) == (&key.resource, &key.namespace) && found.name > key.name
         });
-        prop_assert!(listed.map(|(_, name, _)| name.clone()).eq(expected.map(|(found, _)| found.name)));
+        prop_assert!(listing.map(|(_, name, _)| name.clone()).eq(expected.map(|(found, _)| found.name)));
     }
 }
 
@@ -223,7 +223,7 @@ fn replies() -> impl Strategy<Value = Reply> {
     ]
 }
 
-fn listed(state: &State, resource: &str) -> BTreeMap<Key, Bytes> {
+fn listing(state: &State, resource: &str) -> BTreeMap<Key, Bytes> {
     let objects = state.objects().filter(|(key, _)| &*key.resource == resource);
     objects.map(|(key, entry)| (key, entry.value.clone())).collect()
 }
@@ -254,7 +254,7 @@ fn diverged_replica_stops_unchanged() {
 }
 
 #[test]
-fn a_ring_is_bounded_by_bytes_and_says_what_it_dropped() {
+fn ring_is_bounded_by_bytes_and_reports_its_floor() {
     let value = Bytes::from(vec![b'x'; 512 << 10]);
     let key = Key::new("pods", "default", "large");
     let mut state = State::default();
@@ -262,13 +262,13 @@ fn a_ring_is_bounded_by_bytes_and_says_what_it_dropped() {
         let operations = vec![Operation::Put(key.clone(), value.clone())];
         state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
     }
-    let floor = state.events_after("pods", 0).expect_err("the first are gone").floor;
-    let kept = state.events_after("pods", floor).expect("right behind the floor");
+    let floor = state.events_after("pods", 0).expect_err("oldest events are dropped").floor;
+    let kept = state.events_after("pods", floor).expect("events after the floor are retained");
     assert_eq!(kept.len() as u64, 20 - floor);
     assert_eq!(kept.first().map(|event| event.revision), Some(floor + 1));
     let bytes: usize = kept.iter().map(|event| event.value.len() + event.previous.len()).sum();
     assert!(bytes <= MAX_RING_BYTES && bytes > MAX_RING_BYTES / 2, "{bytes}");
     assert!(state.events_after("pods", floor - 1).is_err(), "one before the floor");
-    assert_eq!(state.events_after("pods", 20).expect("the present"), []);
+    assert_eq!(state.events_after("pods", 20).expect("current revision is valid"), []);
     assert_eq!(state.events_after("secrets", 0).expect("another ring"), []);
 }

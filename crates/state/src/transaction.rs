@@ -245,7 +245,7 @@ mod wire {
                 preconditions: from.preconditions.iter().map(Into::into).collect(),
                 operations: from.operations.iter().map(Into::into).collect(),
                 fence: from.fence,
-                expect_hash: from.expect_hash.map(|h| Hash { revision: h.revision, hash: h.hash }),
+                expect_hash: from.expect_hash.map(|hash| Hash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::to_wire(from.id),
             }
         }
@@ -263,7 +263,9 @@ mod wire {
                     .collect::<Result<_, _>>()?,
                 operations: from.operations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
                 fence: from.fence,
-                expect_hash: from.expect_hash.map(|h| StateHash { revision: h.revision, hash: h.hash }),
+                expect_hash: from
+                    .expect_hash
+                    .map(|hash| StateHash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::from_wire(from.id),
             })
         }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// Writes a kubeconfig as JSON, which every YAML parser accepts.
 #[must_use]
-pub(crate) fn admin(servers: &[String], ca: &str, certificate: &str, key: &str) -> String {
+pub(crate) fn render(servers: &[String], ca: &str, certificate: &str, key: &str) -> String {
     let encoded = |text: &str| STANDARD.encode(text);
     let mut config = json!({
         "apiVersion": "v1",
@@ -21,7 +21,7 @@ pub(crate) fn admin(servers: &[String], ca: &str, certificate: &str, key: &str) 
     text(&config)
 }
 
-/// Replaces the servers of a kubeconfig. `None` if nothing changes, or if [`admin`] did not write
+/// Replaces the servers of a kubeconfig. `None` if nothing changes, or if [`render`] did not write
 /// the text.
 #[must_use]
 pub(crate) fn with_servers(old: &str, servers: &[String]) -> Option<String> {
@@ -51,8 +51,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn masters_come_and_go() {
-        let one = admin(&["10.0.0.1:6443".into()], "ca", "crt", "key");
+    fn server_list_follows_the_masters() {
+        let one = render(&["10.0.0.1:6443".into()], "ca", "crt", "key");
         assert_eq!(with_servers(&one, &["10.0.0.1:6443".into()]), None);
         let two = with_servers(&one, &["10.0.0.1:6443".into(), "10.0.0.2:6443".into()]).expect("changed");
         assert!(two.contains("https://10.0.0.2:6443"), "{two}");

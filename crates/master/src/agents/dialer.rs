@@ -12,7 +12,7 @@ use xebec_apiserver::pod_streams::NodeDialer;
 use xebec_rpc::raft::v1 as raft;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 
-use crate::agents::node_sessions::{TUNNEL_BYTES, bridge_tunnel};
+use crate::agents::node_sessions::{TUNNEL_BUFFER_BYTES, bridge_tunnel};
 use crate::master::MasterContext;
 
 /// Connects the API server to nodes. Holds the master weakly, so that it can stop.
@@ -42,7 +42,7 @@ async fn channel(shared: &Arc<MasterContext>, node: &str) -> Result<Channel, Str
 }
 
 async fn dial(shared: &Arc<MasterContext>, node: &str) -> Result<DuplexStream, String> {
-    let here = match shared.sessions.dial(node).await {
+    let local_error = match shared.sessions.dial(node).await {
         Some(Ok(stream)) => return Ok(stream),
         Some(Err(why)) => Some(why),
         None => None,
@@ -51,15 +51,16 @@ async fn dial(shared: &Arc<MasterContext>, node: &str) -> Result<DuplexStream, S
         if member.member.name == shared.config.name {
             continue;
         }
-        if let Ok(stream) = by_peer(shared, member.raft_id, &member.member, node).await {
+        if let Ok(stream) = dial_through_peer(shared, member.raft_id, &member.member, node).await {
             return Ok(stream);
         }
     }
     // The error of the session here is more specific than a missing session elsewhere.
-    Err(here.unwrap_or_else(|| format!("node {node} has no session with any master: is its agent running?")))
+    Err(local_error
+        .unwrap_or_else(|| format!("node {node} has no session with any master: is its agent running?")))
 }
 
-async fn by_peer(
+async fn dial_through_peer(
     shared: &Arc<MasterContext>,
     id: u64,
     member: &xebec_raft::Member,
@@ -73,10 +74,10 @@ async fn by_peer(
         data: bytes::Bytes::new(),
     };
     sender.send(first).await.map_err(|error| error.to_string())?;
-    let answer = SessionsClient::new(channel).dial_node(ReceiverStream::new(receiver)).await;
-    let incoming = answer.map_err(|status| status.message().to_owned())?.into_inner();
-    let (ours, theirs) = tokio::io::duplex(TUNNEL_BYTES);
-    let mut outgoing = bridge_tunnel(ours, incoming.map(|frame| frame.map(|frame| frame.data)).boxed());
+    let response = SessionsClient::new(channel).dial_node(ReceiverStream::new(receiver)).await;
+    let incoming = response.map_err(|status| status.message().to_owned())?.into_inner();
+    let (bridge_end, caller_end) = tokio::io::duplex(TUNNEL_BUFFER_BYTES);
+    let mut outgoing = bridge_tunnel(bridge_end, incoming.map(|frame| frame.map(|frame| frame.data)).boxed());
     tokio::spawn(async move {
         while let Some(data) = outgoing.next().await {
             let frame = raft::DialFrame { envelope: None, node_name: String::new(), data };
@@ -85,14 +86,14 @@ async fn by_peer(
             }
         }
     });
-    Ok(theirs)
+    Ok(caller_end)
 }
 
 /// A client for the usage statistics of a node's agent.
 ///
 /// # Errors
 /// As [`channel`].
-pub(crate) async fn stats(
+pub(crate) async fn stats_client(
     shared: &Arc<MasterContext>,
     node: &str,
 ) -> Result<xebec_rpc::node::v1::stats_client::StatsClient<Channel>, String> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::Status;
-use xebec_raft::Node;
+use xebec_raft::RaftNode;
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 
@@ -30,7 +30,7 @@ pub(crate) async fn run(shared: Arc<MasterContext>) {
 }
 
 /// Sends the age of each node's last heartbeat. Does nothing on the leader, or if there is none.
-async fn report_to_leader(raft: &Node, ages: BTreeMap<String, Duration>) -> Result<(), Status> {
+async fn report_to_leader(raft: &RaftNode, ages: BTreeMap<String, Duration>) -> Result<(), Status> {
     if ages.is_empty() {
         return Ok(());
     }

@@ -23,21 +23,21 @@ pub(crate) struct NodeNameClaim<'a> {
 /// # Errors
 /// If the name belongs to another host. The message says what to do.
 pub(crate) fn check_join(
-    applicant: NodeNameClaim<'_>,
+    claim: NodeNameClaim<'_>,
     earlier: Option<&User>,
     node: Option<&Object>,
 ) -> Result<(), ApiError> {
     let Some(node) = node else { return Ok(()) };
-    let is_known = match bound_to(node) {
-        Some(bound) => bound == applicant.key,
+    let is_allowed = match bound_to(node) {
+        Some(bound) => bound == claim.key,
         // An earlier version registered this node without its key.
         None => {
-            let was_here =
-                |user: &User| user.node() == Some(applicant.name) && proven_by(user) == Some(applicant.key);
-            earlier.is_some_and(was_here) || !was_reported(node)
+            let is_same_host =
+                |user: &User| user.node() == Some(claim.name) && proven_by(user) == Some(claim.key);
+            earlier.is_some_and(is_same_host) || !was_reported(node)
         }
     };
-    if is_known { Ok(()) } else { Err(ApiError::new(Reason::AlreadyExists, other_key(applicant.name))) }
+    if is_allowed { Ok(()) } else { Err(ApiError::new(Reason::AlreadyExists, other_key(claim.name))) }
 }
 
 /// Checks whether a node may renew its certificate.
@@ -45,12 +45,12 @@ pub(crate) fn check_join(
 /// # Errors
 /// If it may not. The message says what to do.
 pub(crate) fn check_renewal(
-    applicant: NodeNameClaim<'_>,
-    present_key: Option<&str>,
+    claim: NodeNameClaim<'_>,
+    current_key: Option<&str>,
     node: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let name = applicant.name;
-    if present_key != Some(applicant.key) {
+    let name = claim.name;
+    if current_key != Some(claim.key) {
         let why = format!("node {name:?}: renewal cannot change the key: send a CSR for the current key");
         return Err(ApiError::new(Reason::BadRequest, why));
     }
@@ -63,7 +63,7 @@ pub(crate) fn check_renewal(
         return Err(ApiError::new(Reason::Forbidden, why));
     };
     match bound_to(node) {
-        Some(bound) if bound != applicant.key => Err(ApiError::new(Reason::Forbidden, other_key(name))),
+        Some(bound) if bound != claim.key => Err(ApiError::new(Reason::Forbidden, other_key(name))),
         _ => Ok(()),
     }
 }
@@ -99,41 +99,47 @@ mod tests {
 
     #[test]
     fn token_permits_a_free_name_or_the_hosts_own() {
-        let asks = NodeNameClaim { name: "n1", key: "k1" };
-        let [mine, stolen, elsewhere] =
+        let claim = NodeNameClaim { name: "n1", key: "k1" };
+        let [own, wrong_key, wrong_node] =
             [("n1", "k1"), ("n1", "k2"), ("n2", "k1")].map(|(name, key)| user(name, key));
         let cases = [
             ("no Node", None, None, true),
-            ("its own", Some(node("k1", true)), None, true),
-            ("another's", Some(node("k2", true)), None, false),
-            ("another's, whatever it had before", Some(node("k2", true)), Some(&mine), false),
-            ("of an earlier version", Some(node("", true)), None, false),
-            ("of an earlier version, and it was the host", Some(node("", true)), Some(&mine), true),
-            ("a certificate of another key", Some(node("", true)), Some(&stolen), false),
-            ("a certificate of another node", Some(node("", true)), Some(&elsewhere), false),
-            ("made beforehand", Some(node("", false)), None, true),
+            ("bound to this key", Some(node("k1", true)), None, true),
+            ("bound to another key", Some(node("k2", true)), None, false),
+            (
+                "bound to another key, despite an earlier certificate",
+                Some(node("k2", true)),
+                Some(&own),
+                false,
+            ),
+            ("unbound", Some(node("", true)), None, false),
+            ("unbound, with the host's earlier certificate", Some(node("", true)), Some(&own), true),
+            ("a certificate of another key", Some(node("", true)), Some(&wrong_key), false),
+            ("a certificate of another node", Some(node("", true)), Some(&wrong_node), false),
+            ("created by an admin", Some(node("", false)), None, true),
         ];
-        for (what, node, earlier, joins) in cases {
-            assert_eq!(check_join(asks, earlier, node.as_ref()).is_ok(), joins, "{what}");
+        for (case, node, earlier, is_allowed) in cases {
+            assert_eq!(check_join(claim, earlier, node.as_ref()).is_ok(), is_allowed, "{case}");
         }
-        let error = check_join(asks, None, Some(&node("k2", true))).expect_err("another's");
+        let error =
+            check_join(claim, None, Some(&node("k2", true))).expect_err("name belongs to another host");
         assert!(error.message.contains("delete the Node (`xctl delete node n1`)"), "{error}");
     }
 
     #[test]
     fn certificate_renewal_requires_the_same_key_and_a_node() {
-        let asks = NodeNameClaim { name: "n1", key: "k1" };
+        let claim = NodeNameClaim { name: "n1", key: "k1" };
         let cases = [
             ("bound", Some("k1"), Some(node("k1", true)), None),
-            ("of an earlier version", Some("k1"), Some(node("", true)), None),
+            ("unbound", Some("k1"), Some(node("", true)), None),
             ("deleted", Some("k1"), None, Some(Reason::Forbidden)),
             ("bound to another", Some("k1"), Some(node("k2", true)), Some(Reason::Forbidden)),
             ("another key", Some("k2"), Some(node("k1", true)), Some(Reason::BadRequest)),
             ("no key", None, Some(node("k1", true)), Some(Reason::BadRequest)),
         ];
-        for (what, present, node, refused) in cases {
-            let outcome = check_renewal(asks, present, node.as_ref());
-            assert_eq!(outcome.err().map(|error| error.reason), refused, "{what}");
+        for (case, present, node, refused) in cases {
+            let outcome = check_renewal(claim, present, node.as_ref());
+            assert_eq!(outcome.err().map(|error| error.reason), refused, "{case}");
         }
     }
 }

@@ -14,28 +14,28 @@ use tonic::{Status, Streaming};
 use xebec_rpc::v1;
 
 /// The buffer of a tunnel, in bytes, for each direction.
-pub(crate) const TUNNEL_BYTES: usize = 64 << 10;
-/// The length of the queue of orders to an agent.
-const MAX_QUEUED_ORDERS: usize = 64;
+pub(crate) const TUNNEL_BUFFER_BYTES: usize = 64 << 10;
+/// The length of the queue of messages to an agent.
+const MAX_QUEUED_MESSAGES: usize = 64;
 /// How long an agent may take to open a tunnel.
 const TUNNEL_OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// A session that is silent for longer is not used. Agents send a heartbeat every second.
 const MAX_SILENCE: Duration = Duration::from_secs(4);
 
 /// The messages to an agent.
-pub(crate) type Orders = mpsc::Receiver<Result<v1::SessionDown, Status>>;
+pub(crate) type SessionReceiver = mpsc::Receiver<Result<v1::SessionDown, Status>>;
 
 /// All sessions with this master.
 #[derive(Default)]
 pub(crate) struct NodeSessions {
-    nodes: Mutex<HashMap<String, Session>>,
+    nodes: Mutex<HashMap<String, NodeSession>>,
     pending_tunnels: Mutex<HashMap<String, oneshot::Sender<DuplexStream>>>,
 }
 
-struct Session {
+struct NodeSession {
     id: u64,
-    seen: Instant,
-    orders: mpsc::Sender<Result<v1::SessionDown, Status>>,
+    last_heartbeat: Instant,
+    outbound: mpsc::Sender<Result<v1::SessionDown, Status>>,
 }
 
 /// A requested tunnel. Dropping it cancels the request.
@@ -52,16 +52,16 @@ impl Drop for PendingTunnel<'_> {
 
 impl NodeSessions {
     /// Opens a session for a node. It replaces an older one.
-    pub(crate) fn open(&self, node: &str, id: u64) -> Orders {
-        let (orders, receiver) = mpsc::channel(MAX_QUEUED_ORDERS);
-        self.nodes().insert(node.to_owned(), Session { id, seen: Instant::now(), orders });
+    pub(crate) fn open(&self, node: &str, id: u64) -> SessionReceiver {
+        let (outbound, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
+        self.nodes().insert(node.to_owned(), NodeSession { id, last_heartbeat: Instant::now(), outbound });
         receiver
     }
 
     /// Records a heartbeat of a session.
     pub(crate) fn record_heartbeat(&self, node: &str, id: u64) {
         if let Some(session) = self.nodes().get_mut(node).filter(|session| session.id == id) {
-            session.seen = Instant::now();
+            session.last_heartbeat = Instant::now();
         }
     }
 
@@ -76,17 +76,17 @@ impl NodeSessions {
     /// Sends the current list of masters to every agent.
     pub(crate) fn announce_masters(&self, masters: &[String]) {
         let masters = v1::Masters { client_addresses: masters.to_vec(), ..Default::default() };
-        let order = v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) };
+        let outgoing = v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) };
         for session in self.nodes().values() {
             // If an agent's queue is full, it receives the next announcement.
-            let _ = session.orders.try_send(Ok(order.clone()));
+            let _ = session.outbound.try_send(Ok(outgoing.clone()));
         }
     }
 
     /// The age of each node's last heartbeat.
     #[must_use]
     pub(crate) fn heartbeat_ages(&self) -> BTreeMap<String, Duration> {
-        self.nodes().iter().map(|(node, session)| (node.clone(), session.seen.elapsed())).collect()
+        self.nodes().iter().map(|(node, session)| (node.clone(), session.last_heartbeat.elapsed())).collect()
     }
 
     /// Opens a tunnel to a node. `None` if the node has no session here, or a silent one: its agent
@@ -95,19 +95,22 @@ impl NodeSessions {
     /// # Errors
     /// If the agent did not open the tunnel in time.
     pub(crate) async fn dial(&self, node: &str) -> Option<Result<DuplexStream, String>> {
-        let orders = {
+        let outbound = {
             let nodes = self.nodes();
-            nodes.get(node).filter(|session| session.seen.elapsed() < MAX_SILENCE)?.orders.clone()
+            nodes.get(node).filter(|session| session.last_heartbeat.elapsed() < MAX_SILENCE)?.outbound.clone()
         };
         let tunnel_id = uuid::Uuid::new_v4().to_string();
         let (opened, waiting) = oneshot::channel();
         self.pending_tunnels().insert(tunnel_id.clone(), opened);
-        // Removes the request even if the caller is cancelled.
+        // Removes the request even if the caller is canceled.
         let _opening = PendingTunnel { sessions: self, tunnel_id: tunnel_id.clone() };
         let open = v1::OpenTunnel { tunnel_id };
-        let order = v1::SessionDown { message: Some(v1::session_down::Message::OpenTunnel(open)) };
+        let outgoing = v1::SessionDown { message: Some(v1::session_down::Message::OpenTunnel(open)) };
         let outcome = async {
-            orders.send(Ok(order)).await.map_err(|_| format!("the session of node {node} just ended"))?;
+            outbound
+                .send(Ok(outgoing))
+                .await
+                .map_err(|_| format!("the session of node {node} just ended"))?;
             waiting.await.map_err(|_| "the tunnel request was canceled".to_owned())
         };
         let outcome = tokio::time::timeout(TUNNEL_OPEN_TIMEOUT, outcome).await;
@@ -121,7 +124,7 @@ impl NodeSessions {
     /// Connects the agent's end of a requested tunnel.
     ///
     /// # Errors
-    /// If the request was cancelled.
+    /// If the request was canceled.
     pub(crate) fn accept_tunnel(
         &self,
         tunnel_id: &str,
@@ -129,19 +132,19 @@ impl NodeSessions {
     ) -> Result<BoxStream<'static, Result<v1::TunnelFrame, Status>>, Status> {
         let waiting = self.pending_tunnels().remove(tunnel_id);
         let waiting = waiting.ok_or_else(|| Status::not_found("no pending request for this tunnel"))?;
-        let (ours, theirs) = tokio::io::duplex(TUNNEL_BYTES);
-        waiting.send(theirs).map_err(|_| Status::cancelled("the tunnel request was canceled"))?;
+        let (bridge_end, caller_end) = tokio::io::duplex(TUNNEL_BUFFER_BYTES);
+        waiting.send(caller_end).map_err(|_| Status::cancelled("the tunnel request was canceled"))?;
         let incoming = frames.map(|frame| frame.map(|frame| frame.data));
-        let outgoing = bridge_tunnel(ours, incoming.boxed());
+        let outgoing = bridge_tunnel(bridge_end, incoming.boxed());
         Ok(outgoing.map(|data| Ok(v1::TunnelFrame { tunnel_id: String::new(), data })).boxed())
     }
 
-    fn nodes(&self) -> MutexGuard<'_, HashMap<String, Session>> {
-        self.nodes.lock().expect("no holder of this lock panics")
+    fn nodes(&self) -> MutexGuard<'_, HashMap<String, NodeSession>> {
+        self.nodes.lock().expect("lock is not poisoned")
     }
 
     fn pending_tunnels(&self) -> MutexGuard<'_, HashMap<String, oneshot::Sender<DuplexStream>>> {
-        self.pending_tunnels.lock().expect("no holder of this lock panics")
+        self.pending_tunnels.lock().expect("lock is not poisoned")
     }
 }
 
@@ -174,12 +177,12 @@ mod tests {
 
     use super::*;
 
-    /// The next order's tunnel id.
-    async fn ordered(orders: &mut Orders) -> String {
-        let order = orders.recv().await.expect("an order").expect("no error");
-        match order.message {
+    /// The tunnel id in the next message to the agent.
+    async fn next_tunnel_id(outbound: &mut SessionReceiver) -> String {
+        let outgoing = outbound.recv().await.expect("message is queued").expect("no error");
+        match outgoing.message {
             Some(v1::session_down::Message::OpenTunnel(open)) => open.tunnel_id,
-            other => panic!("not an order for a tunnel: {other:?}"),
+            other => panic!("expected OpenTunnel, got {other:?}"),
         }
     }
 
@@ -192,7 +195,7 @@ mod tests {
         assert!(first.recv().await.is_none(), "the older stream ends");
         sessions.close("n1", 1);
         tokio::time::advance(Duration::from_secs(2)).await;
-        // The older one's heartbeats count no more.
+        // Heartbeats of the older session are ignored.
         sessions.record_heartbeat("n1", 1);
         let age = |sessions: &NodeSessions| sessions.heartbeat_ages().get("n1").map(Duration::as_secs);
         assert_eq!(age(&sessions), Some(2));
@@ -206,55 +209,55 @@ mod tests {
     async fn dialing_fails_fast_without_a_live_session() {
         let sessions = NodeSessions::default();
         assert!(sessions.dial("n1").await.is_none());
-        let mut orders = sessions.open("n1", 1);
-        let (outcome, id) = tokio::join!(sessions.dial("n1"), ordered(&mut orders));
-        let why = outcome.expect("its session is here").expect_err("nobody opened the tunnel");
+        let mut outbound = sessions.open("n1", 1);
+        let (outcome, id) = tokio::join!(sessions.dial("n1"), next_tunnel_id(&mut outbound));
+        let why = outcome.expect("session exists").expect_err("nobody opened the tunnel");
         assert_eq!(why, "node n1 did not answer within 5s");
-        assert!(sessions.pending_tunnels().is_empty(), "{id} is forgotten");
-        drop(orders);
-        assert!(sessions.dial("n1").await.is_none(), "it was silent for too long");
+        assert!(sessions.pending_tunnels().is_empty(), "request {id} is removed");
+        drop(outbound);
+        assert!(sessions.dial("n1").await.is_none(), "a silent session is not used");
         sessions.record_heartbeat("n1", 1);
-        let why = sessions.dial("n1").await.expect("here").expect_err("its stream is gone");
+        let why = sessions.dial("n1").await.expect("session exists").expect_err("session stream is closed");
         assert_eq!(why, "the session of node n1 just ended");
     }
 
     #[tokio::test(start_paused = true)]
     async fn cancelled_tunnel_request_is_removed_and_a_full_queue_times_out() {
         let sessions = NodeSessions::default();
-        let orders = sessions.open("n1", 1);
-        assert!(sessions.dial("n1").now_or_never().is_none(), "it waits");
-        assert!(sessions.pending_tunnels().is_empty(), "nobody waits any more");
-        // The agent takes no orders.
-        while orders.len() < MAX_QUEUED_ORDERS {
+        let outbound = sessions.open("n1", 1);
+        assert!(sessions.dial("n1").now_or_never().is_none(), "the dial is pending");
+        assert!(sessions.pending_tunnels().is_empty(), "the canceled request is removed");
+        // The agent stops reading, so its queue fills up.
+        while outbound.len() < MAX_QUEUED_MESSAGES {
             sessions.announce_masters(&["a:1".to_owned()]);
         }
-        let why = sessions.dial("n1").await.expect("its session is here").expect_err("not taken");
+        let why = sessions.dial("n1").await.expect("session exists").expect_err("queue is full");
         assert_eq!(why, "node n1 did not answer within 5s");
     }
 
     #[tokio::test]
-    async fn bytes_go_both_ways_and_each_end_sees_the_other_one_close() {
-        let (ours, theirs) = tokio::io::duplex(TUNNEL_BYTES);
+    async fn tunnel_forwards_data_and_closes_in_both_directions() {
+        let (bridge_end, caller_end) = tokio::io::duplex(TUNNEL_BUFFER_BYTES);
         let (into, frames) = tokio::sync::mpsc::channel::<Result<bytes::Bytes, Status>>(4);
-        let mut outgoing = bridge_tunnel(ours, ReceiverStream::new(frames).boxed());
-        let (mut reader, mut writer) = tokio::io::split(theirs);
-        into.send(Ok("to the master".into())).await.expect("taken");
+        let mut outgoing = bridge_tunnel(bridge_end, ReceiverStream::new(frames).boxed());
+        let (mut reader, mut writer) = tokio::io::split(caller_end);
+        into.send(Ok("to the master".into())).await.expect("sent");
         let mut text = [0; 13];
         reader.read_exact(&mut text).await.expect("bytes");
         assert_eq!(&text, b"to the master");
-        writer.write_all(b"to the node").await.expect("taken");
+        writer.write_all(b"to the node").await.expect("sent");
         assert_eq!(outgoing.next().await.expect("bytes"), "to the node");
         // More than the pipe holds: nothing is lost while the reader is slow.
-        let large = vec![7; 3 * TUNNEL_BYTES];
+        let large = vec![7; 3 * TUNNEL_BUFFER_BYTES];
         let (_, read) =
-            tokio::join!(async { into.send(Ok(large.clone().into())).await.expect("taken") }, async {
+            tokio::join!(async { into.send(Ok(large.clone().into())).await.expect("sent") }, async {
                 let mut read = vec![0; large.len()];
                 reader.read_exact(&mut read).await.expect("bytes");
                 read
             });
         assert_eq!(read, large);
         drop(into);
-        assert_eq!(reader.read(&mut [0; 1]).await.expect("the end"), 0, "the node hung up");
+        assert_eq!(reader.read(&mut [0; 1]).await.expect("end of stream"), 0, "the node hung up");
         writer.shutdown().await.expect("closes");
         drop((reader, writer));
         assert!(outgoing.next().await.is_none(), "the master hung up");
@@ -265,10 +268,12 @@ mod tests {
         let sessions = NodeSessions::default();
         let _slow = sessions.open("n1", 1);
         let mut quick = sessions.open("n2", 2);
-        for _ in 0..2 * MAX_QUEUED_ORDERS {
+        for _ in 0..2 * MAX_QUEUED_MESSAGES {
             sessions.announce_masters(&["a:1".to_owned()]);
-            let order = quick.recv().await.expect("told").expect("no error");
-            let Some(v1::session_down::Message::Masters(masters)) = order.message else { panic!("masters") };
+            let outgoing = quick.recv().await.expect("message is queued").expect("no error");
+            let Some(v1::session_down::Message::Masters(masters)) = outgoing.message else {
+                panic!("expected Masters")
+            };
             assert_eq!(masters.client_addresses, ["a:1"]);
         }
     }

@@ -12,23 +12,23 @@ use crate::config::Config;
 use crate::error::MasterError;
 
 /// How long another master may take to accept a connection. A first start waits for this only if
-/// the hosts do not even refuse.
+/// the other hosts drop its packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Looks for traces of an existing cluster, and describes the first one. `cut_short` means that an
-/// earlier start was interrupted: it may have written the kubeconfig itself, so that is no trace
-/// then.
-pub(crate) async fn find_existing_cluster(config: &Config, cut_short: bool) -> Option<String> {
-    let kubeconfig = config.admin_kubeconfig.as_ref().filter(|path| !cut_short && path.exists());
+/// Looks for traces of an existing cluster, and describes the first one. `was_interrupted` means that an
+/// earlier start was interrupted: it may have written the kubeconfig itself, so the kubeconfig is ignored.
+pub(crate) async fn find_existing_cluster(config: &Config, was_interrupted: bool) -> Option<String> {
+    let kubeconfig = config.admin_kubeconfig.as_ref().filter(|path| !was_interrupted && path.exists());
     if let Some(path) = kubeconfig {
         return Some(format!("its admin_kubeconfig exists at {}", path.display()));
     }
     let others = config.join.iter().filter(|address| **address != config.client_address);
-    let answers = join_all(others.map(|address| answers(address))).await;
-    answers.into_iter().flatten().next().map(|address| format!("a master answers at {address}"))
+    let reachable = join_all(others.map(|address| probe(address))).await;
+    reachable.into_iter().flatten().next().map(|address| format!("a master answers at {address}"))
 }
 
-async fn answers(address: &str) -> Option<&str> {
+/// Returns the address if it accepts a connection.
+async fn probe(address: &str) -> Option<&str> {
     let parsed: SocketAddr = address.parse().ok()?;
     let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(parsed)).await;
     matches!(connected, Ok(Ok(_))).then_some(address)
@@ -40,14 +40,14 @@ pub(crate) fn can_join_existing(config: &Config) -> bool {
 }
 
 /// The error for a bootstrap master of an existing cluster, with the possible solutions.
-pub(crate) fn second_cluster_error(config: &Config, trace: &str) -> MasterError {
+pub(crate) fn second_cluster_error(config: &Config, evidence: &str) -> MasterError {
     let (dir, name) = (config.data_dir.display(), &config.name);
     MasterError::Refused(format!(
-        "data_dir = {dir} contains no master data, but a cluster already exists ({trace}): bootstrap would \
-         create a second one; if the data disk is not mounted, mount it and restart; if the data is lost, \
-         to rejoin: remove the old member (`xctl cluster remove-master {name}`), save a master token (`xctl \
-         token create --master`) to token_file, list the other masters in join, and restart; to abandon the \
-         old cluster instead: stop its masters and remove the admin's kubeconfig"
+        "data_dir = {dir} contains no master data, but a cluster already exists ({evidence}): bootstrap \
+         would create a second one; if the data disk is not mounted, mount it and restart; if the data is \
+         lost, to rejoin: remove the old member (`xctl cluster remove-master {name}`), save a master token \
+         (`xctl token create --master`) to token_file, list the other masters in join, and restart; to \
+         abandon the old cluster instead: stop its masters and remove the admin's kubeconfig"
     ))
 }
 
@@ -55,12 +55,12 @@ pub(crate) fn second_cluster_error(config: &Config, trace: &str) -> MasterError 
 mod tests {
     use super::*;
 
-    fn config(more: &str) -> Config {
+    fn config(extra_lines: &str) -> Config {
         let text = format!(
             "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"127.0.0.1:1\"\npeer_address = \
-             \"127.0.0.1:2\"\nbootstrap = true\n{more}"
+             \"127.0.0.1:2\"\nbootstrap = true\n{extra_lines}"
         );
-        Config::parse(&text, &|_| None).expect("good")
+        Config::parse(&text, &|_| None).expect("valid")
     }
 
     #[tokio::test]
@@ -72,26 +72,29 @@ mod tests {
 
     #[tokio::test]
     async fn kubeconfig_indicates_a_cluster_unless_its_creation_was_interrupted() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary folder");
         let path = dir.path().join("admin.kubeconfig");
         std::fs::write(&path, "{}").expect("written");
-        let again = config(&format!("admin_kubeconfig = {path:?}"));
-        let found = find_existing_cluster(&again, false).await;
+        let config = config(&format!("admin_kubeconfig = {path:?}"));
+        let found = find_existing_cluster(&config, false).await;
         assert_eq!(found, Some(format!("its admin_kubeconfig exists at {}", path.display())));
-        assert_eq!(find_existing_cluster(&again, true).await, None);
-        let refused = second_cluster_error(&again, &found.expect("a trace")).to_string();
+        assert_eq!(find_existing_cluster(&config, true).await, None);
+        let refused = second_cluster_error(&config, &found.expect("cluster is detected")).to_string();
         assert!(
             refused.contains("remove-master m1") && refused.contains("token create --master"),
             "{refused}"
         );
-        assert!(!can_join_existing(&again));
+        assert!(!can_join_existing(&config));
     }
 
     #[tokio::test]
     async fn reachable_master_indicates_a_cluster() {
         let other = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = other.local_addr().expect("bound").to_string();
-        let again = config(&format!("join = [{address:?}]"));
-        assert_eq!(find_existing_cluster(&again, true).await, Some(format!("a master answers at {address}")));
+        let config = config(&format!("join = [{address:?}]"));
+        assert_eq!(
+            find_existing_cluster(&config, true).await,
+            Some(format!("a master answers at {address}"))
+        );
     }
 }

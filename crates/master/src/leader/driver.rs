@@ -39,8 +39,8 @@ struct ControllerDriver {
 
 /// Runs the controllers until the term ends. Plans in progress are dropped then.
 pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>) {
-    let over = term.over.clone();
-    let returned = term.context.returned.clone();
+    let cancellation = term.cancellation.clone();
+    let node_returned = term.context.node_returned.clone();
     let store = term.context.api.store().clone();
     let mut revisions = store.revisions();
     let state = store.state();
@@ -57,15 +57,15 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     loop {
         revisions.borrow_and_update();
         driver.refresh();
-        let more = driver.reconcile_ready(Instant::now());
+        let has_more = driver.reconcile_ready(Instant::now());
         let due = driver.queue.next_due().unwrap_or_else(|| Instant::now() + Duration::from_secs(60));
         tokio::select! {
             biased;
-            () = over.cancelled() => break,
-            () = tokio::task::yield_now(), if more => {}
-            Some(ended) = driver.plans.join_next(), if !driver.plans.is_empty() => driver.finish(ended),
+            () = cancellation.cancelled() => break,
+            () = tokio::task::yield_now(), if has_more => {}
+            Some(joined) = driver.plans.join_next(), if !driver.plans.is_empty() => driver.finish(joined),
             changed = revisions.changed() => if changed.is_err() { break },
-            () = returned.notified() => driver.add_nodes(),
+            () = node_returned.notified() => driver.add_nodes(),
             () = tokio::time::sleep_until(due) => {}
         }
     }
@@ -74,14 +74,14 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
 
 impl ControllerDriver {
     fn add_all(&mut self) {
-        for (place, controller) in self.controllers.iter().enumerate() {
+        for (index, controller) in self.controllers.iter().enumerate() {
             for key in controller.initial_keys(&self.view) {
-                self.queue.add((place, key));
+                self.queue.add((index, key));
             }
         }
     }
 
-    /// Queues every node, because a silent one was heard of again.
+    /// Queues every node, because a silent one was heard from again.
     fn add_nodes(&mut self) {
         for node in self.view.list("nodes", None) {
             self.add("nodes", &node);
@@ -89,9 +89,9 @@ impl ControllerDriver {
     }
 
     fn add(&mut self, resource: &str, object: &Object) {
-        for (place, controller) in self.controllers.iter().enumerate() {
+        for (index, controller) in self.controllers.iter().enumerate() {
             for key in controller.keys(&self.view, resource, object) {
-                self.queue.add((place, key));
+                self.queue.add((index, key));
             }
         }
     }
@@ -99,11 +99,11 @@ impl ControllerDriver {
     /// Moves to the newest state, and queues the keys of all changes.
     fn refresh(&mut self) {
         let state = self.view.term.context.api.store().state();
-        let seen = self.view.state.revision();
-        if state.revision() == seen {
+        let last_revision = self.view.state.revision();
+        if state.revision() == last_revision {
             return;
         }
-        match state_changes::changes_since(&state, seen) {
+        match state_changes::changes_since(&state, last_revision) {
             StateChanges::Changes(changes) => {
                 for change in &changes {
                     self.view.index.apply_change(change);
@@ -160,8 +160,8 @@ impl ControllerDriver {
     fn spawn_plan(&mut self, work: WorkItem, controller: &'static str, plan: Plan) {
         let term = self.view.term.clone();
         self.plans.spawn(async move {
-            let again = plan.requeue_after;
-            let outcome = execute(&term, controller, plan.actions).await.map(|()| again);
+            let requeue_after = plan.requeue_after;
+            let outcome = execute(&term, controller, plan.actions).await.map(|()| requeue_after);
             if let Err(error) = &outcome {
                 log_plan_error(controller, &work.1, error);
             }
@@ -169,11 +169,11 @@ impl ControllerDriver {
         });
     }
 
-    fn finish(&mut self, ended: Result<(WorkItem, PlanOutcome), tokio::task::JoinError>) {
-        match ended {
-            Ok((work, Ok(again))) => {
+    fn finish(&mut self, joined: Result<(WorkItem, PlanOutcome), tokio::task::JoinError>) {
+        match joined {
+            Ok((work, Ok(requeue_after))) => {
                 self.view.refusals.remove(&work);
-                self.queue.finish(work, WorkOutcome::Done(again), Instant::now());
+                self.queue.finish(work, WorkOutcome::Done(requeue_after), Instant::now());
             }
             Ok((work, Err(error))) => {
                 if is_refusal(&error) {
@@ -181,7 +181,7 @@ impl ControllerDriver {
                 }
                 self.queue.finish(work, WorkOutcome::Failed, Instant::now());
             }
-            // The key would stay marked as running for ever. End this term's loops instead, so
+            // The key would stay marked as running forever. End this term's loops instead, so
             // that they restart.
             Err(error) => std::panic::resume_unwind(error.into_panic()),
         }

@@ -10,9 +10,9 @@ use sha2::{Digest as _, Sha256};
 use xebec_controllers::EventRecord;
 
 /// The prefix of a combined Event's message, as in Kubernetes.
-pub(crate) const COMBINED: &str = "(combined from similar events): ";
+pub(crate) const COMBINED_PREFIX: &str = "(combined from similar events): ";
 
-/// The number of different messages from which on Events are combined.
+/// The number of different messages at which Events are combined.
 const AGGREGATION_THRESHOLD: usize = 10;
 /// The time without a similar Event after which counting restarts.
 const QUIET_SECONDS: i64 = 600;
@@ -20,23 +20,23 @@ const QUIET_SECONDS: i64 = 600;
 const MAX_GROUPS: usize = 4096;
 
 /// A short hash of one or several texts.
-type Hash = [u8; 8];
+type ShortHash = [u8; 8];
 
 /// The Events of one term, grouped by everything except their message.
 #[derive(Default)]
 pub(crate) struct EventAggregator {
-    groups: Mutex<BTreeMap<Hash, Group>>,
+    groups: Mutex<BTreeMap<ShortHash, EventGroup>>,
 }
 
 #[derive(Default)]
-struct Group {
-    messages: BTreeSet<Hash>,
-    last: Timestamp,
+struct EventGroup {
+    messages: BTreeSet<ShortHash>,
+    last_seen: Timestamp,
 }
 
-impl Group {
-    fn is_old(&self, now: Timestamp) -> bool {
-        now.as_second() - self.last.as_second() > QUIET_SECONDS
+impl EventGroup {
+    fn is_expired(&self, now: Timestamp) -> bool {
+        now.as_second() - self.last_seen.as_second() > QUIET_SECONDS
     }
 }
 
@@ -46,16 +46,16 @@ impl EventAggregator {
         let mut groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let key = digest(&[&event.involved.uid, event.kind.as_str(), &event.reason, event.component]);
         if groups.len() >= MAX_GROUPS && !groups.contains_key(&key) {
-            groups.retain(|_, group| !group.is_old(now));
+            groups.retain(|_, group| !group.is_expired(now));
             if groups.len() >= MAX_GROUPS {
                 groups.clear();
             }
         }
         let group = groups.entry(key).or_default();
-        if group.is_old(now) {
+        if group.is_expired(now) {
             group.messages.clear();
         }
-        group.last = now;
+        group.last_seen = now;
         if group.messages.len() < AGGREGATION_THRESHOLD {
             group.messages.insert(digest(&[&event.message]));
         }
@@ -64,13 +64,13 @@ impl EventAggregator {
 }
 
 /// Hashes texts in their order.
-pub(crate) fn digest(parts: &[&str]) -> Hash {
+pub(crate) fn digest(parts: &[&str]) -> ShortHash {
     let mut hash = Sha256::new();
     for part in parts {
         hash.update((part.len() as u64).to_le_bytes());
         hash.update(part.as_bytes());
     }
-    let mut short = Hash::default();
+    let mut short = ShortHash::default();
     short.copy_from_slice(&hash.finalize()[..8]);
     short
 }
@@ -97,16 +97,16 @@ mod tests {
     fn events_are_combined_from_the_tenth_message_on() {
         let (event_aggregator, now) = (EventAggregator::default(), Timestamp::UNIX_EPOCH);
         let later = now.checked_add(jiff::SignedDuration::from_secs(601)).expect("in range");
-        let many = |set: &str, numbers: std::ops::Range<usize>, now: Timestamp| {
+        let aggregated = |set: &str, numbers: std::ops::Range<usize>, now: Timestamp| {
             numbers
                 .filter(|number| event_aggregator.should_aggregate(&event(set, *number), now))
                 .collect::<Vec<_>>()
         };
-        assert_eq!(many("a", 0..12, now), [9, 10, 11]);
-        assert_eq!(many("a", 0..1, now), [0], "also one that was told before");
-        assert_eq!(many("b", 0..9, now), [0; 0], "another object has its own");
-        assert_eq!(many("b", 0..9, now), [0; 0], "the same messages are not more");
-        assert_eq!(many("a", 20..30, later), [29]);
+        assert_eq!(aggregated("a", 0..12, now), [9, 10, 11]);
+        assert_eq!(aggregated("a", 0..1, now), [0], "a repeated message is combined too");
+        assert_eq!(aggregated("b", 0..9, now), [0; 0], "objects are counted separately");
+        assert_eq!(aggregated("b", 0..9, now), [0; 0], "repeated messages are not counted");
+        assert_eq!(aggregated("a", 20..30, later), [29]);
     }
 
     #[test]
@@ -115,6 +115,6 @@ mod tests {
         for set in 0..2 * MAX_GROUPS {
             event_aggregator.should_aggregate(&event(&set.to_string(), 0), now);
         }
-        assert!(event_aggregator.groups.lock().expect("not poisoned").len() <= MAX_GROUPS);
+        assert!(event_aggregator.groups.lock().expect("lock is not poisoned").len() <= MAX_GROUPS);
     }
 }

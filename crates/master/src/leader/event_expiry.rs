@@ -16,12 +16,11 @@ const LIFETIME_SECONDS: i64 = 3600;
 
 /// Deletes expired Events until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    while term.over.run_until_cancelled(Box::pin(sweep(&term))).await.is_some() {
-        if term.over.run_until_cancelled(tokio::time::sleep(EXPIRY_INTERVAL)).await.is_none() {
+    while term.cancellation.run_until_cancelled(Box::pin(sweep(&term))).await.is_some() {
+        if term.cancellation.run_until_cancelled(tokio::time::sleep(EXPIRY_INTERVAL)).await.is_none() {
             return;
         }
     }
-    // A loop that returns early counts as failed.
 }
 
 async fn sweep(term: &LeaderTerm) {
@@ -64,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_expires_an_hour_after_it_was_last_seen() {
+    fn event_expires_an_hour_after_it_was_last_seen() {
         let now = parse("2026-11-24T12:00:00Z").expect("a time");
         let event = |json: &str| Object::from_json(json.as_bytes()).expect("an object");
         for (json, expired) in [

@@ -14,7 +14,7 @@ use xebec_apiserver::{RequestContext, Target};
 use xebec_controllers::EventRecord;
 use xebec_state::Key;
 
-use crate::leader::event_aggregator::{COMBINED, EventAggregator, digest};
+use crate::leader::event_aggregator::{COMBINED_PREFIX, EventAggregator, digest};
 use crate::leader::{LeaderTerm, state_changes};
 
 /// How much of the involved object's name is part of the Event's name.
@@ -33,7 +33,7 @@ async fn write(term: &LeaderTerm, context: &RequestContext, event: &EventRecord)
     let (api, now) = (&term.context.api, term.context.clock.now());
     let row = resource_table::find("", "events").expect("events are in the table");
     let namespace = if event.involved.namespace.is_empty() { "default" } else { &event.involved.namespace };
-    let event = combined(&term.event_aggregator, event, now);
+    let event = combine_if_frequent(&term.event_aggregator, event, now);
     let name = name(&event);
     let target = Target::object(row, namespace, &name);
     let stored = api
@@ -60,7 +60,7 @@ async fn write(term: &LeaderTerm, context: &RequestContext, event: &EventRecord)
 }
 
 /// The Event to write: the original, or one that stands for many similar ones.
-fn combined<'a>(
+fn combine_if_frequent<'a>(
     event_aggregator: &EventAggregator,
     event: &'a EventRecord,
     now: Timestamp,
@@ -68,14 +68,14 @@ fn combined<'a>(
     if !event_aggregator.should_aggregate(event, now) {
         return Cow::Borrowed(event);
     }
-    let message = format!("{COMBINED}{}", event.message);
+    let message = format!("{COMBINED_PREFIX}{}", event.message);
     Cow::Owned(EventRecord { message, ..event.clone() })
 }
 
 /// The Event's name. Equal Events about the same object have the same name, so that a repetition
 /// finds the first.
 fn name(event: &EventRecord) -> String {
-    let message = if event.message.starts_with(COMBINED) { COMBINED } else { &event.message };
+    let message = if event.message.starts_with(COMBINED_PREFIX) { COMBINED_PREFIX } else { &event.message };
     let hash = digest(&[&event.involved.uid, &event.reason, message, event.component]);
     let stem: String = event.involved.name.to_lowercase().chars().take(MAX_STEM_CHARS).collect();
     // Some names, such as `system:node`, are not valid in an Event's name.
@@ -84,13 +84,13 @@ fn name(event: &EventRecord) -> String {
 }
 
 fn object(event: &EventRecord, namespace: &str, name: &str, now: &str) -> Object {
-    let about = &event.involved;
+    let involved = &event.involved;
     Object::from_typed(&json!({
         "apiVersion": "v1", "kind": "Event",
         "metadata": {"namespace": namespace, "name": name},
         "involvedObject": {
-            "apiVersion": about.api_version, "kind": about.kind,
-            "namespace": about.namespace, "name": about.name, "uid": about.uid,
+            "apiVersion": involved.api_version, "kind": involved.kind,
+            "namespace": involved.namespace, "name": involved.name, "uid": involved.uid,
         },
         "type": event.kind.as_str(), "reason": event.reason, "message": event.message,
         "source": {"component": event.component},

@@ -36,7 +36,7 @@ pub(crate) async fn execute(
     create_all(api, &context, &mut creates).await
 }
 
-/// Waits for every create, even if one fails. An abandoned create could still succeed after its key
+/// Waits forevery create, even if one fails. An abandoned create could still succeed after its key
 /// was reconciled again.
 async fn create_all(
     api: &ApiServer,
@@ -60,12 +60,13 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
             let target = target(&object)?;
             api.update(context, &target, object).await.map(drop)
         }
-        Action::UpdateSubresource(part, object) => {
-            let target = target(&object)?.subresource(part);
+        Action::UpdateSubresource(subresource, object) => {
+            let target = target(&object)?.subresource(subresource);
             api.update(context, &target, object).await.map(drop)
         }
         Action::Delete { resource, namespace, name, uid, grace_seconds, foreground } => {
-            let row = resource_table::by_storage_name(&resource).ok_or_else(|| unknown(&resource))?;
+            let row =
+                resource_table::by_storage_name(&resource).ok_or_else(|| unknown_kind_error(&resource))?;
             let options = DeleteOptions {
                 grace_seconds: grace_seconds.map(u64::from),
                 uid: Some(uid),
@@ -86,10 +87,10 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
 
 fn target(object: &Object) -> Result<Target, ApiError> {
     let row = resource_table::by_kind(object.api_version(), object.kind());
-    let row = row.ok_or_else(|| unknown(object.kind()))?;
+    let row = row.ok_or_else(|| unknown_kind_error(object.kind()))?;
     Ok(Target::object(row, object.namespace(), object.name()))
 }
 
-fn unknown(what: &str) -> ApiError {
-    ApiError::new(Reason::InternalError, format!("a controller wrote an unknown kind: {what}"))
+fn unknown_kind_error(kind: &str) -> ApiError {
+    ApiError::new(Reason::InternalError, format!("a controller wrote an unknown kind: {kind}"))
 }

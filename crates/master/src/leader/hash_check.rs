@@ -15,7 +15,7 @@ pub(crate) async fn run(term: LeaderTerm) {
     let mut next = store.state().revision() + REVISIONS_PER_CHECK;
     loop {
         let reached = async { revisions.wait_for(|revision| *revision >= next).await.is_ok() };
-        if term.over.run_until_cancelled(reached).await != Some(true) {
+        if term.cancellation.run_until_cancelled(reached).await != Some(true) {
             return;
         }
         // Revision and hash must come from the same published state.
@@ -26,7 +26,7 @@ pub(crate) async fn run(term: LeaderTerm) {
             expect_hash: Some(StateHash { revision: state.revision(), hash: state.hash() }),
             ..Transaction::default()
         };
-        match term.over.run_until_cancelled(store.propose(transaction)).await {
+        match term.cancellation.run_until_cancelled(store.propose(transaction)).await {
             Some(Ok(_)) => {}
             Some(Err(error)) => tracing::debug!(%error, "failed to propose the state hash"),
             None => return,

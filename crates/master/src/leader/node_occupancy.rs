@@ -28,27 +28,27 @@ pub(crate) struct NodeOccupancy {
 impl NodeOccupancy {
     /// Builds the occupancy from a whole state.
     pub(crate) fn from_state(state: &State) -> Self {
-        let mut all = Self::default();
+        let mut occupancy = Self::default();
         for resource in ["nodes", "pods"] {
             for object in
                 state.list(resource, None).filter_map(|(_, _, entry)| state_changes::object_from_entry(entry))
             {
-                all.apply_change(&ObjectChange { resource: resource.into(), deleted: false, object });
+                occupancy.apply_change(&ObjectChange { resource: resource.into(), deleted: false, object });
             }
         }
-        all
+        occupancy
     }
 
     /// Updates the occupancy after a change.
     pub(crate) fn apply_change(&mut self, change: &ObjectChange) {
         match &*change.resource {
-            "nodes" => self.follow_node(change),
-            "pods" => self.follow_pod(change),
+            "nodes" => self.apply_node_change(change),
+            "pods" => self.apply_pod_change(change),
             _ => {}
         }
     }
 
-    fn follow_node(&mut self, change: &ObjectChange) {
+    fn apply_node_change(&mut self, change: &ObjectChange) {
         let name = change.object.name();
         if change.deleted {
             self.nodes_without_pods.remove(name);
@@ -58,7 +58,7 @@ impl NodeOccupancy {
         self.changed_nodes.insert(name.to_owned());
     }
 
-    fn follow_pod(&mut self, change: &ObjectChange) {
+    fn apply_pod_change(&mut self, change: &ObjectChange) {
         let pod = &change.object;
         let key = Key::new("pods", pod.namespace(), pod.name());
         if let Some(node) = self.node_by_pod.remove(&key) {
@@ -114,32 +114,35 @@ mod tests {
     }
 
     /// Each node, and whether it has room for one more pod.
-    fn room(all: &mut NodeOccupancy) -> Vec<(String, bool)> {
-        let nodes = all.nodes();
-        let asks = Object::from_json(pod("new", "", "Pending").to_string().as_bytes()).expect("an object");
-        let refusals = filter_failures(&PodInfo::from_object(&asks), &nodes, &NamespaceLabels::default());
+    fn has_room(occupancy: &mut NodeOccupancy) -> Vec<(String, bool)> {
+        let nodes = occupancy.nodes();
+        let pending = Object::from_json(pod("new", "", "Pending").to_string().as_bytes()).expect("an object");
+        let refusals = filter_failures(&PodInfo::from_object(&pending), &nodes, &NamespaceLabels::default());
         nodes.into_iter().zip(refusals).map(|(node, refused)| (node.name, refused.is_empty())).collect()
     }
 
     #[test]
     fn pods_occupy_nodes_until_they_end_move_or_are_deleted() {
-        let mut all = NodeOccupancy::default();
-        let with = |n1: bool, n2: bool| [("n1".to_owned(), n1), ("n2".to_owned(), n2)].to_vec();
-        all.apply_change(&change("pods", false, &pod("early", "n2", "Running")));
-        all.apply_change(&change("nodes", false, &node("n1", 1)));
-        all.apply_change(&change("nodes", false, &node("n2", 1)));
-        assert_eq!(room(&mut all), with(true, false), "a pod may be known before its node");
-        all.apply_change(&change("pods", false, &pod("a", "", "Pending")));
-        all.apply_change(&change("pods", false, &pod("a", "n1", "Pending")));
-        all.apply_change(&change("pods", false, &pod("early", "n2", "Succeeded")));
-        assert_eq!(room(&mut all), with(false, true));
-        all.apply_change(&change("nodes", false, &node("n1", 2)));
-        assert_eq!(room(&mut all), with(true, true));
-        all.apply_change(&change("nodes", false, &node("n1", 1)));
-        all.apply_change(&change("pods", true, &pod("a", "n1", "Running")));
-        assert_eq!(room(&mut all), with(true, true));
-        all.apply_change(&change("nodes", true, &node("n2", 1)));
-        assert_eq!(room(&mut all), [("n1".to_owned(), true)]);
-        assert!(all.pods.is_empty() && all.node_by_pod.is_empty(), "nothing is kept of what is gone");
+        let mut occupancy = NodeOccupancy::default();
+        let expected = |n1: bool, n2: bool| [("n1".to_owned(), n1), ("n2".to_owned(), n2)].to_vec();
+        occupancy.apply_change(&change("pods", false, &pod("early", "n2", "Running")));
+        occupancy.apply_change(&change("nodes", false, &node("n1", 1)));
+        occupancy.apply_change(&change("nodes", false, &node("n2", 1)));
+        assert_eq!(has_room(&mut occupancy), expected(true, false), "a pod may be known before its node");
+        occupancy.apply_change(&change("pods", false, &pod("a", "", "Pending")));
+        occupancy.apply_change(&change("pods", false, &pod("a", "n1", "Pending")));
+        occupancy.apply_change(&change("pods", false, &pod("early", "n2", "Succeeded")));
+        assert_eq!(has_room(&mut occupancy), expected(false, true));
+        occupancy.apply_change(&change("nodes", false, &node("n1", 2)));
+        assert_eq!(has_room(&mut occupancy), expected(true, true));
+        occupancy.apply_change(&change("nodes", false, &node("n1", 1)));
+        occupancy.apply_change(&change("pods", true, &pod("a", "n1", "Running")));
+        assert_eq!(has_room(&mut occupancy), expected(true, true));
+        occupancy.apply_change(&change("nodes", true, &node("n2", 1)));
+        assert_eq!(has_room(&mut occupancy), [("n1".to_owned(), true)]);
+        assert!(
+            occupancy.pods.is_empty() && occupancy.node_by_pod.is_empty(),
+            "deleted pods leave no entries"
+        );
     }
 }

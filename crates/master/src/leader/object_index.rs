@@ -22,13 +22,13 @@ enum IndexKey {
     /// The node that a pod is bound to.
     Node(String),
     /// A pod that has ended.
-    Ended,
+    Terminated,
     /// The uid of a pod that an EndpointSlice refers to.
     Target(String),
     /// The namespace and name of the Service that an EndpointSlice belongs to.
     SliceOfService([String; 2]),
     /// A label that selectors may match, see [`label_key`].
-    Labelled(String),
+    Label(String),
     /// The namespace of a Service, and the first label of its selector.
     SelectedBy([String; 3]),
 }
@@ -38,7 +38,7 @@ enum IndexKey {
 pub(crate) struct ObjectIndex {
     keys: BTreeMap<IndexKey, BTreeSet<Key>>,
     /// The index keys of each object, to remove it again.
-    index_keys_of: BTreeMap<Key, Vec<IndexKey>>,
+    index_keys_by_object: BTreeMap<Key, Vec<IndexKey>>,
 }
 
 impl ObjectIndex {
@@ -77,7 +77,7 @@ impl ObjectIndex {
 
     /// The keys of the pods that have ended.
     pub(crate) fn terminated_pods(&self) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Ended)
+        self.lookup(&IndexKey::Terminated)
     }
 
     /// The keys of the EndpointSlices that refer to a pod, by its uid.
@@ -117,31 +117,31 @@ impl ObjectIndex {
         Some(rarest.into_iter().flatten())
     }
 
-    fn lookup(&self, by: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
-        self.keys.get(by).into_iter().flatten()
+    fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
+        self.keys.get(index_key).into_iter().flatten()
     }
 
     fn insert(&mut self, resource: &Arc<str>, object: &Object) {
         let (key, index_keys) = (key(resource, object), index_keys(resource, object));
-        if self.index_keys_of.get(&key).map_or(&[][..], Vec::as_slice) == index_keys {
+        if self.index_keys_by_object.get(&key).map_or(&[][..], Vec::as_slice) == index_keys {
             return;
         }
         self.remove(&key);
         if index_keys.is_empty() {
             return;
         }
-        for it in &index_keys {
-            self.keys.entry(it.clone()).or_default().insert(key.clone());
+        for index_key in &index_keys {
+            self.keys.entry(index_key.clone()).or_default().insert(key.clone());
         }
-        self.index_keys_of.insert(key, index_keys);
+        self.index_keys_by_object.insert(key, index_keys);
     }
 
     fn remove(&mut self, key: &Key) {
-        for it in self.index_keys_of.remove(key).into_iter().flatten() {
-            if let Some(keys) = self.keys.get_mut(&it) {
+        for index_key in self.index_keys_by_object.remove(key).into_iter().flatten() {
+            if let Some(keys) = self.keys.get_mut(&index_key) {
                 keys.remove(key);
                 if keys.is_empty() {
-                    self.keys.remove(&it);
+                    self.keys.remove(&index_key);
                 }
             }
         }
@@ -153,7 +153,7 @@ const INDEXED_BY_LABEL: [&str; 3] = ["pods", "apps/replicasets", "apps/controlle
 
 /// The index key of a label. None of the parts can contain a NUL.
 fn label_key(resource: &str, namespace: &str, label: &str, value: &str) -> IndexKey {
-    IndexKey::Labelled([resource, namespace, label, value].join("\0"))
+    IndexKey::Label([resource, namespace, label, value].join("\0"))
 }
 
 /// The index keys of an object.
@@ -170,7 +170,7 @@ fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
         "pods" => {
             let node = object.text(&["spec", "nodeName"]);
             index_keys.extend((!node.is_empty()).then(|| IndexKey::Node(node.to_owned())));
-            index_keys.extend(is_terminal(object).then_some(IndexKey::Ended));
+            index_keys.extend(is_terminal(object).then_some(IndexKey::Terminated));
         }
         "discovery.k8s.io/endpointslices" => {
             let uids = list(&["endpoints"]).filter_map(|endpoint| text(endpoint.pointer("/targetRef/uid")));
@@ -210,20 +210,20 @@ mod tests {
         ObjectChange { resource: "pods".into(), deleted, object }
     }
 
-    fn shown(index: &ObjectIndex) -> String {
-        let found = index.keys.iter().map(|(it, keys)| format!("{it:?}: {}", keys.len()));
-        format!("{} of {}", found.collect::<Vec<_>>().join(", "), index.index_keys_of.len())
+    fn summary(index: &ObjectIndex) -> String {
+        let found = index.keys.iter().map(|(index_key, keys)| format!("{index_key:?}: {}", keys.len()));
+        format!("{} of {}", found.collect::<Vec<_>>().join(", "), index.index_keys_by_object.len())
     }
 
     #[test]
     fn index_follows_changes_and_deletions() {
         let mut index = ObjectIndex::default();
         index.apply_change(&pod("u1", "", false));
-        assert_eq!(shown(&index), r#"Owner("u1"): 1 of 1"#);
+        assert_eq!(summary(&index), r#"Owner("u1"): 1 of 1"#);
         index.apply_change(&pod("u2", "n1", false));
-        assert_eq!(shown(&index), r#"Owner("u2"): 1, Node("n1"): 1 of 1"#);
+        assert_eq!(summary(&index), r#"Owner("u2"): 1, Node("n1"): 1 of 1"#);
         index.apply_change(&pod("u2", "n1", true));
-        assert_eq!(shown(&index), " of 0");
+        assert_eq!(summary(&index), " of 0");
     }
 
     #[test]
@@ -266,10 +266,17 @@ mod tests {
         };
         index.apply_change(&slice(&["u1", "u2"]));
         index.apply_change(&slice(&["u2"]));
-        let naming = |uid| index.slices_with_pod(uid).count();
-        assert_eq!((naming("u1"), naming("u2")), (0, 1));
-        let behind = |namespace, service| index.slices_for_service(namespace, service).count();
-        assert_eq!((behind("a", "web"), behind("a", "other"), behind("b", "web")), (1, 0, 0));
+        let slices_with_pod = |uid| index.slices_with_pod(uid).count();
+        assert_eq!((slices_with_pod("u1"), slices_with_pod("u2")), (0, 1));
+        let slices_for_service = |namespace, service| index.slices_for_service(namespace, service).count();
+        assert_eq!(
+            (
+                slices_for_service("a", "web"),
+                slices_for_service("a", "other"),
+                slices_for_service("b", "web")
+            ),
+            (1, 0, 0)
+        );
         index.apply_change(&service("a", "web", json!({"app": "web"})));
         index.apply_change(&service("a", "both", json!({"app": "web", "tier": "front"})));
         index.apply_change(&service("a", "other", json!({"app": "other"})));

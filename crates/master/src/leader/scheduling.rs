@@ -49,8 +49,8 @@ struct Scheduler {
 
 /// Runs the scheduler until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    let over = term.over.clone();
-    over.run_until_cancelled(Box::pin(run_until_stopped(term))).await;
+    let cancellation = term.cancellation.clone();
+    cancellation.run_until_cancelled(Box::pin(run_until_stopped(term))).await;
 }
 
 async fn run_until_stopped(term: LeaderTerm) {
@@ -62,11 +62,11 @@ async fn run_until_stopped(term: LeaderTerm) {
         (pending(&state), NodeOccupancy::from_state(&state), namespaces(&state));
     let mut scheduler =
         Scheduler { pending, occupancy, namespaces, repeat_events: false, state, context, term };
-    let mut look = true;
+    let mut needs_pass = true;
     let mut last_repeat = Instant::now();
     loop {
         let mut pass = PassOutcome::AllBound;
-        if look && !scheduler.pending.is_empty() {
+        if needs_pass && !scheduler.pending.is_empty() {
             pass = scheduler.pass().await;
         }
         if pass != PassOutcome::AllBound {
@@ -86,7 +86,7 @@ async fn run_until_stopped(term: LeaderTerm) {
         if scheduler.repeat_events {
             last_repeat = Instant::now();
         }
-        look = scheduler.refresh(store.state()) || failed || scheduler.repeat_events;
+        needs_pass = scheduler.refresh(store.state()) || failed || scheduler.repeat_events;
     }
 }
 
@@ -104,14 +104,14 @@ enum PassOutcome {
 impl Scheduler {
     /// Moves to a newer state. Returns true if pods, nodes or namespaces changed.
     fn refresh(&mut self, state: Arc<State>) -> bool {
-        let seen = self.state.revision();
-        let is_new = |resource: &&str| state.changed_at(resource) > seen;
+        let last_revision = self.state.revision();
+        let is_new = |resource: &&str| state.changed_at(resource) > last_revision;
         let changed = ["pods", "nodes", "namespaces"].iter().any(is_new);
         if is_new(&"namespaces") {
             self.namespaces = namespaces(&state);
         }
         if changed {
-            match state_changes::changes_since(&state, seen) {
+            match state_changes::changes_since(&state, last_revision) {
                 StateChanges::Resync => {
                     self.pending = pending(&state);
                     self.occupancy = NodeOccupancy::from_state(&state);
@@ -143,22 +143,22 @@ impl Scheduler {
         let infos: Vec<Arc<PodInfo>> = pods.iter().map(|pod| Arc::new(PodInfo::from_object(pod))).collect();
         let decisions = schedule(&self.occupancy.nodes(), &infos, &self.namespaces);
         let bound = self.bind(&pods, &decisions).await;
-        let refused: Vec<(&Object, &str)> = decisions
+        let unschedulable: Vec<(&Object, &str)> = decisions
             .iter()
             .filter_map(|decision| match &decision.outcome {
                 SchedulingOutcome::Unschedulable { message } => {
-                    Some((pod_of(&pods, decision)?, message.as_str()))
+                    Some((find_pod(&pods, decision)?, message.as_str()))
                 }
                 SchedulingOutcome::Bind { .. } => None,
             })
             .collect();
-        let mut explained = true;
-        for chunk in refused.chunks(MAX_CONCURRENT_EVENTS) {
-            let said =
+        let mut reported = true;
+        for chunk in unschedulable.chunks(MAX_CONCURRENT_EVENTS) {
+            let reports =
                 join_all(chunk.iter().map(|(pod, message)| self.report_unschedulable(pod, message))).await;
-            explained &= said.into_iter().all(|said| said);
+            reported &= reports.into_iter().all(|is_written| is_written);
         }
-        match (bound && explained, refused.is_empty()) {
+        match (bound && reported, unschedulable.is_empty()) {
             (false, _) => PassOutcome::Failed,
             (true, true) => PassOutcome::AllBound,
             (true, false) => PassOutcome::SomeUnschedulable,
@@ -192,21 +192,22 @@ impl Scheduler {
     /// Writes to a pod's status and to an Event why it is unschedulable, unless the status says so
     /// already. Returns false if this has to be tried again.
     async fn report_unschedulable(&self, pod: &Object, message: &str) -> bool {
-        let said = xebec_api::pod::condition(pod, "PodScheduled");
-        let said = said.is_some_and(|said| said["status"] == "False" && said["message"] == message);
-        if said && !self.repeat_events {
+        let current = xebec_api::pod::condition(pod, "PodScheduled");
+        let is_reported =
+            current.is_some_and(|current| current["status"] == "False" && current["message"] == message);
+        if is_reported && !self.repeat_events {
             return true;
         }
         let api = &self.term.context.api;
         let failed = event(pod, EventType::Warning, "FailedScheduling", message.to_owned());
         events::record(&self.term, &self.context, &failed).await;
-        if said {
+        if is_reported {
             return true;
         }
         let row = resource_table::find("", "pods").expect("pods are in the table");
         let target = Target::object(row, pod.namespace(), pod.name()).subresource("status");
-        let waiting = unschedulable(pod, message, &rfc3339(self.term.context.clock.now()));
-        let Err(error) = api.update(&self.context, &target, waiting).await else { return true };
+        let updated = with_unschedulable_condition(pod, message, &rfc3339(self.term.context.clock.now()));
+        let Err(error) = api.update(&self.context, &target, updated).await else { return true };
         tracing::debug!(pod = pod.name(), "failed to update the PodScheduled condition: {error}");
         // For other errors, the pod or the term has changed or will change.
         !matches!(error.reason, Reason::ServiceUnavailable | Reason::Timeout | Reason::TooManyRequests)
@@ -224,7 +225,7 @@ fn namespaces(state: &State) -> NamespaceLabels {
     NamespaceLabels::from_objects(&all.collect::<Vec<Object>>())
 }
 
-fn pod_of<'a>(pods: &'a [Object], decision: &SchedulingDecision) -> Option<&'a Object> {
+fn find_pod<'a>(pods: &'a [Object], decision: &SchedulingDecision) -> Option<&'a Object> {
     pods.iter().find(|pod| pod.uid() == decision.uid)
 }
 
@@ -244,8 +245,8 @@ fn event(pod: &Object, kind: EventType, reason: &str, message: String) -> EventR
     }
 }
 
-fn unschedulable(pod: &Object, message: &str, now: &str) -> Object {
-    let mut waiting = pod.clone();
+fn with_unschedulable_condition(pod: &Object, message: &str, now: &str) -> Object {
+    let mut updated = pod.clone();
     let before = xebec_api::pod::condition(pod, "PodScheduled");
     let since = before
         .filter(|before| before["status"] == "False")
@@ -255,6 +256,6 @@ fn unschedulable(pod: &Object, message: &str, now: &str) -> Object {
     let conditions =
         pod.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
     let others = conditions.into_iter().filter(|condition| condition["type"] != "PodScheduled");
-    waiting.set(&["status", "conditions"], others.chain([condition]).collect::<Vec<_>>());
-    waiting
+    updated.set(&["status", "conditions"], others.chain([condition]).collect::<Vec<_>>());
+    updated
 }

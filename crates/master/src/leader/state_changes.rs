@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_state::{Entry, Event, EventKind, State};
 
 /// The prefix of internal resources, which are not API objects.
-const HIDDEN: &str = "xebec/";
+const INTERNAL_PREFIX: &str = "xebec/";
 
 /// A changed object.
 pub(crate) struct ObjectChange {
@@ -26,7 +26,7 @@ pub(crate) enum StateChanges {
     Resync,
 }
 
-/// The changes in `state` after `revision`. Skips values that are no API objects.
+/// The changes in `state` after `revision`. Skips values that are not API objects.
 pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
     let resources: Vec<_> =
         storage_names().filter(|resource| state.changed_at(resource) > revision).collect();
@@ -79,5 +79,5 @@ fn parse_object(value: &[u8], revision: u64) -> Option<Object> {
 
 /// The resources of a state that hold API objects.
 pub(crate) fn resources(state: &State) -> impl Iterator<Item = &Arc<str>> {
-    state.resources().filter(|resource| !resource.starts_with(HIDDEN))
+    state.resources().filter(|resource| !resource.starts_with(INTERNAL_PREFIX))
 }

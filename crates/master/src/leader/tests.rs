@@ -22,7 +22,7 @@ use xebec_raft::Leadership;
 use super::execute::execute;
 use super::{LeaderContext, LeaderTerm, driver, lead, state_changes};
 
-struct Cluster {
+struct TestCluster {
     store: Arc<MemoryStore>,
     api: Arc<ApiServer>,
     leadership: watch::Sender<Leadership>,
@@ -35,13 +35,13 @@ fn leading(term: Option<u64>) -> Leadership {
 }
 
 fn term(api: &Arc<ApiServer>) -> LeaderTerm {
-    let over = CancellationToken::new();
+    let cancellation = CancellationToken::new();
     LeaderTerm {
         number: 1,
         since: Instant::now(),
         context: leader_context(api),
         event_aggregator: Arc::default(),
-        over,
+        cancellation,
     }
 }
 
@@ -52,11 +52,11 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         clock: Arc::new(SystemClock),
         last_seen: Arc::new(|_| Some(SystemNow::now())),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
-        returned: Arc::new(Notify::new()),
+        node_returned: Arc::new(Notify::new()),
     })
 }
 
-impl Cluster {
+impl TestCluster {
     async fn start() -> Self {
         let store = Arc::new(MemoryStore::default());
         let api = Arc::new(ApiServer::new(store.clone(), Settings::default()));
@@ -80,7 +80,7 @@ impl Cluster {
         self.create(Object::from_typed(&value)).await;
     }
 
-    /// A node joins, and its agent says how it is.
+    /// Creates a Node and reports its status, as an agent does.
     async fn join_node(&self, name: &str, cpu: &str) {
         let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": {
             "allocatable": {"cpu": cpu, "memory": "1Gi", "pods": "110"},
@@ -89,12 +89,11 @@ impl Cluster {
         let row = resource_table::find("", "nodes").expect("nodes are in the table");
         let target = Target::object(row, "", name).subresource("status");
         let context = RequestContext::system("test", 1);
-        self.api.update(&context, &target, Object::from_typed(&node)).await.expect("its status is taken");
+        self.api.update(&context, &target, Object::from_typed(&node)).await.expect("status is updated");
     }
 
-    /// Lets the loops come to rest: with paused time, this much passes only once
-    /// nothing is left to do.
-    async fn rest(&self) {
+    /// Waits until the loops are idle. Paused time advances only when no task can run.
+    async fn settle(&self) {
         tokio::time::sleep(Duration::from_secs(2)).await;
     }
 
@@ -118,15 +117,15 @@ impl Cluster {
     }
 
     fn events(&self) -> Vec<String> {
-        let of_pods = |event: &&Object| event.text(&["involvedObject", "kind"]) == "Pod";
+        let is_about_pod = |event: &&Object| event.text(&["involvedObject", "kind"]) == "Pod";
         let events = self.list("events", "default");
-        let shown = |event: &Object| format!("{} {}", event.text(&["type"]), event.text(&["reason"]));
-        events.iter().filter(of_pods).map(shown).collect()
+        let summary = |event: &Object| format!("{} {}", event.text(&["type"]), event.text(&["reason"]));
+        events.iter().filter(is_about_pod).map(summary).collect()
     }
 
-    async fn end(self) {
+    async fn shutdown(self) {
         self.stop.cancel();
-        self.loops.await.expect("the loops end in order");
+        self.loops.await.expect("task does not panic");
     }
 }
 
@@ -152,10 +151,10 @@ fn deployment(name: &str, replicas: u32) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn unschedulable_pods_report_the_reason_and_are_bound_later() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.create_json(deployment("web", 2)).await;
-    cluster.rest().await;
+    cluster.settle().await;
     expect![[r#"
         [
             "web on \"\" no nodes available to schedule pods",
@@ -164,7 +163,7 @@ async fn unschedulable_pods_report_the_reason_and_are_bound_later() {
     "#]]
     .assert_debug_eq(&cluster.pods());
     cluster.join_node("n1", "4").await;
-    cluster.rest().await;
+    cluster.settle().await;
     expect![[r#"
         [
             "web on \"n1\"",
@@ -184,111 +183,111 @@ async fn unschedulable_pods_report_the_reason_and_are_bound_later() {
     "#]]
     .assert_debug_eq(&events);
     let before = cluster.api.store().state().revision();
-    cluster.rest().await;
-    assert_eq!(cluster.api.store().state().revision(), before, "nothing is written at rest");
-    cluster.end().await;
+    cluster.settle().await;
+    assert_eq!(cluster.api.store().state().revision(), before, "idle loops write nothing");
+    cluster.shutdown().await;
 }
 
-/// Events end after an hour, and somebody may describe the pod after two.
+/// Events expire after an hour, but `describe` must still show the reason later.
 #[tokio::test(start_paused = true)]
 async fn unschedulable_pod_repeats_its_event() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.create_json(deployment("web", 1)).await;
-    cluster.rest().await;
+    cluster.settle().await;
     assert_eq!(cluster.events(), ["Warning FailedScheduling"]);
     let row = resource_table::find("", "events").expect("events are in the table");
     for event in cluster.list("events", "default") {
         let target = Target::object(row, "default", event.name());
         let context = RequestContext::system("test", 1);
-        cluster.api.delete(&context, &target, &DeleteOptions::default()).await.expect("it is gone");
+        cluster.api.delete(&context, &target, &DeleteOptions::default()).await.expect("deleted");
     }
-    cluster.rest().await;
+    cluster.settle().await;
     assert_eq!(cluster.events(), Vec::<String>::new());
     tokio::time::sleep(Duration::from_secs(300)).await;
     assert_eq!(cluster.events(), ["Warning FailedScheduling"]);
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn old_leader_works_like_a_new_one() {
-    let cluster = Cluster::start().await;
+async fn leader_still_schedules_after_an_hour() {
+    let cluster = TestCluster::start().await;
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.join_node("n1", "4").await;
     tokio::time::sleep(Duration::from_secs(3600)).await;
     cluster.create_json(deployment("web", 1)).await;
-    cluster.rest().await;
+    cluster.settle().await;
     assert_eq!(cluster.pods(), ["web on \"n1\""]);
     assert_eq!(cluster.events(), ["Normal Scheduled"]);
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn loops_write_nothing_without_leadership_or_in_another_term() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     cluster.create_json(deployment("early", 1)).await;
-    cluster.rest().await;
-    assert_eq!(cluster.pods(), Vec::<String>::new(), "it does not lead yet");
+    cluster.settle().await;
+    assert_eq!(cluster.pods(), Vec::<String>::new(), "the master does not lead yet");
     cluster.leadership.send_replace(leading(Some(1)));
-    cluster.rest().await;
-    assert_eq!(cluster.pods().len(), 1, "what is there is found by a new leader");
+    cluster.settle().await;
+    assert_eq!(cluster.pods().len(), 1, "a new leader reconciles existing objects");
     cluster.leadership.send_replace(leading(None));
-    cluster.rest().await;
+    cluster.settle().await;
     cluster.create_json(deployment("late", 1)).await;
-    cluster.rest().await;
-    assert_eq!(cluster.pods().len(), 1, "its loops have stopped");
-    // The store's entries are of term 1: the fence of another term refuses its loops.
+    cluster.settle().await;
+    assert_eq!(cluster.pods().len(), 1, "the loops have stopped");
+    // The store is in term 1, so it refuses writes that are fenced with term 2.
     cluster.leadership.send_replace(leading(Some(2)));
-    cluster.rest().await;
+    cluster.settle().await;
     assert_eq!(cluster.pods().len(), 1, "a deposed leader's loops change nothing");
     cluster.leadership.send_replace(leading(Some(1)));
-    cluster.rest().await;
+    cluster.settle().await;
     assert_eq!(cluster.pods().len(), 2);
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn failed_binding_is_retried_without_changes() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.join_node("n1", "4").await;
-    cluster.rest().await;
+    cluster.settle().await;
     let spec = json!({"containers": [{"name": "main", "image": "busybox"}]});
     let metadata = json!({"namespace": "default", "name": "lone"});
     cluster.create_json(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await;
     cluster.store.inject(ProposalFault::NoLeader);
-    cluster.rest().await;
+    cluster.settle().await;
     assert_eq!(cluster.pods(), ["on \"n1\""]);
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_creates_complete_despite_a_refusal() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     let maps = [config_map("nowhere", "a"), config_map("default", "b"), config_map("default", "c")];
     let creates = maps.iter().map(|map| Action::Create(Object::from_typed(map))).collect();
     let refused = execute(&term(&cluster.api), "test", creates).await;
     assert_eq!(refused.expect_err("there is no such namespace").reason, Reason::NotFound);
     let maps = cluster.list("configmaps", "default");
     assert_eq!(maps.iter().map(Object::name).collect::<Vec<_>>(), ["b", "c"]);
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
-/// Marks what it sees, but for what a defect of it lies in.
-struct Brittle;
+/// Marks every ConfigMap as seen, but panics on the one named `bad`.
+struct PanickingController;
 
-impl Controller for Brittle {
+impl Controller for PanickingController {
     fn name(&self) -> &'static str {
-        "brittle"
+        "panicking"
     }
 
     fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let concerns = resource == "configmaps";
-        concerns.then(|| ObjectKey::from_object(resource, object)).into_iter().collect()
+        let is_watched = resource == "configmaps";
+        is_watched.then(|| ObjectKey::from_object(resource, object)).into_iter().collect()
     }
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: jiff::Timestamp) -> Plan {
-        assert_ne!(key.name, "bad", "a defect, as this test wants one");
+        assert_ne!(key.name, "bad", "intentional panic");
         let mut plan = Plan::empty();
         let seen = view.get(&key.resource, &key.namespace, &key.name);
         if let Some(mut map) = seen.filter(|map| map.get(&["data"]).is_none()) {
@@ -305,31 +304,31 @@ impl Controller for Brittle {
 
 #[tokio::test(start_paused = true)]
 async fn controller_panic_affects_only_its_key() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     let term = term(&cluster.api);
-    let driver = tokio::spawn(driver::run(term.clone(), vec![Box::new(Brittle)]));
-    cluster.rest().await;
+    let driver = tokio::spawn(driver::run(term.clone(), vec![Box::new(PanickingController)]));
+    cluster.settle().await;
     cluster.create_json(config_map("default", "bad")).await;
     cluster.create_json(config_map("default", "good")).await;
-    cluster.rest().await;
+    cluster.settle().await;
     let maps = cluster.list("configmaps", "default");
     let seen: Vec<(&str, &str)> = maps.iter().map(|map| (map.name(), map.text(&["data", "seen"]))).collect();
     assert_eq!(seen, [("bad", ""), ("good", "yes")]);
-    term.over.cancel();
-    driver.await.expect("it ends in order");
-    cluster.end().await;
+    term.cancellation.cancel();
+    driver.await.expect("task does not panic");
+    cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn events_of_many_pods_become_one() {
-    let cluster = Cluster::start().await;
+    let cluster = TestCluster::start().await;
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.create_json(deployment("web", 12)).await;
-    cluster.rest().await;
+    cluster.settle().await;
     let events = cluster.list("events", "default");
     let created = events.iter().filter(|event| event.text(&["reason"]) == "SuccessfulCreate");
-    let (many, single): (Vec<&Object>, Vec<&Object>) =
+    let (combined, single): (Vec<&Object>, Vec<&Object>) =
         created.partition(|event| event.text(&["message"]).starts_with("(combined from similar events): "));
-    assert_eq!((many.len(), single.len()), (1, 9));
-    cluster.end().await;
+    assert_eq!((combined.len(), single.len()), (1, 9));
+    cluster.shutdown().await;
 }

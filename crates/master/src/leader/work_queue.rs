@@ -27,7 +27,7 @@ pub(crate) struct WorkQueue<K> {
     running: BTreeSet<K>,
     /// Keys that were added while running, to be processed again.
     dirty: BTreeSet<K>,
-    later: BTreeSet<(Instant, K)>,
+    delayed: BTreeSet<(Instant, K)>,
     due: BTreeMap<K, Instant>,
     failures: BTreeMap<K, u32>,
 }
@@ -39,7 +39,7 @@ impl<K: Clone + Ord> Default for WorkQueue<K> {
             queued: BTreeSet::new(),
             running: BTreeSet::new(),
             dirty: BTreeSet::new(),
-            later: BTreeSet::new(),
+            delayed: BTreeSet::new(),
             due: BTreeMap::new(),
             failures: BTreeMap::new(),
         }
@@ -58,35 +58,35 @@ impl<K: Clone + Ord> WorkQueue<K> {
 
     /// Takes the next key. It counts as running until [`WorkQueue::finish`].
     pub(crate) fn pop(&mut self, now: Instant) -> Option<K> {
-        while let Some((at, key)) = self.later.first().cloned().filter(|(at, _)| *at <= now) {
-            self.later.remove(&(at, key.clone()));
+        while let Some((at, key)) = self.delayed.first().cloned().filter(|(at, _)| *at <= now) {
+            self.delayed.remove(&(at, key.clone()));
             self.due.remove(&key);
             self.add(key);
         }
         let key = self.ready.pop_front()?;
         self.queued.remove(&key);
         // The result of this run determines the next delay.
-        self.forget_later(&key);
+        self.cancel_delay(&key);
         self.running.insert(key.clone());
         Some(key)
     }
 
     /// Records the result of processing a key.
-    pub(crate) fn finish(&mut self, key: K, ended: WorkOutcome, now: Instant) {
+    pub(crate) fn finish(&mut self, key: K, outcome: WorkOutcome, now: Instant) {
         self.running.remove(&key);
         let dirty = self.dirty.remove(&key);
-        match ended {
+        match outcome {
             WorkOutcome::Failed => {
                 let failures = self.failures.entry(key.clone()).or_default();
                 let delay = MIN_BACKOFF.saturating_mul(2u32.saturating_pow(*failures)).min(MAX_BACKOFF);
                 *failures = failures.saturating_add(1);
                 self.add_at(key, now + delay);
             }
-            WorkOutcome::Done(again) => {
+            WorkOutcome::Done(requeue_after) => {
                 self.failures.remove(&key);
                 if dirty {
                     self.add(key);
-                } else if let Some(delay) = again {
+                } else if let Some(delay) = requeue_after {
                     self.add_at(key, now + delay);
                 }
             }
@@ -95,18 +95,18 @@ impl<K: Clone + Ord> WorkQueue<K> {
 
     /// When the next delayed key is due. Ignores keys that are ready.
     pub(crate) fn next_due(&self) -> Option<Instant> {
-        self.later.first().map(|(at, _)| *at)
+        self.delayed.first().map(|(at, _)| *at)
     }
 
     fn add_at(&mut self, key: K, at: Instant) {
-        self.forget_later(&key);
+        self.cancel_delay(&key);
         self.due.insert(key.clone(), at);
-        self.later.insert((at, key));
+        self.delayed.insert((at, key));
     }
 
-    fn forget_later(&mut self, key: &K) {
+    fn cancel_delay(&mut self, key: &K) {
         if let Some(at) = self.due.remove(key) {
-            self.later.remove(&(at, key.clone()));
+            self.delayed.remove(&(at, key.clone()));
         }
     }
 }
@@ -124,13 +124,13 @@ mod tests {
         queue.add("a");
         assert_eq!((queue.pop(now), queue.pop(now), queue.pop(now)), (Some("a"), Some("b"), None));
         queue.add("a");
-        assert_eq!(queue.pop(now), None, "it runs");
+        assert_eq!(queue.pop(now), None, "the key is still running");
         queue.finish("a", WorkOutcome::Done(Some(Duration::from_secs(9))), now);
-        assert_eq!((queue.pop(now), queue.next_due()), (Some("a"), None), "it was asked for meanwhile");
+        assert_eq!((queue.pop(now), queue.next_due()), (Some("a"), None), "the key was added while running");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn failures_back_off_and_success_forgets_them() {
+    async fn failures_back_off_until_a_success() {
         let mut queue = WorkQueue::default();
         queue.add("a");
         let mut delays = Vec::new();
@@ -138,10 +138,10 @@ mod tests {
             let now = queue.next_due().unwrap_or_else(Instant::now);
             assert_eq!(queue.pop(now), Some("a"));
             queue.finish("a", WorkOutcome::Failed, now);
-            delays.push((queue.next_due().expect("later") - now).as_millis());
+            delays.push((queue.next_due().expect("key is delayed") - now).as_millis());
         }
         assert_eq!(delays, [10, 20, 40, 80, 160, 320, 640, 1280, 2560, 5120, 10_240, 20_480, 30_000, 30_000]);
-        let now = queue.next_due().expect("later");
+        let now = queue.next_due().expect("key is delayed");
         queue.pop(now);
         queue.finish("a", WorkOutcome::Done(None), now);
         assert_eq!(queue.next_due(), None);

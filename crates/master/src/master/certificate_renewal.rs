@@ -17,14 +17,14 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The certificates of both ports, with the names of their files.
-type Ports = [(&'static str, Arc<ServingCertificate>); 2];
+type PortCertificates = [(&'static str, Arc<ServingCertificate>); 2];
 
 /// Issues new certificates for both ports, used from the next connection on. Also runs at every
 /// start, so that a master works again after a month offline.
 pub(super) fn renew_port_certificates(
     shared: &MasterContext,
     files: &PkiFiles,
-    ports: &Ports,
+    ports: &PortCertificates,
 ) -> Result<(), MasterError> {
     let (serving_purpose, peer_purpose) = bootstrap::port_certificate_purposes(&shared.config);
     for ((name, port), purpose) in ports.iter().zip([serving_purpose, peer_purpose]) {
@@ -36,7 +36,11 @@ pub(super) fn renew_port_certificates(
     Ok(())
 }
 
-pub(super) async fn renew_port_certificates_daily(shared: Arc<MasterContext>, files: PkiFiles, ports: Ports) {
+pub(super) async fn renew_port_certificates_daily(
+    shared: Arc<MasterContext>,
+    files: PkiFiles,
+    ports: PortCertificates,
+) {
     let mut issued = shared.now();
     loop {
         tokio::select! {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use xebec_apiserver::store::{Store, StoreError};
-use xebec_raft::{Node, ProposeError};
+use xebec_raft::{ProposeError, RaftNode};
 use xebec_state::{Reply, State, Transaction};
 
 /// The Raft node as the API server's store.
-pub(crate) struct RaftStore(pub Arc<Node>);
+pub(crate) struct RaftStore(pub Arc<RaftNode>);
 
 #[tonic::async_trait]
 impl Store for RaftStore {

@@ -16,22 +16,22 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_server::Nodes as _;
 
 use super::*;
-use crate::pki::{CertificatePurpose, PkiFiles, certificate_der, key_and_csr};
+use crate::pki::{CertificatePurpose, PkiFiles, certificate_der, generate_key_and_csr};
 use crate::services::{HostService, NodesService};
 
-/// A cluster of one that nobody else reaches.
-struct Running {
+/// A cluster with one master, on ephemeral loopback ports.
+struct TestMaster {
     shared: Arc<MasterContext>,
     tasks: JoinSet<()>,
     dir: TempDir,
 }
 
-impl Running {
+impl TestMaster {
     async fn start() -> Self {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary folder");
         xebec_rpc::tls::install_provider();
         let started = Box::pin(start(config(&dir), CancellationToken::new())).await;
-        let (shared, tasks) = started.expect("it starts");
+        let (shared, tasks) = started.expect("master starts");
         Self { shared, tasks, dir }
     }
 
@@ -67,12 +67,12 @@ fn config(dir: &TempDir) -> Config {
 }
 
 /// A request for renewal, over a connection with this certificate.
-fn renewal(certificate: Option<Vec<u8>>, csr: &str) -> Request<v1::RenewNodeRequest> {
-    shown(certificate, v1::RenewNodeRequest { csr: csr.to_owned() })
+fn renewal_request(certificate: Option<Vec<u8>>, csr: &str) -> Request<v1::RenewNodeRequest> {
+    request_with_certificate(certificate, v1::RenewNodeRequest { csr: csr.to_owned() })
 }
 
 /// A request over a connection with this certificate.
-fn shown<T>(certificate: Option<Vec<u8>>, message: T) -> Request<T> {
+fn request_with_certificate<T>(certificate: Option<Vec<u8>>, message: T) -> Request<T> {
     let mut request = Request::new(message);
     if let Some(der) = certificate {
         let chain: PeerCertificates = Arc::new(vec![CertificateDer::from(der)]);
@@ -88,17 +88,18 @@ fn user(pem: &str) -> User {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_can_renew_only_its_own_certificate() {
-    let master = Running::start().await;
+    let master = TestMaster::start().await;
     let service = NodesService(master.shared.clone());
     let (key, node) = master.key_and_certificate("system:node:n1", "system:nodes");
     node_joins::register(&master, &node).await;
-    // It wishes to be somebody else.
-    let mut wish = CertificateParams::default();
-    wish.distinguished_name.push(DnType::CommonName, "system:node:n2");
-    wish.distinguished_name.push(DnType::OrganizationName, "system:masters");
-    let csr = wish.serialize_request(&key).expect("a request").pem().expect("PEM");
+    // The CSR requests another identity.
+    let mut requested = CertificateParams::default();
+    requested.distinguished_name.push(DnType::CommonName, "system:node:n2");
+    requested.distinguished_name.push(DnType::OrganizationName, "system:masters");
+    let csr = requested.serialize_request(&key).expect("a request").pem().expect("PEM");
 
-    let answer = service.renew(renewal(Some(node.clone()), &csr)).await.expect("renewed").into_inner();
+    let answer =
+        service.renew(renewal_request(Some(node.clone()), &csr)).await.expect("renewed").into_inner();
     let renewed = user(&answer.certificate);
     assert_eq!((renewed.name.as_str(), renewed.node()), ("system:node:n1", Some("n1")));
     assert!(!renewed.groups.iter().any(|group| group == "system:masters"), "{:?}", renewed.groups);
@@ -108,17 +109,17 @@ async fn node_can_renew_only_its_own_certificate() {
     assert_eq!(&*parsed.public_key().subject_public_key.data, key.public_key_raw());
 
     let csr = csr.as_str();
-    let strangers = [
+    let cases = [
         ("an admin", Some(master.certificate("xebec-admin", "system:masters")), csr),
         ("a master", Some(master.certificate("m1", "xebec:masters")), csr),
         ("a node by name only", Some(master.certificate("system:node:n1", "guests")), csr),
         ("nobody", None, csr),
         ("a node without a request", Some(node), "please"),
     ];
-    let mut told = String::new();
-    for (who, certificate, csr) in strangers {
-        let status = service.renew(renewal(certificate, csr)).await.expect_err(who);
-        told += &format!("{who}: {:?}: {}\n", status.code(), status.message());
+    let mut output = String::new();
+    for (caller, certificate, csr) in cases {
+        let status = service.renew(renewal_request(certificate, csr)).await.expect_err(caller);
+        output += &format!("{caller}: {:?}: {}\n", status.code(), status.message());
     }
     drop(service);
     master.stop().await;
@@ -129,97 +130,97 @@ async fn node_can_renew_only_its_own_certificate() {
         nobody: Unauthenticated: Unauthorized: no credentials: present a client certificate of this cluster's CA, or a bearer token
         a node without a request: InvalidArgument: certificates: csr: Could not parse certificate signing request
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&output);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_master_renews_the_certificates_of_both_its_ports() {
-    let master = Running::start().await;
-    let files = PkiFiles::open(&master.dir.path().join("data")).expect("its files");
+async fn master_renews_the_certificates_of_both_its_ports() {
+    let master = TestMaster::start().await;
+    let files = PkiFiles::open(&master.dir.path().join("data")).expect("PKI folder opens");
     let ca = master.shared.keys.authority.certificate();
     let names = ["serving", "peer"];
     let read = |name: &str| files.read_text(name).expect("a file");
     let before = names.map(|name| (read(&format!("{name}.key")), read(&format!("{name}.crt"))));
-    let ports = [0, 1].map(|at| {
-        let (key, certificate) = &before[at];
-        (names[at], ServingCertificate::new(key, certificate, ca).expect("a pair"))
+    let ports = [0, 1].map(|index| {
+        let (key, certificate) = &before[index];
+        (names[index], ServingCertificate::new(key, certificate, ca).expect("valid key pair"))
     });
     renew_port_certificates(&master.shared, &files, &ports).expect("renewed");
     for (name, (old_key, old_certificate)) in names.into_iter().zip(before) {
         let (key, certificate) = (read(&format!("{name}.key")), read(&format!("{name}.crt")));
-        assert!(key != old_key && certificate != old_certificate, "{name}: fresh ones");
-        assert_eq!(user(&certificate).name, user(&old_certificate).name, "{name}: for the same");
-        ServingCertificate::new(&key, &certificate, ca).expect("one fits the other");
+        assert!(key != old_key && certificate != old_certificate, "{name}: key and certificate are new");
+        assert_eq!(user(&certificate).name, user(&old_certificate).name, "{name}: the subject is unchanged");
+        ServingCertificate::new(&key, &certificate, ca).expect("valid key pair");
     }
     master.stop().await;
 }
 
 #[test]
 fn address_mismatch_is_explained() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let config = config(&dir);
     let known = bootstrap::member_from_config(&config);
     assert_eq!(bootstrap::address_mismatch(&config, &known), None);
     let before = xebec_raft::Member { peer_address: "10.0.0.1:6444".to_owned(), ..known };
-    let told = bootstrap::address_mismatch(&config, &before).expect("another address");
+    let output = bootstrap::address_mismatch(&config, &before).expect("another address");
     let start = "the cluster knows this master as \"m1\", with client_address = \"127.0.0.1:0\" and peer_address = \
                  \"10.0.0.1:6444\": restore these values in its configuration, or remove it";
-    assert!(told.starts_with(start), "{told}");
+    assert!(output.starts_with(start), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sole_master_updates_its_address() {
-    let Running { shared, tasks, dir } = Running::start().await;
+    let TestMaster { shared, tasks, dir } = TestMaster::start().await;
     shared.stop.cancel();
     stop_tasks(shared, tasks).await;
     let [client_address, peer_address] = ["127.0.0.2:0", "127.0.0.3:0"].map(str::to_owned);
     let moved = Config { client_address, peer_address, ..config(&dir) };
     let (shared, tasks) =
-        Box::pin(start(moved.clone(), CancellationToken::new())).await.expect("it starts there");
+        Box::pin(start(moved.clone(), CancellationToken::new())).await.expect("master starts");
     let members = shared.node.members();
     assert_eq!((members.len(), &members[0].member), (1, &bootstrap::member_from_config(&moved)));
     assert!(members[0].voter);
     assert_eq!(shared.master_addresses(), ["127.0.0.2:0"]);
-    Running { shared, tasks, dir }.stop().await;
+    TestMaster { shared, tasks, dir }.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damaged_master_file_error_says_how_to_recover() {
-    let Running { shared, tasks, dir } = Running::start().await;
+    let TestMaster { shared, tasks, dir } = TestMaster::start().await;
     shared.stop.cancel();
     stop_tasks(shared, tasks).await;
     let pki = dir.path().join("data/pki");
     for file in ["sealing.key", "ca.crt", "peer.key", "peer.crt"] {
-        let whole = std::fs::read(pki.join(file)).expect("there");
+        let intact = std::fs::read(pki.join(file)).expect("exists");
         std::fs::write(pki.join(file), "x").expect("written");
         let started = Box::pin(start(config(&dir), CancellationToken::new())).await;
         let refused = started.err().expect(file).to_string();
         assert!(refused.starts_with(&format!("{}/", pki.display())) && refused.contains(file), "{refused}");
-        let way =
+        let advice =
             "the data folder is damaged; to rejoin: remove the old member (`xctl cluster remove-master m1`)";
-        assert!(refused.contains(way), "{refused}");
-        std::fs::write(pki.join(file), whole).expect("written");
+        assert!(refused.contains(advice), "{refused}");
+        std::fs::write(pki.join(file), intact).expect("written");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn master_files_authorise_an_admin_certificate() {
-    let master = Running::start().await;
+async fn master_files_authorize_an_admin_certificate() {
+    let master = TestMaster::start().await;
     let service = HostService(master.shared.clone());
-    let me = master.shared.node.members()[0].raft_id;
-    let (_, csr) = key_and_csr().expect("a request");
-    let ask = async |to: u64, csr: &str| {
+    let own_id = master.shared.node.members()[0].raft_id;
+    let (_, csr) = generate_key_and_csr().expect("a request");
+    let issue = async |to: u64, csr: &str| {
         let envelope = master.shared.node.envelope(to);
         service.issue_admin(Request::new(IssueAdminRequest { envelope, csr: csr.to_owned() })).await
     };
-    let issued = ask(me, &csr).await.expect("issued").into_inner();
+    let issued = issue(own_id, &csr).await.expect("issued").into_inner();
     let admin = user(&issued.certificate);
     assert_eq!((admin.name.as_str(), admin.groups[0].as_str()), ("xebec-admin", "system:masters"));
     assert_eq!(issued.client_addresses, std::slice::from_ref(&master.shared.config.client_address));
-    let mut told = String::new();
-    for (what, to, csr) in [("another master", me ^ 1, csr.as_str()), ("no request", me, "please")] {
-        let status = ask(to, csr).await.expect_err(what);
-        told += &format!("{what}: {:?}: {}\n", status.code(), status.message());
+    let mut output = String::new();
+    for (case, to, csr) in [("another master", own_id ^ 1, csr.as_str()), ("no request", own_id, "please")] {
+        let status = issue(to, csr).await.expect_err(case);
+        output += &format!("{case}: {:?}: {}\n", status.code(), status.message());
     }
     drop(service);
     master.stop().await;
@@ -227,5 +228,5 @@ async fn master_files_authorise_an_admin_certificate() {
         another master: FailedPrecondition: this address now belongs to another master
         no request: InvalidArgument: certificates: csr: Could not parse certificate signing request
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&output);
 }

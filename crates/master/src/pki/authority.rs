@@ -73,7 +73,7 @@ impl CertificateAuthority {
         params.distinguished_name.push(DnType::CommonName, format!("xebec-ca-{cluster_id}"));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        valid(&mut params, now, CA_DAYS);
+        set_validity_and_serial(&mut params, now, CA_DAYS);
         let certificate = params.self_signed(&key)?;
         Ok(Self {
             certificate_pem: certificate.pem(),
@@ -133,7 +133,7 @@ impl CertificateAuthority {
     /// The user of a certificate that this CA issued, even if it has expired. `None` for other
     /// certificates.
     #[must_use]
-    pub(crate) fn earlier_user(&self, certificate_pem: &str) -> Option<User> {
+    pub(crate) fn user_ignoring_expiry(&self, certificate_pem: &str) -> Option<User> {
         let der = certificate_der(certificate_pem).ok()?;
         let (_, certificate) = X509Certificate::from_der(&der).ok()?;
         let last_second = u64::try_from(certificate.validity().not_after.timestamp()).ok()?.checked_sub(1)?;
@@ -183,7 +183,7 @@ fn read_request(csr_pem: &str) -> Result<CertificateSigningRequestParams, Master
 ///
 /// # Errors
 /// [`MasterError::Certificate`].
-pub(crate) fn key_and_csr() -> Result<(String, String), MasterError> {
+pub(crate) fn generate_key_and_csr() -> Result<(String, String), MasterError> {
     let key = KeyPair::generate()?;
     let csr = CertificateParams::default().serialize_request(&key)?;
     Ok((key.serialize_pem(), csr.pem()?))
@@ -216,7 +216,7 @@ fn params(purpose: &CertificatePurpose, now: Timestamp) -> Result<CertificatePar
     if server {
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
     }
-    valid(&mut params, now, days(purpose));
+    set_validity_and_serial(&mut params, now, days(purpose));
     Ok(params)
 }
 
@@ -230,7 +230,7 @@ fn days(purpose: &CertificatePurpose) -> i64 {
     }
 }
 
-fn valid(params: &mut CertificateParams, now: Timestamp, days: i64) {
+fn set_validity_and_serial(params: &mut CertificateParams, now: Timestamp, days: i64) {
     let date = |seconds: i64| {
         let time = Timestamp::from_second(seconds).unwrap_or(now).to_zoned(jiff::tz::TimeZone::UTC);
         rcgen::date_time_ymd(i32::from(time.year()), time.month().unsigned_abs(), time.day().unsigned_abs())
@@ -271,8 +271,8 @@ mod tests {
         CertificatePurpose::Client { name: "system:node:n1".into(), groups: vec!["system:nodes".into()] }
     }
 
-    /// Whether a port of this CA takes a client's certificate.
-    fn admits(ca: &CertificateAuthority, pem: &str, when: UnixTime) -> Result<(), String> {
+    /// Verifies a client certificate as a port of this CA does.
+    fn verify_client(ca: &CertificateAuthority, pem: &str, when: UnixTime) -> Result<(), String> {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(ca.certificate_der.clone().into()).expect("a CA");
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), xebec_rpc::tls::provider());
@@ -292,15 +292,15 @@ mod tests {
             CertificatePurpose::Serving { name: "m1".into(), names: names() },
             CertificatePurpose::Peer { name: "m1".into(), names: names() },
         ];
-        let mut shown = String::new();
+        let mut output = String::new();
         for purpose in purposes {
             let (_, pem) = ca.issue(&purpose, now()).expect("issued");
             let der = certificate_der(&pem).expect("a certificate");
             let (_, certificate) = X509Certificate::from_der(&der).expect("parses");
-            let usage = certificate.extended_key_usage().expect("well formed").expect("there").value;
+            let usage = certificate.extended_key_usage().expect("well formed").expect("exists").value;
             let names = certificate.subject_alternative_name().expect("well formed");
             let days = (certificate.validity().not_after.timestamp() - NOW + DAY) / DAY;
-            shown += &format!(
+            output += &format!(
                 "{} client={} server={} names={} days={days} ca={}\n",
                 certificate.subject(),
                 usage.client_auth,
@@ -315,17 +315,17 @@ mod tests {
             CN=m1 client=false server=true names=2 days=7 ca=false
             CN=m1, O=xebec:masters client=true server=true names=2 days=7 ca=false
         "#]]
-        .assert_eq(&shown);
+        .assert_eq(&output);
     }
 
     #[test]
     fn certificate_ignores_the_requested_subject() {
         let ca = CertificateAuthority::create("c-1", now()).expect("a CA");
         let key = KeyPair::generate().expect("a key");
-        let mut wish = CertificateParams::default();
-        wish.distinguished_name.push(DnType::CommonName, "xebec-admin");
-        wish.distinguished_name.push(DnType::OrganizationName, "system:masters");
-        let csr = wish.serialize_request(&key).expect("a request").pem().expect("PEM");
+        let mut requested = CertificateParams::default();
+        requested.distinguished_name.push(DnType::CommonName, "xebec-admin");
+        requested.distinguished_name.push(DnType::OrganizationName, "system:masters");
+        let csr = requested.serialize_request(&key).expect("a request").pem().expect("PEM");
         let pem = ca.sign(&csr, &node(), now()).expect("signed");
         let user =
             xebec_apiserver::authentication::certificate(&certificate_der(&pem).expect("a certificate"))
@@ -337,34 +337,37 @@ mod tests {
     }
 
     #[test]
-    fn only_this_ca_and_only_in_time() {
+    fn certificate_is_valid_only_for_its_ca_and_lifetime() {
         let [ours, foreign] = ["c-1", "c-1"].map(|id| CertificateAuthority::create(id, now()).expect("a CA"));
         let (_, pem) = ours.issue(&node(), now()).expect("issued");
-        assert_eq!(admits(&ours, &pem, at(0)), Ok(()));
-        assert_eq!(admits(&ours, &pem, at(29)), Ok(()));
-        assert!(admits(&ours, &pem, at(32)).expect_err("expired").contains("expired"));
-        assert!(admits(&ours, &pem, at(-3)).expect_err("early").contains("not valid yet"));
-        assert!(admits(&foreign, &pem, at(0)).is_err(), "the same name, but another key");
+        assert_eq!(verify_client(&ours, &pem, at(0)), Ok(()));
+        assert_eq!(verify_client(&ours, &pem, at(29)), Ok(()));
+        assert!(verify_client(&ours, &pem, at(32)).expect_err("expired").contains("expired"));
+        assert!(verify_client(&ours, &pem, at(-3)).expect_err("early").contains("not valid yet"));
+        assert!(verify_client(&foreign, &pem, at(0)).is_err(), "the same name, but another key");
         let (_, serving) = ours
             .issue(&CertificatePurpose::Serving { name: "m1".into(), names: vec![] }, now())
             .expect("issued");
-        assert!(admits(&ours, &serving, at(0)).is_err(), "a server's certificate is no client's");
-        let again = CertificateAuthority::load(ours.certificate(), ours.key()).expect("reads back");
-        assert_eq!((again.hash(), again.issue(&node(), now()).is_ok()), (ours.hash(), true));
+        assert!(
+            verify_client(&ours, &serving, at(0)).is_err(),
+            "a server certificate cannot authenticate a client"
+        );
+        let reloaded = CertificateAuthority::load(ours.certificate(), ours.key()).expect("reads back");
+        assert_eq!((reloaded.hash(), reloaded.issue(&node(), now()).is_ok()), (ours.hash(), true));
     }
 
     #[test]
     fn expired_certificate_still_identifies_its_user() {
         let [ours, foreign] = ["c-1", "c-1"].map(|id| CertificateAuthority::create(id, now()).expect("a CA"));
-        let (key, csr) = key_and_csr().expect("a key");
+        let (key, csr) = generate_key_and_csr().expect("a key");
         let long_ago = Timestamp::from_second(NOW - 100 * DAY).expect("a time");
         let pem = ours.sign(&csr, &node(), long_ago).expect("signed");
-        let user = ours.earlier_user(&pem).expect("ours");
+        let user = ours.user_ignoring_expiry(&pem).expect("valid");
         let key = KeyPair::from_pem(&key).expect("reads back").subject_public_key_info();
         assert_eq!(requested_key(&csr).expect("a request"), key);
         let proven = xebec_apiserver::node_key::proven_by(&user);
         assert_eq!((user.node(), proven), (Some("n1"), Some(&*xebec_apiserver::node_key::describe(&key))));
-        assert_eq!(foreign.earlier_user(&pem), None);
-        assert_eq!(ours.earlier_user("nothing"), None);
+        assert_eq!(foreign.user_ignoring_expiry(&pem), None);
+        assert_eq!(ours.user_ignoring_expiry("nothing"), None);
     }
 }

@@ -8,12 +8,12 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction};
 use crate::error::MasterError;
 use crate::pki::{CertificateAuthority, SealingKey};
 
-const AUTHORITY: &str = "ca";
-const ACCOUNTS: &str = "serviceaccounts";
+const CA_KEY_NAME: &str = "ca";
+const SERVICE_ACCOUNT_KEY_NAME: &str = "serviceaccounts";
 
 /// A key pair with an encrypted private part.
 #[derive(Serialize, Deserialize)]
-struct Sealed {
+struct SealedKeyPair {
     public: String,
     sealed: String,
 }
@@ -40,20 +40,24 @@ impl ClusterKeys {
     ///
     /// # Errors
     /// [`MasterError::Certificate`].
-    pub(crate) fn founding(&self, cluster_id: &str, seal: &SealingKey) -> Result<Transaction, MasterError> {
+    pub(crate) fn bootstrap_transaction(
+        &self,
+        cluster_id: &str,
+        cipher: &SealingKey,
+    ) -> Result<Transaction, MasterError> {
         let cluster = Key::new("xebec/cluster", "", "cluster");
-        let about = serde_json::json!({"id": cluster_id, "featureLevel": 1}).to_string();
+        let cluster_info = serde_json::json!({"id": cluster_id, "featureLevel": 1}).to_string();
         let sealed = |name: &str, public: &str, private: &str| -> Result<Operation, MasterError> {
-            let record = Sealed { public: public.to_owned(), sealed: seal.close(name, private)? };
+            let record = SealedKeyPair { public: public.to_owned(), sealed: cipher.encrypt(name, private)? };
             let record = serde_json::to_vec(&record).expect("plain data serializes");
             Ok(Operation::Put(key(name), record.into()))
         };
         Ok(Transaction {
             preconditions: vec![Precondition::Absent(cluster.clone())],
             operations: vec![
-                Operation::Put(cluster, about.into()),
-                sealed(AUTHORITY, self.authority.certificate(), self.authority.key())?,
-                sealed(ACCOUNTS, &self.accounts_public, &self.accounts_private)?,
+                Operation::Put(cluster, cluster_info.into()),
+                sealed(CA_KEY_NAME, self.authority.certificate(), self.authority.key())?,
+                sealed(SERVICE_ACCOUNT_KEY_NAME, &self.accounts_public, &self.accounts_private)?,
             ],
             ..Transaction::default()
         })
@@ -63,16 +67,16 @@ impl ClusterKeys {
     ///
     /// # Errors
     /// If the keys cannot be decrypted.
-    pub(crate) fn load(state: &State, seal: &SealingKey) -> Result<Option<Self>, MasterError> {
+    pub(crate) fn load(state: &State, cipher: &SealingKey) -> Result<Option<Self>, MasterError> {
         let read = |name: &str| -> Result<Option<(String, String)>, MasterError> {
             let Some(entry) = state.get(&key(name)) else { return Ok(None) };
-            let record: Sealed = serde_json::from_slice(&entry.value)
+            let record: SealedKeyPair = serde_json::from_slice(&entry.value)
                 .map_err(|error| MasterError::Certificate(format!("{name} in the store: {error}")))?;
-            let private = seal.open(name, &record.sealed)?;
+            let private = cipher.decrypt(name, &record.sealed)?;
             Ok(Some((record.public, private)))
         };
         let (Some((certificate, authority_key)), Some((public, private))) =
-            (read(AUTHORITY)?, read(ACCOUNTS)?)
+            (read(CA_KEY_NAME)?, read(SERVICE_ACCOUNT_KEY_NAME)?)
         else {
             return Ok(None);
         };

@@ -18,7 +18,7 @@ impl PkiFiles {
     /// [`MasterError::Io`].
     pub(crate) fn open(data_dir: &Path) -> Result<Self, MasterError> {
         let path = data_dir.join("pki");
-        private_folder(&path)?;
+        create_private_folder(&path)?;
         Ok(Self(path))
     }
 
@@ -53,9 +53,9 @@ impl PkiFiles {
 ///
 /// # Errors
 /// [`MasterError::Io`].
-pub(crate) fn private_folder(path: &Path) -> Result<(), MasterError> {
-    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    let private = made.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
+pub(crate) fn create_private_folder(path: &Path) -> Result<(), MasterError> {
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    let private = created.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
     private.map_err(|source| MasterError::Io { path: path.to_owned(), source })
 }
 
@@ -65,12 +65,13 @@ pub(crate) fn private_folder(path: &Path) -> Result<(), MasterError> {
 /// # Errors
 /// [`MasterError::Io`].
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), MasterError> {
-    let part = path.with_extension("part");
+    let temporary = path.with_extension("part");
     let write = || {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
+        let mut file =
+            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
         file.write_all(bytes)?;
         file.sync_all()?;
-        fs::rename(&part, path)?;
+        fs::rename(&temporary, path)?;
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
     };

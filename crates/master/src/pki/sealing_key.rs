@@ -21,7 +21,7 @@ impl SealingKey {
     /// If the system provides no randomness.
     pub(crate) fn generate() -> Result<[u8; KEY_BYTES], MasterError> {
         let mut key = [0; KEY_BYTES];
-        SystemRandom::new().fill(&mut key).map_err(|_| failed("failed to generate random bytes"))?;
+        SystemRandom::new().fill(&mut key).map_err(|_| key_error("failed to generate random bytes"))?;
         Ok(key)
     }
 
@@ -31,7 +31,7 @@ impl SealingKey {
     /// If the length is wrong.
     pub(crate) fn new(key: &[u8]) -> Result<Self, MasterError> {
         let key = UnboundKey::new(&CHACHA20_POLY1305, key)
-            .map_err(|_| failed("a sealing key must be 32 bytes long"))?;
+            .map_err(|_| key_error("a sealing key must be 32 bytes long"))?;
         Ok(Self(LessSafeKey::new(key)))
     }
 
@@ -39,33 +39,35 @@ impl SealingKey {
     ///
     /// # Errors
     /// If the system provides no randomness.
-    pub(crate) fn close(&self, name: &str, text: &str) -> Result<String, MasterError> {
+    pub(crate) fn encrypt(&self, name: &str, text: &str) -> Result<String, MasterError> {
         let mut nonce = [0; NONCE_LEN];
-        SystemRandom::new().fill(&mut nonce).map_err(|_| failed("failed to generate random bytes"))?;
+        SystemRandom::new().fill(&mut nonce).map_err(|_| key_error("failed to generate random bytes"))?;
         let mut sealed = text.as_bytes().to_vec();
         let aad = Aad::from(name.as_bytes());
-        let done = self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut sealed);
-        done.map_err(|_| failed("encryption failed"))?;
+        let outcome = self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut sealed);
+        outcome.map_err(|_| key_error("encryption failed"))?;
         Ok(STANDARD.encode([nonce.as_slice(), &sealed].concat()))
     }
 
-    /// Decrypts the result of [`SealingKey::close`].
+    /// Decrypts the result of [`SealingKey::encrypt`].
     ///
     /// # Errors
     /// If the key or the name differs, or the text was modified.
-    pub(crate) fn open(&self, name: &str, sealed: &str) -> Result<String, MasterError> {
-        let wrong = || failed(&format!("cannot decrypt {name} with this master's sealing key"));
-        let bytes = STANDARD.decode(sealed).map_err(|_| wrong())?;
-        let (nonce, rest) = bytes.split_at_checked(NONCE_LEN).ok_or_else(wrong)?;
-        let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| wrong())?;
+    pub(crate) fn decrypt(&self, name: &str, sealed: &str) -> Result<String, MasterError> {
+        let undecryptable = || key_error(&format!("cannot decrypt {name} with this master's sealing key"));
+        let bytes = STANDARD.decode(sealed).map_err(|_| undecryptable())?;
+        let (nonce, rest) = bytes.split_at_checked(NONCE_LEN).ok_or_else(undecryptable)?;
+        let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| undecryptable())?;
         let mut rest = rest.to_vec();
-        let opened =
-            self.0.open_in_place(nonce, Aad::from(name.as_bytes()), &mut rest).map_err(|_| wrong())?;
-        String::from_utf8(opened.to_vec()).map_err(|_| wrong())
+        let plaintext = self
+            .0
+            .open_in_place(nonce, Aad::from(name.as_bytes()), &mut rest)
+            .map_err(|_| undecryptable())?;
+        String::from_utf8(plaintext.to_vec()).map_err(|_| undecryptable())
     }
 }
 
-fn failed(why: &str) -> MasterError {
+fn key_error(why: &str) -> MasterError {
     MasterError::Certificate(why.to_owned())
 }
 
@@ -74,12 +76,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_same_key_and_name_open() {
-        let seal = SealingKey::new(&SealingKey::generate().expect("a key")).expect("a seal");
-        let closed = seal.close("ca", "three masts").expect("closed");
-        assert_eq!(seal.open("ca", &closed).expect("opened"), "three masts");
-        assert!(seal.open("sa", &closed).is_err());
-        let other = SealingKey::new(&SealingKey::generate().expect("a key")).expect("a seal");
-        assert!(other.open("ca", &closed).is_err());
+    fn decryption_requires_the_same_key_and_name() {
+        let cipher = SealingKey::new(&SealingKey::generate().expect("a key")).expect("valid key");
+        let encrypted = cipher.encrypt("ca", "three masts").expect("encrypted");
+        assert_eq!(cipher.decrypt("ca", &encrypted).expect("decrypted"), "three masts");
+        assert!(cipher.decrypt("sa", &encrypted).is_err());
+        let other = SealingKey::new(&SealingKey::generate().expect("a key")).expect("valid key");
+        assert!(other.decrypt("ca", &encrypted).is_err());
     }
 }

@@ -31,20 +31,20 @@ impl ServingCertificate {
     /// [`MasterError::Certificate`].
     pub(crate) fn replace(&self, key: &str, certificate: &str, ca: &str) -> Result<(), MasterError> {
         let fresh = load(key, certificate, ca)?;
-        *self.0.write().expect("no holder of this lock panics") = fresh;
+        *self.0.write().expect("lock is not poisoned") = fresh;
         Ok(())
     }
 }
 
 impl ResolvesServerCert for ServingCertificate {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.read().expect("no holder of this lock panics").clone())
+        Some(self.0.read().expect("lock is not poisoned").clone())
     }
 }
 
 impl ResolvesClientCert for ServingCertificate {
     fn resolve(&self, _issuers: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.read().expect("no holder of this lock panics").clone())
+        Some(self.0.read().expect("lock is not poisoned").clone())
     }
 
     fn has_certs(&self) -> bool {
@@ -80,7 +80,7 @@ mod tests {
     use crate::pki::{CertificateAuthority, CertificatePurpose, certificate_der};
     use crate::ports::listen;
 
-    /// A client that was never here: it has no session to resume.
+    /// Connects with a new client, which has no TLS session to resume.
     async fn connect(address: &str, ca: &CertificateAuthority) -> TlsStream<TcpStream> {
         let mut roots = RootCertStore::empty();
         roots.add(certificate_der(ca.certificate()).expect("a CA").into()).expect("a CA");
@@ -89,13 +89,13 @@ mod tests {
             .expect("TLS 1.3")
             .with_root_certificates(roots)
             .with_no_client_auth();
-        let tcp = TcpStream::connect(address).await.expect("it listens");
+        let tcp = TcpStream::connect(address).await.expect("port accepts connections");
         let name = ServerName::try_from("127.0.0.1").expect("an address");
         TlsConnector::from(Arc::new(config)).connect(name, tcp).await.expect("a handshake")
     }
 
-    fn shown(stream: &TlsStream<TcpStream>) -> Vec<u8> {
-        stream.get_ref().1.peer_certificates().expect("a server shows its own")[0].to_vec()
+    fn presented_certificate(stream: &TlsStream<TcpStream>) -> Vec<u8> {
+        stream.get_ref().1.peer_certificates().expect("server presents a certificate")[0].to_vec()
     }
 
     #[tokio::test]
@@ -105,7 +105,7 @@ mod tests {
         let purpose =
             CertificatePurpose::Serving { name: "m1".to_owned(), names: vec!["127.0.0.1".to_owned()] };
         let [first, second] = [(); 2].map(|()| ca.issue(&purpose, now).expect("issued"));
-        let port = ServingCertificate::new(&first.0, &first.1, ca.certificate()).expect("a pair");
+        let port = ServingCertificate::new(&first.0, &first.1, ca.certificate()).expect("valid key pair");
 
         let listener = listen::bind("client_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
@@ -116,26 +116,32 @@ mod tests {
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);
 
-        let mut standing = connect(&address, &ca).await;
-        let mut its_end = incoming.next().await.expect("accepted").expect("shaken");
-        assert_eq!(shown(&standing), certificate_der(&first.1).expect("a certificate"));
+        let mut existing = connect(&address, &ca).await;
+        let mut server_end = incoming.next().await.expect("accepted").expect("handshake completes");
+        assert_eq!(presented_certificate(&existing), certificate_der(&first.1).expect("a certificate"));
 
-        port.replace("no key", &second.1, ca.certificate()).expect_err("no pair");
-        assert_eq!(shown(&connect(&address, &ca).await), certificate_der(&first.1).expect("a certificate"));
-        port.replace(&second.0, &second.1, ca.certificate()).expect("a pair");
-        assert_eq!(shown(&connect(&address, &ca).await), certificate_der(&second.1).expect("a certificate"));
+        port.replace("no key", &second.1, ca.certificate()).expect_err("invalid key");
+        assert_eq!(
+            presented_certificate(&connect(&address, &ca).await),
+            certificate_der(&first.1).expect("a certificate")
+        );
+        port.replace(&second.0, &second.1, ca.certificate()).expect("valid key pair");
+        assert_eq!(
+            presented_certificate(&connect(&address, &ca).await),
+            certificate_der(&second.1).expect("a certificate")
+        );
 
         let mut read = [0; 5];
-        standing.write_all(b"still").await.expect("it stands");
-        standing.flush().await.expect("it stands");
-        its_end.read_exact(&mut read).await.expect("it stands");
+        existing.write_all(b"still").await.expect("connection stays open");
+        existing.flush().await.expect("connection stays open");
+        server_end.read_exact(&mut read).await.expect("connection stays open");
         assert_eq!(&read, b"still");
-        its_end.write_all(b"there").await.expect("it stands");
-        its_end.flush().await.expect("it stands");
-        standing.read_exact(&mut read).await.expect("it stands");
+        server_end.write_all(b"there").await.expect("connection stays open");
+        server_end.flush().await.expect("connection stays open");
+        existing.read_exact(&mut read).await.expect("connection stays open");
         assert_eq!(&read, b"there");
         stop.cancel();
-        accepting.await.expect("no panic");
+        accepting.await.expect("task does not panic");
     }
 
     #[tokio::test]
@@ -145,7 +151,7 @@ mod tests {
         let purpose =
             CertificatePurpose::Serving { name: "m1".to_owned(), names: vec!["127.0.0.1".to_owned()] };
         let (key, certificate) = ca.issue(&purpose, now).expect("issued");
-        let port = ServingCertificate::new(&key, &certificate, ca.certificate()).expect("a pair");
+        let port = ServingCertificate::new(&key, &certificate, ca.certificate()).expect("valid key pair");
         let listener = listen::bind("client_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
         let ca_der = certificate_der(ca.certificate()).expect("a CA");
@@ -154,16 +160,16 @@ mod tests {
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);
 
-        let mut crowd = Vec::new();
+        let mut stalled = Vec::new();
         for _ in 0..listen::MAX_HANDSHAKES + 10 {
-            crowd.push(TcpStream::connect(&address).await.expect("it listens"));
+            stalled.push(TcpStream::connect(&address).await.expect("port accepts connections"));
         }
-        // Well before the crowd's time is over.
+        // Well before the stalled handshakes time out.
         let client = tokio::time::timeout(Duration::from_secs(3), connect(&address, &ca)).await;
-        let client = client.expect("let in");
-        incoming.next().await.expect("accepted").expect("shaken");
-        drop((client, crowd));
+        let client = client.expect("client connects in time");
+        incoming.next().await.expect("accepted").expect("handshake completes");
+        drop((client, stalled));
         stop.cancel();
-        accepting.await.expect("no panic");
+        accepting.await.expect("task does not panic");
     }
 }

@@ -84,7 +84,8 @@ pub(crate) async fn serve(mut incoming: listen::Incoming, routes: ClientRoutes, 
             Some(Ok(stream)) => {
                 let (server, routes, stop) = (server.clone(), routes.clone(), stop.clone());
                 let Some(permit) = acquire_permit(&limiter, &stream) else { continue };
-                connections.spawn(async move { serve_one(&server, stream, permit, routes, stop).await });
+                connections
+                    .spawn(async move { serve_connection(&server, stream, permit, routes, stop).await });
             }
             Some(Err(error)) => tracing::debug!(%error, "failed to accept a connection"),
             None => break,
@@ -134,7 +135,7 @@ fn server() -> auto::Builder<TokioExecutor> {
     server
 }
 
-async fn serve_one(
+async fn serve_connection(
     server: &auto::Builder<TokioExecutor>,
     stream: TlsStream<TcpStream>,
     permit: Arc<ConnectionPermit>,
@@ -149,7 +150,7 @@ async fn serve_one(
     let stream = PermitStream::new(stream, permit.clone());
     let eviction = permit.eviction().clone();
     // A request that outlives the connection must not hold the permit.
-    let (permit, used) = (Arc::downgrade(&permit), activity.clone());
+    let (permit, requests) = (Arc::downgrade(&permit), activity.clone());
     let observer = {
         let permit = permit.clone();
         IdentityObserver::new(move || {
@@ -158,23 +159,23 @@ async fn serve_one(
             }
         })
     };
-    let answer = move |mut request: Request<Body>| {
+    let handler = move |mut request: Request<Body>| {
         request.extensions_mut().insert(info.clone());
         request.extensions_mut().insert(observer.clone());
-        let face = if is_grpc(&request) { routes.grpc.clone() } else { routes.rest.clone() };
-        let (permit, used) = (permit.clone(), used.clone());
+        let router = if is_grpc(&request) { routes.grpc.clone() } else { routes.rest.clone() };
+        let (permit, requests) = (permit.clone(), requests.clone());
         async move {
-            let answer = face.oneshot(request).await;
-            if used.active_requests() > MAX_ANONYMOUS_REQUESTS
+            let response = router.oneshot(request).await;
+            if requests.active_requests() > MAX_ANONYMOUS_REQUESTS
                 && let Some(permit) = permit.upgrade().filter(|permit| !permit.is_authenticated())
             {
                 permit.evict_if_anonymous();
             }
-            answer
+            response
         }
     };
     tokio::select! {
-        () = serve_http(&server, stream, &activity, answer, stop) => {}
+        () = serve_http(&server, stream, &activity, handler, stop) => {}
         () = eviction.cancelled() => tracing::debug!("evicted an unauthenticated connection"),
     }
 }
@@ -184,15 +185,15 @@ async fn serve_http<F>(
     server: &auto::Builder<TokioExecutor>,
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     activity: &Arc<RequestActivity>,
-    answer: impl Fn(Request<Body>) -> F,
+    handler: impl Fn(Request<Body>) -> F,
     stop: CancellationToken,
 ) where
     F: Future<Output = Result<Response, Infallible>> + Send + 'static,
 {
-    let used = activity.clone();
+    let requests = activity.clone();
     let service = hyper::service::service_fn(move |request: Request<IncomingBody>| {
-        let (active, answer) = (used.begin(), answer(request.map(Body::new)));
-        async move { answer.await.map(|answer| answer.map(|body| active.until_sent(body))) }
+        let (active, response) = (requests.begin(), handler(request.map(Body::new)));
+        async move { response.await.map(|response| response.map(|body| active.until_sent(body))) }
     });
     let connection = server.serve_connection_with_upgrades(TokioIo::new(stream), service);
     let mut connection = std::pin::pin!(connection);
@@ -243,16 +244,16 @@ mod tests {
         Ok(Response::new(Body::from("hello")))
     }
 
-    /// The client's end of a connection that is served, and when it is no more: in seconds.
+    /// Serves a connection. Returns the client's end, and a task that yields its lifetime in seconds.
     fn connect(http2: bool, stop: &CancellationToken) -> (DuplexStream, tokio::task::JoinHandle<u64>) {
-        let (ours, theirs) = tokio::io::duplex(64 << 10);
-        let (stop, began) = (stop.clone(), tokio::time::Instant::now());
+        let (client_end, server_end) = tokio::io::duplex(64 << 10);
+        let (stop, started_at) = (stop.clone(), tokio::time::Instant::now());
         let served = tokio::spawn(async move {
             let server = if http2 { server().http2_only() } else { server().http1_only() };
-            serve_http(&server, theirs, &Arc::default(), hello, stop).await;
-            began.elapsed().as_secs()
+            serve_http(&server, server_end, &Arc::default(), hello, stop).await;
+            started_at.elapsed().as_secs()
         });
-        (ours, served)
+        (client_end, served)
     }
 
     #[test]
@@ -266,10 +267,10 @@ mod tests {
         let stop = CancellationToken::new();
         for http2 in [true, false] {
             let (mut client, served) = connect(http2, &stop);
-            let seconds = served.await.expect("no panic");
+            let seconds = served.await.expect("task does not panic");
             assert!((30..=33).contains(&seconds), "{seconds}");
-            let mut said = Vec::new();
-            client.read_to_end(&mut said).await.expect("the end");
+            let mut received = Vec::new();
+            client.read_to_end(&mut received).await.expect("end of stream");
         }
     }
 
@@ -280,18 +281,18 @@ mod tests {
         let (mut client, connection) =
             http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await.expect("a handshake");
         // Answers pings.
-        let alive = tokio::spawn(connection);
-        let mut ask = async |path: &str| {
+        let client_task = tokio::spawn(connection);
+        let mut get = async |path: &str| {
             let request = Request::get(format!("http://m{path}")).body(Body::empty()).expect("a request");
-            let answer = client.send_request(request).await.expect("an answer");
-            axum::body::to_bytes(Body::new(answer.into_body()), 64).await.expect("a body")
+            let response = client.send_request(request).await.expect("an answer");
+            axum::body::to_bytes(Body::new(response.into_body()), 64).await.expect("a body")
         };
-        assert_eq!(ask("/").await, "hello");
-        assert_eq!(ask("/slow").await, "hello");
+        assert_eq!(get("/").await, "hello");
+        assert_eq!(get("/slow").await, "hello");
         assert!(!served.is_finished());
-        let seconds = served.await.expect("no panic");
+        let seconds = served.await.expect("task does not panic");
         assert!((690..=783).contains(&seconds), "{seconds}");
-        assert!(alive.await.expect("no panic").is_ok(), "told in good order");
+        assert!(client_task.await.expect("task does not panic").is_ok(), "the connection closes gracefully");
     }
 
     #[tokio::test(start_paused = true)]
@@ -299,6 +300,6 @@ mod tests {
         let stop = CancellationToken::new();
         let (_client, served) = connect(true, &stop);
         stop.cancel();
-        assert!(served.await.expect("no panic") <= 3);
+        assert!(served.await.expect("task does not panic") <= 3);
     }
 }

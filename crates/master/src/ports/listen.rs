@@ -59,7 +59,7 @@ pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListen
 }
 
 /// TLS 1.3 with this certificate. Clients must present a master's certificate of this CA. With
-/// `optional` they may present any certificate of this CA or none, and are authorised later.
+/// `admit_non_masters` they may present any certificate of this CA or none, and are authorized later.
 /// `protocols` are offered by ALPN.
 ///
 /// # Errors
@@ -67,15 +67,15 @@ pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListen
 pub(crate) fn server_config(
     certificate: Arc<ServingCertificate>,
     ca_der: &[u8],
-    optional: bool,
+    admit_non_masters: bool,
     protocols: &[&[u8]],
 ) -> Result<ServerConfig, MasterError> {
     let mut roots = RootCertStore::empty();
     roots.add(ca_der.to_vec().into())?;
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), tls::provider());
-    let verifier = if optional { verifier.allow_unauthenticated() } else { verifier };
+    let verifier = if admit_non_masters { verifier.allow_unauthenticated() } else { verifier };
     let verifier = verifier.build().map_err(|error| MasterError::Certificate(error.to_string()))?;
-    let verifier = if optional { verifier } else { Arc::new(MasterVerifier(verifier)) };
+    let verifier = if admit_non_masters { verifier } else { Arc::new(MasterVerifier(verifier)) };
     let mut config = ServerConfig::builder_with_provider(tls::provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(verifier)
@@ -138,15 +138,15 @@ pub(crate) fn accept(
             });
             tokio::spawn(async move {
                 let _slot = slot;
-                let shaken = tokio::select! {
-                    shaken = accept_tls(acceptor, tcp, from) => shaken,
+                let stream = tokio::select! {
+                    stream = accept_tls(acceptor, tcp, from) => stream,
                     () = cancellation.cancelled() => {
                         tracing::debug!(%from, "canceled a slow TLS handshake to free its slot");
                         None
                     }
                 };
                 drop(cancellation);
-                if let Some(stream) = shaken {
+                if let Some(stream) = stream {
                     // The receiver is gone during shutdown.
                     drop(ready.send(Ok(stream)).await);
                 }
@@ -162,16 +162,16 @@ async fn acquire_handshake_slot(
     slots: &Arc<Semaphore>,
     pending: &mut VecDeque<PendingHandshake>,
 ) -> OwnedSemaphorePermit {
-    pending.retain(|one| one.cancellation.strong_count() > 0);
+    pending.retain(|handshake| handshake.cancellation.strong_count() > 0);
     let slot = slots.clone().acquire_owned();
-    let Some(oldest) = pending.front() else { return slot.await.expect("never closed") };
+    let Some(oldest) = pending.front() else { return slot.await.expect("semaphore is never closed") };
     if let Ok(slot) = tokio::time::timeout_at(oldest.since + CONTENDED_HANDSHAKE_TIMEOUT, slot).await {
-        return slot.expect("never closed");
+        return slot.expect("semaphore is never closed");
     }
     if let Some(oldest) = pending.pop_front().and_then(|oldest| oldest.cancellation.upgrade()) {
         oldest.cancel();
     }
-    slots.clone().acquire_owned().await.expect("never closed")
+    slots.clone().acquire_owned().await.expect("semaphore is never closed")
 }
 
 /// Performs a handshake within the timeout. On failure the client receives a TLS alert.

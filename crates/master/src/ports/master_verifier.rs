@@ -9,7 +9,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 /// The group in a master's peer certificate.
-const MASTERS: &str = "xebec:masters";
+const MASTERS_GROUP: &str = "xebec:masters";
 
 /// Accepts a certificate that the inner verifier accepts and that belongs to a master.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ impl ClientCertVerifier for MasterVerifier {
     ) -> Result<ClientCertVerified, Error> {
         let verified = self.0.verify_client_cert(end_entity, intermediates, now)?;
         let user = xebec_apiserver::authentication::certificate(end_entity).ok();
-        if user.as_ref().is_some_and(|user| user.is_in(MASTERS)) {
+        if user.as_ref().is_some_and(|user| user.is_in(MASTERS_GROUP)) {
             return Ok(verified);
         }
         tracing::warn!(user = user.map(|user| user.name), "refused on the peers' port: not a master");
@@ -78,13 +78,13 @@ mod tests {
         let now = SystemClock.now();
         let ca = CertificateAuthority::create("c-1", now).expect("a CA");
         let ca_der = certificate_der(ca.certificate()).expect("a CA");
-        let issued = |purpose| {
+        let issue = |purpose| {
             let (key, certificate) = ca.issue(&purpose, now).expect("issued");
-            ServingCertificate::new(&key, &certificate, ca.certificate()).expect("a pair")
+            ServingCertificate::new(&key, &certificate, ca.certificate()).expect("valid key pair")
         };
         let master =
-            issued(CertificatePurpose::Peer { name: "m1".to_owned(), names: vec!["127.0.0.1".to_owned()] });
-        let node = issued(CertificatePurpose::Client {
+            issue(CertificatePurpose::Peer { name: "m1".to_owned(), names: vec!["127.0.0.1".to_owned()] });
+        let node = issue(CertificatePurpose::Client {
             name: "system:node:n1".to_owned(),
             groups: vec!["system:nodes".to_owned()],
         });
@@ -95,7 +95,7 @@ mod tests {
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);
 
-        // In TLS 1.3 a client hears after its own end of the handshake that it is refused.
+        // In TLS 1.3 a client learns of a refusal only after its side of the handshake is complete.
         let connect = async |certificate| {
             let mut roots = RootCertStore::empty();
             roots.add(ca_der.clone().into()).expect("a CA");
@@ -104,18 +104,21 @@ mod tests {
                 .expect("TLS 1.3")
                 .with_root_certificates(roots)
                 .with_client_cert_resolver(certificate);
-            let tcp = TcpStream::connect(address).await.expect("it listens");
+            let tcp = TcpStream::connect(address).await.expect("port accepts connections");
             let name = ServerName::try_from("127.0.0.1").expect("an address");
-            TlsConnector::from(std::sync::Arc::new(config)).connect(name, tcp).await.expect("its own end")
+            TlsConnector::from(std::sync::Arc::new(config))
+                .connect(name, tcp)
+                .await
+                .expect("handshake completes")
         };
-        let refused = connect(node).await.read_u8().await.expect_err("no master").to_string();
+        let refused = connect(node).await.read_u8().await.expect_err("not a master").to_string();
         assert!(refused.contains("AccessDenied"), "{refused}");
         let _peer = connect(master).await;
-        let accepted = incoming.next().await.expect("accepted").expect("shaken");
-        let shown = accepted.get_ref().1.peer_certificates().expect("a certificate")[0].clone();
-        let user = xebec_apiserver::authentication::certificate(&shown).expect("a user");
-        assert_eq!(user.name, "m1", "and nobody before");
+        let accepted = incoming.next().await.expect("accepted").expect("handshake completes");
+        let presented = accepted.get_ref().1.peer_certificates().expect("a certificate")[0].clone();
+        let user = xebec_apiserver::authentication::certificate(&presented).expect("a user");
+        assert_eq!(user.name, "m1", "the master is the first accepted client");
         stop.cancel();
-        accepting.await.expect("no panic");
+        accepting.await.expect("task does not panic");
     }
 }

@@ -19,12 +19,12 @@ pub(crate) struct ReadyGate {
 }
 
 impl ReadyGate {
-    pub(crate) fn new(whole: oneshot::Receiver<Arc<MasterContext>>) -> Self {
+    pub(crate) fn new(started: oneshot::Receiver<Arc<MasterContext>>) -> Self {
         let shared = Arc::new(OnceCell::new());
         let cell = shared.clone();
         // Ends when the master has started or failed to start.
         tokio::spawn(async move {
-            if let Ok(shared) = whole.await {
+            if let Ok(shared) = started.await {
                 // Set only here.
                 let _ = cell.set(shared);
             }

@@ -21,7 +21,7 @@ use crate::services::{ClusterService, NodesService};
 const PEER_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The services that gRPC reflection lists: only those on this port.
-const PUBLIC: [&str; 7] = [
+const REFLECTED_SERVICES: [&str; 7] = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
     "xebec.v1.Cluster",
@@ -35,9 +35,10 @@ const PUBLIC: [&str; 7] = [
 pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<MasterContext>) {
     let (health, health_service) = tonic_health::server::health_reporter();
     health.set_service_status("", tonic_health::ServingStatus::Serving).await;
-    let reflection = PUBLIC.iter().fold(tonic_reflection::server::Builder::configure(), |builder, name| {
-        builder.with_service_name(*name)
-    });
+    let reflection =
+        REFLECTED_SERVICES.iter().fold(tonic_reflection::server::Builder::configure(), |builder, name| {
+            builder.with_service_name(*name)
+        });
     let reflection = reflection
         .register_encoded_file_descriptor_set(xebec_rpc::DESCRIPTORS)
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)

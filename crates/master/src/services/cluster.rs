@@ -14,10 +14,10 @@ use xebec_rpc::v1;
 use crate::bootstrap::FEATURE_LEVEL;
 use crate::master::MasterContext;
 use crate::pki::CertificatePurpose;
-use crate::services::administrators_only;
+use crate::services::require_administrator;
 use crate::tokens::TokenUse;
 
-/// The service.
+/// Implements the `Cluster` service.
 pub(crate) struct ClusterService(pub Arc<MasterContext>);
 
 #[tonic::async_trait]
@@ -30,13 +30,16 @@ impl v1::cluster_server::Cluster for ClusterService {
         let leadership = self.0.node.leadership().borrow().clone();
         let mut members = self.0.node.members();
         members.sort_by(|one, other| one.member.name.cmp(&other.member.name));
-        let answering = members::reachable_members(&members, &self.0.config.name).await;
+        let reachable = members::reachable_members(&members, &self.0.config.name).await;
         Ok(Response::new(v1::ClusterStatusResponse {
             cluster_id: self.0.cluster_id.clone(),
             leader: leadership.leader.as_ref().map(|(_, leader)| leader.name.clone()).unwrap_or_default(),
             term: leadership.term,
             answered_by: self.0.config.name.clone(),
-            masters: members.iter().map(|m| master(m, answering.contains(&m.raft_id))).collect(),
+            masters: members
+                .iter()
+                .map(|member| master_status(member, reachable.contains(&member.raft_id)))
+                .collect(),
             revision: self.0.node.state().revision(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         }))
@@ -60,7 +63,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::PromoteMasterRequest>,
     ) -> Result<Response<v1::PromoteMasterResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "promote masters").map_err(|error| to_status(&error))?;
+        require_administrator(&context, "promote masters").map_err(|error| to_status(&error))?;
         let id = request.into_inner().raft_id;
         self.0.node.promote(id).await.map_err(|error| to_status(&api_error(error)))?;
         Ok(Response::new(v1::PromoteMasterResponse {}))
@@ -71,7 +74,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::RemoveMasterRequest>,
     ) -> Result<Response<v1::RemoveMasterResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "remove masters").map_err(|error| to_status(&error))?;
+        require_administrator(&context, "remove masters").map_err(|error| to_status(&error))?;
         let name = request.into_inner().name;
         self.0.remove_master(&name).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, name, "removed a master");
@@ -83,7 +86,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::TransferLeadershipRequest>,
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "transfer leadership").map_err(|error| to_status(&error))?;
+        require_administrator(&context, "transfer leadership").map_err(|error| to_status(&error))?;
         let to = request.into_inner().to;
         let id = if to.is_empty() {
             None
@@ -100,9 +103,9 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::CreateTokenRequest>,
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "create join tokens").map_err(|error| to_status(&error))?;
-        let made = self.0.create_token(&context.user.name, &request.into_inner()).await;
-        made.map(Response::new).map_err(|error| to_status(&error))
+        require_administrator(&context, "create join tokens").map_err(|error| to_status(&error))?;
+        let created = self.0.create_token(&context.user.name, &request.into_inner()).await;
+        created.map(Response::new).map_err(|error| to_status(&error))
     }
 
     async fn list_tokens(
@@ -110,7 +113,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::ListTokensRequest>,
     ) -> Result<Response<v1::ListTokensResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "list join tokens").map_err(|error| to_status(&error))?;
+        require_administrator(&context, "list join tokens").map_err(|error| to_status(&error))?;
         let tokens = self.0.list_tokens().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListTokensResponse { tokens }))
     }
@@ -120,7 +123,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::DeleteTokenRequest>,
     ) -> Result<Response<v1::DeleteTokenResponse>, Status> {
         let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        administrators_only(&context, "delete join tokens").map_err(|error| to_status(&error))?;
+        require_administrator(&context, "delete join tokens").map_err(|error| to_status(&error))?;
         let id = request.into_inner().id;
         self.0.delete_token(&id).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, id, "deleted a join token");
@@ -132,20 +135,25 @@ impl MasterContext {
     async fn join_master(&self, request: v1::JoinMasterRequest) -> Result<v1::JoinMasterResponse, ApiError> {
         let now = self.now();
         let token = self.check_token(&request.token, TokenUse::Master, now).await?;
-        let bad = |why: String| ApiError::new(Reason::BadRequest, why);
+        let bad_request = |why: String| ApiError::new(Reason::BadRequest, why);
         xebec_api::name::dns_label(&request.name)
-            .map_err(|why| bad(format!("name = {:?}: {why}", request.name)))?;
+            .map_err(|why| bad_request(format!("name = {:?}: {why}", request.name)))?;
         if request.feature_level < FEATURE_LEVEL {
-            return Err(bad(format!("the cluster writes format {FEATURE_LEVEL}: upgrade {}", request.name)));
+            return Err(bad_request(format!(
+                "the cluster writes format {FEATURE_LEVEL}: upgrade {}",
+                request.name
+            )));
         }
         if request.raft_id == 0 {
-            return Err(bad("raft_id: must be random, and not 0".to_owned()));
+            return Err(bad_request("raft_id: must be random, and not 0".to_owned()));
         }
-        let host = |address: &str| {
-            address.parse::<std::net::SocketAddr>().map_err(|error| bad(format!("{address:?}: {error}")))
+        let parse_address = |address: &str| {
+            address
+                .parse::<std::net::SocketAddr>()
+                .map_err(|error| bad_request(format!("{address:?}: {error}")))
         };
-        host(&request.client_address)?;
-        host(&request.peer_address)?;
+        parse_address(&request.client_address)?;
+        parse_address(&request.peer_address)?;
         let mut config = (*self.config).clone();
         config.name.clone_from(&request.name);
         config.client_address.clone_from(&request.client_address);
@@ -155,7 +163,7 @@ impl MasterContext {
             .map_err(|why| ApiError::new(Reason::AlreadyExists, why))?;
         let (serving, peer) = crate::bootstrap::port_certificate_purposes(&config);
         let sign = |csr: &str, purpose: &CertificatePurpose| {
-            self.keys.authority.sign(csr, purpose, now).map_err(|error| bad(error.to_string()))
+            self.keys.authority.sign(csr, purpose, now).map_err(|error| bad_request(error.to_string()))
         };
         let serving_certificate = sign(&request.serving_csr, &serving)?;
         let peer_certificate = sign(&request.peer_csr, &peer)?;
@@ -170,7 +178,7 @@ impl MasterContext {
             serving_certificate,
             peer_certificate,
             sealing_key: self.sealing_key.clone().into(),
-            masters: members.iter().map(|m| master(m, true)).collect(),
+            masters: members.iter().map(|member| master_status(member, true)).collect(),
         })
     }
 
@@ -179,14 +187,14 @@ impl MasterContext {
         self.node.barrier().await.map_err(api_error)?;
         let members = self.node.members();
         let id = members::find_by_name(&members, name).map_err(|why| ApiError::new(Reason::NotFound, why))?;
-        let answering = members::reachable_members(&members, &self.config.name).await;
-        members::check_removal(&members, &answering, id)
+        let reachable = members::reachable_members(&members, &self.config.name).await;
+        members::check_removal(&members, &reachable, id)
             .map_err(|why| ApiError::new(Reason::Conflict, why))?;
         self.node.remove(id).await.map_err(api_error)
     }
 }
 
-fn master(member: &MemberStatus, reachable: bool) -> v1::MasterStatus {
+fn master_status(member: &MemberStatus, reachable: bool) -> v1::MasterStatus {
     v1::MasterStatus {
         name: member.member.name.clone(),
         raft_id: member.raft_id,

@@ -10,7 +10,7 @@ use xebec_rpc::raft::v1;
 use crate::admin;
 use crate::master::MasterContext;
 
-/// The service, on the peer port.
+/// Implements the `Host` service, on the peer port.
 pub(crate) struct HostService(pub Arc<MasterContext>);
 
 #[tonic::async_trait]

@@ -13,8 +13,8 @@ use crate::services::cluster::api_error;
 use crate::tokens::{self, JoinToken, MAX_USES, TokenRecord, TokenUse};
 
 /// The default and the maximum lifetime of a token, in seconds.
-const TOKEN_SECONDS: u32 = 24 * 3600;
-const LONGEST_TOKEN_SECONDS: u32 = 365 * 24 * 3600;
+const DEFAULT_TTL_SECONDS: u32 = 24 * 3600;
+const MAX_TTL_SECONDS: u32 = 365 * 24 * 3600;
 /// How often to retry counting a use while other hosts join with the same token.
 const COUNT_ATTEMPTS: usize = 32;
 
@@ -34,9 +34,9 @@ impl MasterContext {
             return Err(ApiError::new(Reason::BadRequest, why));
         }
         let uses = Some(request.uses).filter(|uses| *uses > 0);
-        let seconds = if request.ttl_seconds == 0 { TOKEN_SECONDS } else { request.ttl_seconds };
+        let seconds = if request.ttl_seconds == 0 { DEFAULT_TTL_SECONDS } else { request.ttl_seconds };
         let now = self.now();
-        let expires = now.as_second() + i64::from(seconds.min(LONGEST_TOKEN_SECONDS));
+        let expires = now.as_second() + i64::from(seconds.min(MAX_TTL_SECONDS));
         let token = JoinToken::generate(&self.keys.authority.hash());
         let record = token.record(r#use, expires, uses, &request.description);
         let mut operations = tokens::remove_expired(&self.node.state(), now);
@@ -47,14 +47,14 @@ impl MasterContext {
             return Err(ApiError::new(Reason::Conflict, "another token has the same id: try again"));
         }
         tracing::info!(user, id = token.id, ?r#use, uses, "created a join token");
-        Ok(v1::CreateTokenResponse { token: token.to_string(), expires_at: time(expires) })
+        Ok(v1::CreateTokenResponse { token: token.to_string(), expires_at: format_unix_time(expires) })
     }
 
     /// Lists the valid tokens.
     pub(super) async fn list_tokens(&self) -> Result<Vec<v1::JoinToken>, ApiError> {
         self.node.barrier().await.map_err(api_error)?;
         let tokens = tokens::list(&self.node.state(), self.now());
-        Ok(tokens.into_iter().map(|(id, record)| describe(id, record)).collect())
+        Ok(tokens.into_iter().map(|(id, record)| token_to_wire(id, record)).collect())
     }
 
     /// Deletes a token.
@@ -81,12 +81,12 @@ impl MasterContext {
         r#use: TokenUse,
         now: Timestamp,
     ) -> Result<JoinToken, ApiError> {
-        let token = JoinToken::parse(text).map_err(refused)?;
+        let token = JoinToken::parse(text).map_err(unauthorized)?;
         if token.ca_hash != self.keys.authority.hash() {
-            return Err(refused("the token belongs to another cluster".to_owned()));
+            return Err(unauthorized("the token belongs to another cluster".to_owned()));
         }
         self.node.barrier().await.map_err(api_error)?;
-        token.verify(r#use, &self.node.state(), now).map_err(refused)?;
+        token.verify(r#use, &self.node.state(), now).map_err(unauthorized)?;
         Ok(token)
     }
 
@@ -99,7 +99,7 @@ impl MasterContext {
         now: Timestamp,
     ) -> Result<(), ApiError> {
         for _ in 0..COUNT_ATTEMPTS {
-            let counted = token.count_use(r#use, holder, &self.node.state(), now).map_err(refused)?;
+            let counted = token.count_use(r#use, holder, &self.node.state(), now).map_err(unauthorized)?;
             let Some(transaction) = counted else { return Ok(()) };
             if let Reply::Applied { .. } = self.node.propose(&transaction).await.map_err(api_error)? {
                 return Ok(());
@@ -110,11 +110,11 @@ impl MasterContext {
     }
 }
 
-fn refused(why: String) -> ApiError {
+fn unauthorized(why: String) -> ApiError {
     ApiError::new(Reason::Unauthorized, why)
 }
 
-fn describe(id: String, record: TokenRecord) -> v1::JoinToken {
+fn token_to_wire(id: String, record: TokenRecord) -> v1::JoinToken {
     let r#use = match record.r#use {
         TokenUse::Node => ProtoUse::Node,
         TokenUse::Master => ProtoUse::Master,
@@ -122,13 +122,13 @@ fn describe(id: String, record: TokenRecord) -> v1::JoinToken {
     v1::JoinToken {
         id,
         r#use: r#use.into(),
-        expires_at: time(record.expires),
+        expires_at: format_unix_time(record.expires),
         description: record.description,
         uses: record.uses.unwrap_or_default(),
         used: u32::try_from(record.used_by.len()).unwrap_or(u32::MAX),
     }
 }
 
-fn time(seconds: i64) -> String {
+fn format_unix_time(seconds: i64) -> String {
     Timestamp::from_second(seconds).map(rfc3339).unwrap_or_default()
 }

@@ -15,7 +15,7 @@ use xebec_rpc::v1::{NodeMetricsRequest, NodeMetricsResponse, PodMetricsRequest, 
 use crate::agents::dialer;
 use crate::master::MasterContext;
 
-/// The service.
+/// Implements the `Metrics` service.
 pub(crate) struct MetricsService(pub Arc<MasterContext>);
 
 impl MetricsService {
@@ -27,7 +27,7 @@ impl MetricsService {
 #[tonic::async_trait]
 impl NodeUsage for MetricsService {
     async fn usage(&self, node: &str, node_only: bool) -> Result<UsageResponse, String> {
-        let answer = dialer::stats(&self.0, node).await?.usage(UsageRequest { node_only }).await;
+        let answer = dialer::stats_client(&self.0, node).await?.usage(UsageRequest { node_only }).await;
         answer.map(Response::into_inner).map_err(|status| format!("node {node}: {}", status.message()))
     }
 }
@@ -49,8 +49,8 @@ impl Metrics for MetricsService {
         &self,
         request: Request<NodeMetricsRequest>,
     ) -> Result<Response<NodeMetricsResponse>, Status> {
-        let ctx = self.context(&request)?;
-        let nodes = self.0.api.node_metrics(&ctx, self, &request.into_inner().name).await;
+        let context = self.context(&request)?;
+        let nodes = self.0.api.node_metrics(&context, self, &request.into_inner().name).await;
         Ok(Response::new(NodeMetricsResponse { nodes: nodes.map_err(|error| to_status(&error))? }))
     }
 
@@ -58,9 +58,9 @@ impl Metrics for MetricsService {
         &self,
         request: Request<PodMetricsRequest>,
     ) -> Result<Response<PodMetricsResponse>, Status> {
-        let ctx = self.context(&request)?;
+        let context = self.context(&request)?;
         let PodMetricsRequest { namespace, name, label_selector } = request.into_inner();
-        let measured = self.0.api.pod_metrics(&ctx, self, &namespace, &name, &label_selector).await;
+        let measured = self.0.api.pod_metrics(&context, self, &namespace, &name, &label_selector).await;
         let (pods, errors) = measured.map_err(|error| to_status(&error))?;
         Ok(Response::new(PodMetricsResponse { pods, errors }))
     }

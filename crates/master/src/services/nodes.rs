@@ -26,7 +26,7 @@ use crate::tokens::TokenUse;
 /// How often to retry binding a Node to a key after a conflict.
 const BIND_ATTEMPTS: u32 = 16;
 
-/// The service.
+/// Implements the `Nodes` service.
 pub(crate) struct NodesService(pub Arc<MasterContext>);
 
 #[tonic::async_trait]
@@ -50,7 +50,7 @@ impl v1::nodes_server::Nodes for NodesService {
         &self,
         request: Request<v1::RenewNodeRequest>,
     ) -> Result<Response<v1::JoinNodeResponse>, Status> {
-        let (node, key) = self.node_of(&request)?;
+        let (node, key) = self.authenticate_node(&request)?;
         let csr = request.into_inner().csr;
         let renewed = self.0.renew_node(&node, key.as_deref(), &csr).await;
         renewed.map(Response::new).map_err(|error| to_status(&error))
@@ -60,9 +60,9 @@ impl v1::nodes_server::Nodes for NodesService {
         &self,
         request: Request<Streaming<v1::SessionUp>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        let (node, key) = self.node_of(&request)?;
-        let mut up = request.into_inner();
-        let hello = match up.message().await?.and_then(|up| up.message) {
+        let (node, key) = self.authenticate_node(&request)?;
+        let mut inbound = request.into_inner();
+        let hello = match inbound.message().await?.and_then(|inbound| inbound.message) {
             Some(Message::Hello(hello)) => hello,
             _ => return Err(Status::invalid_argument("a session must start with a hello message")),
         };
@@ -71,13 +71,13 @@ impl v1::nodes_server::Nodes for NodesService {
             return Err(to_status(&ApiError::new(Reason::Forbidden, why)));
         }
         let id = rand::random();
-        let orders = self.0.sessions.open(&node, id);
+        let outbound = self.0.sessions.open(&node, id);
         tracing::info!(node, version = hello.version, "a node opened its session");
         let shared = self.0.clone();
         tokio::spawn(async move {
             // Ends when the agent disconnects or the master stops.
-            let hear = async {
-                while let Ok(Some(_)) = up.message().await {
+            let receive_heartbeats = async {
+                while let Ok(Some(_)) = inbound.message().await {
                     shared.sessions.record_heartbeat(&node, id);
                 }
             };
@@ -88,7 +88,7 @@ impl v1::nodes_server::Nodes for NodesService {
                 std::future::pending::<()>().await;
             };
             tokio::select! {
-                () = hear => {}
+                () = receive_heartbeats => {}
                 () = bind => {}
             }
             shared.sessions.close(&node, id);
@@ -97,15 +97,15 @@ impl v1::nodes_server::Nodes for NodesService {
         self.0.sessions.announce_masters(&self.0.master_addresses());
         let stop = self.0.stop.clone();
         let first = futures::stream::iter([Ok(self.0.describe_cluster())]);
-        let orders = first.chain(ReceiverStream::new(orders));
-        Ok(Response::new(orders.take_until(stop.cancelled_owned()).boxed()))
+        let outbound = first.chain(ReceiverStream::new(outbound));
+        Ok(Response::new(outbound.take_until(stop.cancelled_owned()).boxed()))
     }
 
     async fn tunnel(
         &self,
         request: Request<Streaming<v1::TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
-        self.node_of(&request)?;
+        self.authenticate_node(&request)?;
         let mut frames = request.into_inner();
         let first = frames
             .message()
@@ -117,7 +117,7 @@ impl v1::nodes_server::Nodes for NodesService {
 
 impl NodesService {
     /// The node whose agent sent the request, and the key that it proved to hold.
-    fn node_of<T>(&self, request: &Request<T>) -> Result<(String, Option<String>), Status> {
+    fn authenticate_node<T>(&self, request: &Request<T>) -> Result<(String, Option<String>), Status> {
         let context = authenticate(&self.0.api, request).map_err(|error| to_status(&error))?;
         let node = context.user.node().ok_or_else(|| {
             let why = format!("User {:?} is not a node agent", context.user.name);
@@ -131,12 +131,13 @@ impl MasterContext {
     async fn join_node(&self, request: &v1::JoinNodeRequest) -> Result<v1::JoinNodeResponse, ApiError> {
         let (name, now) = (request.node_name.as_str(), self.now());
         let token = self.check_token(&request.token, TokenUse::Node, now).await?;
-        xebec_api::name::dns_subdomain(name).map_err(|why| bad(format!("node_name = {name:?}: {why}")))?;
-        let key = requested_key(&request.csr).map_err(|error| bad(error.to_string()))?;
+        xebec_api::name::dns_subdomain(name)
+            .map_err(|why| bad_request(format!("node_name = {name:?}: {why}")))?;
+        let key = requested_key(&request.csr).map_err(|error| bad_request(error.to_string()))?;
         let key = node_key::describe(&key);
-        let earlier = self.keys.authority.earlier_user(&request.certificate);
-        let applicant = NodeNameClaim { name, key: &key };
-        node_name_claim::check_join(applicant, earlier.as_ref(), self.registered(name).await?.as_ref())?;
+        let earlier = self.keys.authority.user_ignoring_expiry(&request.certificate);
+        let claim = NodeNameClaim { name, key: &key };
+        node_name_claim::check_join(claim, earlier.as_ref(), self.get_node(name).await?.as_ref())?;
         self.count_use(&token, TokenUse::Node, &format!("{name} {key}"), now).await?;
         self.node_certificate(name, &request.csr)
     }
@@ -144,18 +145,18 @@ impl MasterContext {
     async fn renew_node(
         &self,
         name: &str,
-        present_key: Option<&str>,
+        current_key: Option<&str>,
         csr: &str,
     ) -> Result<v1::JoinNodeResponse, ApiError> {
-        let key = requested_key(csr).map_err(|error| bad(error.to_string()))?;
+        let key = requested_key(csr).map_err(|error| bad_request(error.to_string()))?;
         let key = node_key::describe(&key);
-        let node = self.registered(name).await?;
-        node_name_claim::check_renewal(NodeNameClaim { name, key: &key }, present_key, node.as_ref())?;
+        let node = self.get_node(name).await?;
+        node_name_claim::check_renewal(NodeNameClaim { name, key: &key }, current_key, node.as_ref())?;
         self.bind(name, &key).await?;
         self.node_certificate(name, csr)
     }
 
-    /// Binds a Node that an earlier version registered to its agent's key. Runs besides the
+    /// Binds a Node that an earlier version registered to its agent's key. Runs alongside the
     /// session, because it needs a leader and the session does not.
     pub(crate) async fn bind_registered(&self, name: &str, key: &str) {
         if let Err(error) = self.bind(name, key).await {
@@ -167,7 +168,7 @@ impl MasterContext {
     async fn bind(&self, name: &str, key: &str) -> Result<(), ApiError> {
         let mut attempts = 0;
         loop {
-            let Some(node) = self.registered(name).await? else { return Ok(()) };
+            let Some(node) = self.get_node(name).await? else { return Ok(()) };
             match node_key::bound_to(&node) {
                 Some(bound) if bound == key => return Ok(()),
                 Some(_) => return Err(ApiError::new(Reason::Forbidden, node_key::other_key(name))),
@@ -191,7 +192,7 @@ impl MasterContext {
     }
 
     /// Reads the Node with this name, linearizably.
-    async fn registered(&self, name: &str) -> Result<Option<Object>, ApiError> {
+    async fn get_node(&self, name: &str) -> Result<Option<Object>, ApiError> {
         match self.api.get(&context(), &target(name)).await {
             Ok(node) => Ok(Some(node)),
             Err(error) if error.reason == Reason::NotFound => Ok(None),
@@ -206,7 +207,7 @@ impl MasterContext {
         };
         let certificate = self.keys.authority.sign(csr, &purpose, self.now());
         Ok(v1::JoinNodeResponse {
-            certificate: certificate.map_err(|error| bad(error.to_string()))?,
+            certificate: certificate.map_err(|error| bad_request(error.to_string()))?,
             ca_certificate: self.keys.authority.certificate().to_owned(),
             cluster_id: self.cluster_id.clone(),
             masters: self.master_addresses(),
@@ -221,7 +222,7 @@ impl MasterContext {
     }
 }
 
-fn bad(why: String) -> ApiError {
+fn bad_request(why: String) -> ApiError {
     ApiError::new(Reason::BadRequest, why)
 }
 

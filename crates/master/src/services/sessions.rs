@@ -11,7 +11,7 @@ use xebec_rpc::raft::v1;
 use crate::agents::node_sessions::bridge_tunnel;
 use crate::master::MasterContext;
 
-/// The service, on the peer port.
+/// Implements the `Sessions` service, on the peer port.
 pub(crate) struct SessionsService(pub Arc<MasterContext>);
 
 #[tonic::async_trait]

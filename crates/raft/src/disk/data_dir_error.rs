@@ -1,4 +1,4 @@
-//! Errors of the data folder that are no damage: a full disk, a lock, missing permissions.
+//! Errors of the data folder that do not indicate damage: a full disk, a lock, missing permissions.
 //!
 //! An operator discards a folder that is reported as damaged. Therefore these causes are checked before
 //! any error is reported as damage.
@@ -11,13 +11,13 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
-use crate::disk::database::Damage;
+use crate::disk::database::DatabaseError;
 
 /// The free space that a start needs, in bytes: one segment for each database, plus the first
 /// writes.
-const START_BYTES: u64 = 8 << 20;
+const MIN_FREE_BYTES: u64 = 8 << 20;
 /// The size of the read buffer, in bytes.
-const READ_BYTES: usize = 256 << 10;
+const READ_BUFFER_BYTES: usize = 256 << 10;
 
 /// Why a data folder cannot be used at the moment.
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +48,7 @@ pub enum DataDirError {
     Io {
         /// The path that could not be read or written.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
@@ -61,9 +61,9 @@ impl DataDirError {
         if error.to_string().starts_with("could not acquire lock") {
             return Some(Self::Locked { path: path.to_owned() });
         }
-        let code = system_code(error)?;
+        let code = os_error_code(error)?;
         if matches!(Errno::from_raw(code), Errno::ENOSPC | Errno::EDQUOT)
-            && let Some(full) = full_disk(path)
+            && let Some(full) = full_disk_error(path)
         {
             return Some(full);
         }
@@ -71,26 +71,26 @@ impl DataDirError {
     }
 
     /// Like [`DataDirError::from_error`], for errors of which only the message is known.
-    pub(crate) fn from_message(path: &Path, words: &str) -> Option<Self> {
-        Self::from_error(path, &io::Error::other(words))
+    pub(crate) fn from_message(path: &Path, message: &str) -> Option<Self> {
+        Self::from_error(path, &io::Error::other(message))
     }
 
     /// The cause of a failure to open a database, if it may be something other than damage.
-    pub(crate) fn from_damage(folder: &Path, damage: &Damage) -> Option<Self> {
-        let named = match damage {
-            Damage::Sled { source: sled::Error::Io(error), .. } => Self::from_error(folder, error),
+    pub(crate) fn from_database_error(folder: &Path, cause: &DatabaseError) -> Option<Self> {
+        let reported = match cause {
+            DatabaseError::Sled { source: sled::Error::Io(error), .. } => Self::from_error(folder, error),
             // sled panics on some I/O errors. The panic message contains the original error.
-            Damage::Panicked { why, .. } => Self::from_message(folder, why),
+            DatabaseError::Panicked { why, .. } => Self::from_message(folder, why),
             _ => None,
         };
         // sled may hide an I/O error, or report it as damage.
-        named.or_else(|| Self::find(folder))
+        reported.or_else(|| Self::find(folder))
     }
 
     /// Checks whether the databases of a data folder can be read and written.
     pub(crate) fn find(folder: &Path) -> Option<Self> {
         let databases = ["log", "state"].map(|name| check_files_accessible(&folder.join(name)));
-        databases.into_iter().find_map(Result::err).or_else(|| full_disk(folder))
+        databases.into_iter().find_map(Result::err).or_else(|| full_disk_error(folder))
     }
 }
 
@@ -98,11 +98,11 @@ impl DataDirError {
 #[must_use]
 pub fn describe_io_error(path: &Path, error: &io::Error) -> String {
     // These errors need no advice.
-    let plain = matches!(
+    let needs_no_advice = matches!(
         error.kind(),
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory
     );
-    let fault = DataDirError::from_error(path, error).filter(|_| !plain);
+    let fault = DataDirError::from_error(path, error).filter(|_| !needs_no_advice);
     fault.map_or_else(|| format!("{}: {error}", path.display()), |fault| fault.to_string())
 }
 
@@ -121,7 +121,7 @@ pub(crate) fn check_files_accessible(folder: &Path) -> Result<(), DataDirError> 
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries.map_err(fault(folder))?,
     };
-    let mut buffer = vec![0; READ_BYTES];
+    let mut buffer = vec![0; READ_BUFFER_BYTES];
     for entry in entries {
         let path = entry.map_err(fault(folder))?.path();
         // sled stores everything in regular files of this folder. Skip others, such as
@@ -136,31 +136,36 @@ pub(crate) fn check_files_accessible(folder: &Path) -> Result<(), DataDirError> 
 }
 
 /// An error if the disk has less free space than a start needs.
-fn full_disk(path: &Path) -> Option<DataDirError> {
-    let there = path.ancestors().find(|path| path.exists())?;
-    let disk = statvfs(there).ok()?;
+fn full_disk_error(path: &Path) -> Option<DataDirError> {
+    let existing = path.ancestors().find(|path| path.exists())?;
+    let disk = statvfs(existing).ok()?;
     let free_bytes = disk.blocks_available() * disk.fragment_size();
-    let missing_bytes = START_BYTES.checked_sub(free_bytes).filter(|missing| *missing > 0)?;
-    Some(DataDirError::Full { path: path.to_owned(), mount: mount_point(there), free_bytes, missing_bytes })
+    let missing_bytes = MIN_FREE_BYTES.checked_sub(free_bytes).filter(|missing| *missing > 0)?;
+    Some(DataDirError::Full {
+        path: path.to_owned(),
+        mount: mount_point(existing),
+        free_bytes,
+        missing_bytes,
+    })
 }
 
 /// The topmost folder on the same disk.
 fn mount_point(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let disk = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev()).ok();
-    let here = disk(&path);
-    let mount = path.ancestors().take_while(|above| disk(above) == here).last();
+    let device = disk(&path);
+    let mount = path.ancestors().take_while(|ancestor| disk(ancestor) == device).last();
     mount.unwrap_or(&path).to_owned()
 }
 
 /// The error number, which sled sometimes passes on only within the message.
-fn system_code(error: &io::Error) -> Option<i32> {
-    let in_words = || {
+fn os_error_code(error: &io::Error) -> Option<i32> {
+    let from_message = || {
         let text = error.to_string();
         let (_, code) = text.split_once("Os { code: ")?;
         code.split(',').next()?.parse().ok()
     };
-    error.raw_os_error().or_else(in_words)
+    error.raw_os_error().or_else(from_message)
 }
 
 fn advice(error: &io::Error) -> &'static str {

@@ -27,7 +27,7 @@ const VERSION: u8 = 1;
 
 /// Why a database must not be used.
 #[derive(Debug, thiserror::Error)]
-pub enum Damage {
+pub enum DatabaseError {
     /// sled failed to open or read the database.
     #[error("{what}: {source}")]
     Sled {
@@ -66,36 +66,36 @@ pub enum Damage {
     },
 }
 
-impl Damage {
+impl DatabaseError {
     /// Whether another version of Xebec can read the data.
-    pub(crate) fn is_of_another_version(&self) -> bool {
+    pub(crate) fn is_version_mismatch(&self) -> bool {
         matches!(self, Self::Newer { .. } | Self::Sled { source: sled::Error::Unsupported(_), .. })
     }
 }
 
-impl From<Damage> for std::io::Error {
-    fn from(damage: Damage) -> Self {
-        Self::new(std::io::ErrorKind::InvalidData, damage)
+impl From<DatabaseError> for std::io::Error {
+    fn from(cause: DatabaseError) -> Self {
+        Self::new(std::io::ErrorKind::InvalidData, cause)
     }
 }
 
 /// Runs `open` and turns a panic of sled into an error. sled panics on some kinds of damage.
 pub(crate) fn catch_sled_panic<T>(
     path: &Path,
-    open: impl FnOnce() -> Result<T, Damage>,
-) -> Result<T, Damage> {
+    open: impl FnOnce() -> Result<T, DatabaseError>,
+) -> Result<T, DatabaseError> {
     // Nothing that `open` created survives the panic.
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(open));
     outcome.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let why = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message");
-        Err(Damage::Panicked { what: path.display().to_string(), why: why.to_owned() })
+        Err(DatabaseError::Panicked { what: path.display().to_string(), why: why.to_owned() })
     })
 }
 
 /// Opens a database, or creates it. Waits for a lock: sled releases it in background threads,
 /// shortly after the database was dropped.
-pub(crate) fn open(path: &Path) -> Result<sled::Db, Damage> {
+pub(crate) fn open(path: &Path) -> Result<sled::Db, DatabaseError> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         let opened = sled::Config::default()
@@ -111,7 +111,7 @@ pub(crate) fn open(path: &Path) -> Result<sled::Db, Damage> {
             }
             outcome => {
                 let what = || format!("open {}", path.display());
-                return outcome.map_err(|source| Damage::Sled { what: what(), source });
+                return outcome.map_err(|source| DatabaseError::Sled { what: what(), source });
             }
         }
     }
@@ -124,8 +124,9 @@ fn is_locked(error: &std::io::Error) -> bool {
 
 /// Syncs the database's files and folders. Data of an earlier process may exist only in the page
 /// cache, and sled never syncs folders.
-pub(crate) fn sync(db: &sled::Db, path: &Path) -> Result<(), Damage> {
-    let error = |source: sled::Error| Damage::Sled { what: format!("sync {}", path.display()), source };
+pub(crate) fn sync(db: &sled::Db, path: &Path) -> Result<(), DatabaseError> {
+    let error =
+        |source: sled::Error| DatabaseError::Sled { what: format!("sync {}", path.display()), source };
     db.flush().map_err(error)?;
     let folders = [Some(path), path.parent(), path.parent().and_then(Path::parent)];
     for path in folders.into_iter().flatten().filter(|path| !path.as_os_str().is_empty()) {
@@ -144,16 +145,16 @@ pub(crate) fn seal(body: &[u8]) -> IVec {
 }
 
 /// Verifies a record, and returns its body.
-pub(crate) fn unseal<'a>(record: &'a [u8], what: &dyn Fn() -> String) -> Result<&'a [u8], Damage> {
-    let checksum = || Damage::Checksum { what: what() };
+pub(crate) fn unseal<'a>(record: &'a [u8], what: &dyn Fn() -> String) -> Result<&'a [u8], DatabaseError> {
+    let checksum = || DatabaseError::Checksum { what: what() };
     let (head, body) = record.split_at_checked(6).ok_or_else(checksum)?;
     if head[0] != MAGIC {
         return Err(checksum());
     }
     if head[1] > VERSION {
-        return Err(Damage::Newer { what: what(), found: head[1] });
+        return Err(DatabaseError::Newer { what: what(), found: head[1] });
     }
-    let crc: [u8; 4] = head[2..6].try_into().expect("four bytes");
+    let crc: [u8; 4] = head[2..6].try_into().expect("slice has four bytes");
     if u32::from_le_bytes(crc) != crc32fast::hash(body) {
         return Err(checksum());
     }
@@ -161,14 +162,14 @@ pub(crate) fn unseal<'a>(record: &'a [u8], what: &dyn Fn() -> String) -> Result<
 }
 
 /// The number of chunks for a value of this length.
-pub(crate) fn chunks_of(length: usize) -> u32 {
+pub(crate) fn chunk_count(length: usize) -> u32 {
     u32::try_from(length.div_ceil(CHUNK_PAYLOAD_BYTES).max(1)).expect("a value is below 4 GiB")
 }
 
 /// Splits a value into sealed chunks, stored under `key` followed by the chunk number. Every chunk
 /// begins with the number of chunks.
 pub(crate) fn seal_chunks(key: &[u8], value: &[u8]) -> Vec<(Vec<u8>, IVec)> {
-    let count = chunks_of(value.len());
+    let count = chunk_count(value.len());
     (0..count)
         .map(|number| {
             let from = number as usize * CHUNK_PAYLOAD_BYTES;
@@ -189,10 +190,10 @@ pub(crate) fn chunk_key(key: &[u8], number: u32) -> Vec<u8> {
 pub(crate) fn unseal_chunk<'a>(
     record: &'a [u8],
     what: &dyn Fn() -> String,
-) -> Result<(u32, &'a [u8]), Damage> {
+) -> Result<(u32, &'a [u8]), DatabaseError> {
     let body = unseal(record, what)?;
-    let (count, part) = body.split_at_checked(4).ok_or_else(|| Damage::Checksum { what: what() })?;
-    Ok((u32::from_be_bytes(count.try_into().expect("four bytes")), part))
+    let (count, part) = body.split_at_checked(4).ok_or_else(|| DatabaseError::Checksum { what: what() })?;
+    Ok((u32::from_be_bytes(count.try_into().expect("slice has four bytes")), part))
 }
 
 /// Reassembles the values of a range from their chunks. Each comes with the key of its last chunk.
@@ -200,16 +201,16 @@ pub(crate) fn unseal_chunk<'a>(
 pub(crate) fn join_chunks(
     mut chunks: sled::Iter,
     what: impl Fn(&[u8]) -> String,
-) -> impl Iterator<Item = Result<(IVec, Vec<u8>), Damage>> {
-    let mut next = move || -> Result<Option<(IVec, Vec<u8>)>, Damage> {
-        let (mut value, mut seen) = (Vec::new(), 0);
+) -> impl Iterator<Item = Result<(IVec, Vec<u8>), DatabaseError>> {
+    let mut next = move || -> Result<Option<(IVec, Vec<u8>)>, DatabaseError> {
+        let (mut value, mut chunks_read) = (Vec::new(), 0);
         for pair in chunks.by_ref() {
             let (key, record) =
-                pair.map_err(|source| Damage::Sled { what: "read the state".into(), source })?;
+                pair.map_err(|source| DatabaseError::Sled { what: "read the state".into(), source })?;
             let (count, part) = unseal_chunk(&record, &|| what(&key))?;
             value.extend_from_slice(part);
-            seen += 1;
-            if seen == count {
+            chunks_read += 1;
+            if chunks_read == count {
                 return Ok(Some((key, value)));
             }
         }
@@ -227,18 +228,18 @@ mod tests {
     }
 
     #[test]
-    fn chunks_come_back_whole() {
+    fn chunks_round_trip() {
         for length in [0, 1, CHUNK_BYTES, 3 * CHUNK_BYTES + 7] {
             let value: Vec<u8> = (0..length).map(|i| (i % 251) as u8).collect();
             let chunks = seal_chunks(b"key", &value);
             assert!(chunks.iter().all(|(_, chunk)| chunk.len() <= CHUNK_BYTES));
-            let mut back: Vec<u8> = Vec::new();
+            let mut joined: Vec<u8> = Vec::new();
             for (_, chunk) in &chunks {
-                let (count, part) = unseal_chunk(chunk, &what).expect("whole");
+                let (count, part) = unseal_chunk(chunk, &what).expect("valid");
                 assert_eq!(count as usize, chunks.len());
-                back.extend(part);
+                joined.extend(part);
             }
-            assert_eq!(back, value);
+            assert_eq!(joined, value);
         }
     }
 
@@ -248,7 +249,7 @@ mod tests {
         for bit in 16..sealed.len() * 8 {
             let mut damaged = sealed.to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(matches!(unseal(&damaged, &what), Err(Damage::Checksum { .. })), "bit {bit}");
+            assert!(matches!(unseal(&damaged, &what), Err(DatabaseError::Checksum { .. })), "bit {bit}");
         }
     }
 
@@ -256,6 +257,6 @@ mod tests {
     fn newer_format_is_reported() {
         let mut newer = seal(b"three masts").to_vec();
         newer[1] = 9;
-        assert!(matches!(unseal(&newer, &what), Err(Damage::Newer { found: 9, .. })));
+        assert!(matches!(unseal(&newer, &what), Err(DatabaseError::Newer { found: 9, .. })));
     }
 }

@@ -2,15 +2,15 @@
 //!
 //! sled 0.34 ends `flush()` with `sync_file_range`, which starts writeback but does not wait for the
 //! disk. In a power-loss model every run lost acknowledged writes. This module defines the same symbol
-//! as `fdatasync`, and the linker prefers it to the C library's. The test `a_flush_is_an_fdatasync`
-//! checks the real binaries under strace.
+//! as `fdatasync`, and the linker prefers it to the C library's. The test `flush_is_an_fdatasync`
+//! checks this under strace.
 
 #![allow(unsafe_code, reason = "defines a C symbol")]
 
 /// `fdatasync` under the name that sled calls.
 ///
 /// # Safety
-/// As safe as `fdatasync`: a bad descriptor is an error, not undefined behaviour.
+/// As safe as `fdatasync`: a bad descriptor is an error, not undefined behavior.
 #[unsafe(no_mangle)]
 pub extern "C" fn sync_file_range(
     fd: libc::c_int,

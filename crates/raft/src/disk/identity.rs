@@ -1,7 +1,7 @@
 //! The identity of a master: its random Raft id and its cluster's id, in `meta.json` of the data
 //! folder.
 //!
-//! An id belongs to one log for ever. Reusing it with another log could form two quorums (openraft
+//! An id belongs to one log forever. Reusing it with another log could form two quorums (openraft
 //! issue 2002).
 
 use std::fs::{self, File, OpenOptions};
@@ -42,7 +42,7 @@ pub enum IdentityError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
     /// The file is damaged.
@@ -112,12 +112,12 @@ impl Identity {
     pub fn store(&self, dir: &Path) -> Result<(), IdentityError> {
         let path = dir.join(FILE);
         let write = || -> io::Result<()> {
-            let part = dir.join("meta.json.part");
+            let temporary = dir.join("meta.json.part");
             let mut file =
-                OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
+                OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
             file.write_all(&serde_json::to_vec_pretty(self)?)?;
             file.sync_all()?;
-            fs::rename(&part, &path)?;
+            fs::rename(&temporary, &path)?;
             File::open(dir)?.sync_all()
         };
         write().map_err(|source| IdentityError::Io { path: path.clone(), source })
@@ -127,8 +127,8 @@ impl Identity {
 /// Instructions for a master whose data folder, the parent of `path`, cannot be used.
 #[must_use]
 pub fn rejoin_instructions(path: &Path, name: &str) -> String {
-    let anew = fresh_join_instructions(path.parent().unwrap_or(path));
-    format!("to rejoin: remove the old member (`xctl cluster remove-master {name}`), {anew}")
+    let join_steps = fresh_join_instructions(path.parent().unwrap_or(path));
+    format!("to rejoin: remove the old member (`xctl cluster remove-master {name}`), {join_steps}")
 }
 
 /// Instructions for joining with a free name and an unusable data folder.
@@ -146,22 +146,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_is_kept() {
-        let dir = tempfile::tempdir().expect("a folder");
-        assert_eq!(Identity::load(dir.path(), "m1").expect("nothing there"), None);
+    fn identity_round_trips() {
+        let dir = tempfile::tempdir().expect("temporary folder");
+        assert_eq!(Identity::load(dir.path(), "m1").expect("missing file is not an error"), None);
         let identity = Identity::new(42, "c-1");
         identity.store(dir.path()).expect("stored");
-        let text = fs::read_to_string(dir.path().join(FILE)).expect("there");
-        assert!(!text.contains("removed"), "an earlier version reads it: {text}");
-        assert_eq!(Identity::load(dir.path(), "m1").expect("there"), Some(identity.clone()));
+        let text = fs::read_to_string(dir.path().join(FILE)).expect("exists");
+        assert!(!text.contains("removed"), "earlier versions reject unknown fields: {text}");
+        assert_eq!(Identity::load(dir.path(), "m1").expect("exists"), Some(identity.clone()));
         let removed = Identity { removed: true, ..identity };
         removed.store(dir.path()).expect("stored");
-        assert_eq!(Identity::load(dir.path(), "m1").expect("there"), Some(removed));
+        assert_eq!(Identity::load(dir.path(), "m1").expect("exists"), Some(removed));
     }
 
     #[test]
     fn newer_identity_is_not_reported_as_damaged() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary folder");
         let refused = |text: &str| {
             fs::write(dir.path().join(FILE), text).expect("written");
             let refused = Identity::load(dir.path(), "m1").expect_err("refused").to_string();
@@ -175,10 +175,10 @@ mod tests {
 
     #[test]
     fn damaged_identity_error_says_how_to_rejoin() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary folder");
         fs::write(dir.path().join(FILE), "{").expect("written");
         let error = Identity::load(dir.path(), "m1").expect_err("damaged").to_string();
-        let first = "to rejoin: remove the old member (`xctl cluster remove-master m1`), move ";
-        assert!(error.contains(first), "{error}");
+        let expected = "to rejoin: remove the old member (`xctl cluster remove-master m1`), move ";
+        assert!(error.contains(expected), "{error}");
     }
 }

@@ -14,7 +14,7 @@ pub(super) struct LogCache {
     pub(super) entries: BTreeMap<u64, Entry>,
     pub(super) bytes: usize,
     /// The last entry that is not in `entries`.
-    pub(super) before: Option<LogId>,
+    pub(super) last_evicted: Option<LogId>,
     pub(super) vote: Option<Vote>,
     pub(super) committed: Option<LogId>,
     pub(super) purged: Option<LogId>,
@@ -57,13 +57,13 @@ impl LogCache {
         while self.entries.first_key_value().is_some_and(|(index, _)| *index <= to.index) {
             self.remove_first();
         }
-        self.before = self.before.max(Some(to));
+        self.last_evicted = self.last_evicted.max(Some(to));
     }
 
     fn remove_first(&mut self) {
         if let Some((_, entry)) = self.entries.pop_first() {
             self.bytes -= types::entry_bytes(&entry);
-            self.before = Some(entry.log_id);
+            self.last_evicted = Some(entry.log_id);
         }
     }
 
@@ -71,14 +71,14 @@ impl LogCache {
         for entry in self.entries.split_off(&from).into_values() {
             self.bytes -= types::entry_bytes(&entry);
         }
-        if self.before.is_some_and(|before| before.index >= from) {
-            self.before = last;
+        if self.last_evicted.is_some_and(|last_evicted| last_evicted.index >= from) {
+            self.last_evicted = last;
         }
     }
 
     /// Whether the log contains exactly this entry, according to the cache.
-    pub(super) fn holds(&self, id: LogId) -> bool {
+    pub(super) fn contains(&self, id: LogId) -> bool {
         let found = self.entries.get(&id.index).map(|entry| entry.log_id);
-        found.or(self.before) == Some(id)
+        found.or(self.last_evicted) == Some(id)
     }
 }

@@ -1,6 +1,6 @@
 //! How much of the log is known to be on disk. The log writer advances the position after each sync.
 //! The state writer stores it in the other database, so that a log which is shorter at the next start
-//! is recognised as damaged.
+//! is recognized as damaged.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -51,6 +51,6 @@ impl SharedDurablePosition {
     }
 
     fn lock(&self) -> MutexGuard<'_, DurablePosition> {
-        self.0.lock().expect("no holder of this lock panics")
+        self.0.lock().expect("lock is not poisoned")
     }
 }

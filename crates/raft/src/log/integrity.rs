@@ -5,9 +5,9 @@
 
 use sled::{IVec, Tree};
 
-use crate::disk::database::{self, Damage};
+use crate::disk::database::{self, DatabaseError};
 use crate::log::durable_position::DurablePosition;
-use crate::log::layout::{entry_key, entry_range_end, index_of, read_entries, sled_error};
+use crate::log::layout::{entry_key, entry_range_end, index_from_key, read_entries, sled_error};
 use crate::types::{LogId, Vote};
 
 /// The content of an opened log, in brief.
@@ -33,19 +33,19 @@ impl LogSummary {
     /// and the entries that were on disk when the state was written.
     ///
     /// # Errors
-    /// [`Damage::Missing`] if data was lost.
+    /// [`DatabaseError::Missing`] if data was lost.
     pub(crate) fn check_against_state(
         &self,
         applied: Option<LogId>,
         durable_position: DurablePosition,
-    ) -> Result<(), Damage> {
-        let missing = |what: String| Err(Damage::Missing { what });
+    ) -> Result<(), DatabaseError> {
+        let missing = |what: String| Err(DatabaseError::Missing { what });
         let newest = self.last.max(applied);
         // The first entry is written before any vote.
-        let of_entries = newest.filter(|newest| newest.index > 0).map_or(0, |newest| newest.leader_id.term);
-        let (wanted, found) = (of_entries.max(durable_position.term), self.durable_position());
-        if found.term < wanted {
-            return missing(format!("the vote of term {wanted} is lost"));
+        let newest_term = newest.filter(|newest| newest.index > 0).map_or(0, |newest| newest.leader_id.term);
+        let (expected, found) = (newest_term.max(durable_position.term), self.durable_position());
+        if found.term < expected {
+            return missing(format!("the vote of term {expected} is lost"));
         }
         if found.truncations < durable_position.truncations {
             return missing("the end of the log is lost".to_owned());
@@ -68,7 +68,7 @@ impl LogSummary {
 
 /// Deletes purged entries, and an incomplete last entry. A power loss leaves both, and neither was
 /// acknowledged.
-pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> Result<(), Damage> {
+pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> Result<(), DatabaseError> {
     let purged_end = purged.map_or(0, |purged| purged.index + 1);
     let mut stale: Vec<IVec> = Vec::new();
     for key in tree.range(entry_key(0)..entry_key(purged_end)).keys() {
@@ -77,7 +77,7 @@ pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> R
     if let Some((key, record)) =
         tree.range(entry_key(0)..entry_range_end(u64::MAX)).next_back().transpose().map_err(sled_error)?
     {
-        let index = index_of(&key);
+        let index = index_from_key(&key);
         let what = || format!("entry {index} of the log");
         let (count, _) = database::unseal_chunk(&record, &what)?;
         if key[..] != database::chunk_key(&entry_key(index), count.saturating_sub(1)) {
@@ -94,19 +94,19 @@ pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> R
 
 /// Reads the whole log. Checks every checksum, and that no entry is missing after the purged ones.
 /// Returns the id of the last entry.
-pub(crate) fn verify(tree: &Tree, purged: Option<LogId>) -> Result<Option<LogId>, Damage> {
+pub(crate) fn verify(tree: &Tree, purged: Option<LogId>) -> Result<Option<LogId>, DatabaseError> {
     let mut last = purged;
     loop {
         let next = last.map_or(0, |last| last.index + 1);
-        let part = read_entries(tree, next, u64::MAX)?;
-        if part.is_empty() {
+        let entries = read_entries(tree, next, u64::MAX)?;
+        if entries.is_empty() {
             return Ok(last);
         }
-        for (entry, wanted) in part.iter().zip(next..) {
+        for (entry, expected) in entries.iter().zip(next..) {
             let found = entry.log_id.index;
-            if found != wanted || last > Some(entry.log_id) {
-                return Err(Damage::Missing {
-                    what: format!("entry {wanted} of the log is missing, found entry {found}"),
+            if found != expected || last > Some(entry.log_id) {
+                return Err(DatabaseError::Missing {
+                    what: format!("entry {expected} of the log is missing, found entry {found}"),
                 });
             }
             last = Some(entry.log_id);

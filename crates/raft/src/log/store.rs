@@ -23,7 +23,7 @@ use sled::Tree;
 use tokio::sync::oneshot;
 use xebec_rpc::raft::v1;
 
-use crate::disk::database::{self, Damage};
+use crate::disk::database::{self, DatabaseError};
 use crate::log::cache::LogCache;
 use crate::log::durable_position::{DurableProgress, SharedDurablePosition};
 use crate::log::integrity::{self, LogSummary};
@@ -34,13 +34,13 @@ use crate::types::{self, Entry, LogId, TypeConfig, Vote};
 
 /// The log. Clones read the same log.
 #[derive(Clone)]
-pub(crate) struct LogStore(Arc<LogInner>);
+pub(crate) struct LogStore(Arc<SharedLog>);
 
 /// Reads the log's state without keeping the log open.
 #[derive(Clone)]
-pub(crate) struct LogObserver(Weak<LogInner>);
+pub(crate) struct LogObserver(Weak<SharedLog>);
 
-struct LogInner {
+struct SharedLog {
     // Dropped first: its thread flushes the queued writes.
     writer: LogWriter,
     tree: Tree,
@@ -56,12 +56,12 @@ impl LogStore {
     /// opened again.
     ///
     /// # Errors
-    /// [`Damage`] if the database cannot be used.
-    pub(crate) fn open(path: &Path) -> Result<(Self, oneshot::Receiver<()>), Damage> {
+    /// [`DatabaseError`] if the database cannot be used.
+    pub(crate) fn open(path: &Path) -> Result<(Self, oneshot::Receiver<()>), DatabaseError> {
         let db = database::open(path)?;
         let sled_error = |what: &str| {
             let what = format!("{what} {}", path.display());
-            move |source| Damage::Sled { what, source }
+            move |source| DatabaseError::Sled { what, source }
         };
         let tree = db.open_tree("log").map_err(sled_error("read"))?;
         let mut cache = LogCache {
@@ -73,15 +73,16 @@ impl LogStore {
         };
         integrity::remove_interrupted_writes(&tree, cache.purged)?;
         cache.last = integrity::verify(&tree, cache.purged)?;
-        cache.before = cache.last;
+        cache.last_evicted = cache.last;
         // Data that an earlier process wrote but did not sync counts as durable from now on.
         database::sync(&db, path)?;
         let durable_position = SharedDurablePosition::default();
         durable_position.set(cache.summary().durable_position());
-        let writer = LogWriter::start(tree.clone(), durable_position)
-            .map_err(|error| Damage::Sled { what: "start the log writer".into(), source: error.into() })?;
+        let writer = LogWriter::start(tree.clone(), durable_position).map_err(|error| {
+            DatabaseError::Sled { what: "start the log writer".into(), source: error.into() }
+        })?;
         let (closed, when_closed) = oneshot::channel();
-        let shared = LogInner { writer, tree, cache: Mutex::new(cache), _db: db, _closed: closed };
+        let shared = SharedLog { writer, tree, cache: Mutex::new(cache), _db: db, _closed: closed };
         Ok((Self(Arc::new(shared)), when_closed))
     }
 
@@ -106,23 +107,23 @@ impl LogStore {
     }
 
     /// The records that delete all entries from an index on, both written and queued ones.
-    fn removal_records(&self, cache: &LogCache, from: u64) -> Result<Vec<LogRecord>, Damage> {
+    fn removal_records(&self, cache: &LogCache, from: u64) -> Result<Vec<LogRecord>, DatabaseError> {
         let mut keys = BTreeSet::new();
         for key in self.0.tree.range(entry_key(from)..entry_range_end(u64::MAX)).keys() {
             keys.insert(key.map_err(sled_error)?.to_vec());
         }
         for (index, entry) in cache.entries.range(from..) {
-            let chunks = database::chunks_of(types::entry_to_wire(entry).encoded_len());
+            let chunks = database::chunk_count(types::entry_to_wire(entry).encoded_len());
             keys.extend((0..chunks).map(|number| database::chunk_key(&entry_key(*index), number)));
         }
         Ok(keys.into_iter().map(|key| (key, None)).collect())
     }
 
     fn cache(&self) -> MutexGuard<'_, LogCache> {
-        self.0.cache.lock().expect("no holder of this lock panics")
+        self.0.cache.lock().expect("lock is not poisoned")
     }
 
-    fn entries(&self, from: u64, to: u64) -> Result<Vec<Entry>, Damage> {
+    fn entries(&self, from: u64, to: u64) -> Result<Vec<Entry>, DatabaseError> {
         let mut start = from;
         loop {
             let (from, on_disk, purged) = {
@@ -160,15 +161,15 @@ impl LogStore {
 impl LogObserver {
     /// Whether the vote on disk is for this leader, and the log contains the entry `matched`. A
     /// leader that still searches for the last common entry takes the answer as a match.
-    pub(crate) fn has_followed(&self, leader: &Vote, matched: Option<LogId>) -> bool {
+    pub(crate) fn is_following(&self, leader: &Vote, matched: Option<LogId>) -> bool {
         let Some(log) = self.0.upgrade() else { return false };
-        let cache = log.cache.lock().expect("no holder of this lock panics");
+        let cache = log.cache.lock().expect("lock is not poisoned");
         // Memory is ahead of the disk.
         let durable_position = log.writer.durable_position.get();
         cache.vote.is_some_and(|vote| vote.leader_id == leader.leader_id)
             && durable_position.term == leader.leader_id.term
             && matched
-                .is_none_or(|matched| cache.holds(matched) && matched.index <= durable_position.last_index)
+                .is_none_or(|matched| cache.contains(matched) && matched.index <= durable_position.last_index)
     }
 }
 
@@ -178,16 +179,16 @@ impl RaftLogReader<TypeConfig> for LogStore {
         range: RB,
     ) -> Result<Vec<Entry>, io::Error> {
         let (from, to) = half_open_bounds(&range);
-        let mut all = Vec::new();
+        let mut entries = Vec::new();
         let mut next = from;
         // The caller needs the whole range, whatever its size.
         while next < to {
-            let part = self.entries(next, to)?;
-            let Some(last) = part.last() else { break };
+            let batch = self.entries(next, to)?;
+            let Some(last) = batch.last() else { break };
             next = last.log_id.index + 1;
-            all.extend(part);
+            entries.extend(batch);
         }
-        Ok(all)
+        Ok(entries)
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {

@@ -163,7 +163,7 @@ fn commit(tree: &Tree, writes: &[LogWrite], purged_end: u64) -> io::Result<bool>
     }
     remove_purged(tree, purged_end, PURGE_BATCH + 2 * records)?;
     #[cfg(test)]
-    crate::tests::cluster::slow_disk::hesitate(writes);
+    crate::tests::cluster::slow_disk::delay_slow_writes(writes);
     let is_awaited = writes.iter().any(|write| !matches!(write.listener, FlushListener::Nobody));
     if is_awaited {
         tree.flush()?;
@@ -183,8 +183,8 @@ fn append(tree: &Tree, entry: &Entry) -> sled::Result<usize> {
 }
 
 /// Deletes some of the purged records. Deleting all at once would delay later writes.
-fn remove_purged(tree: &Tree, purged_end: u64, most: usize) -> sled::Result<()> {
-    for key in tree.range(entry_key(0)..entry_key(purged_end)).keys().take(most) {
+fn remove_purged(tree: &Tree, purged_end: u64, limit: usize) -> sled::Result<()> {
+    for key in tree.range(entry_key(0)..entry_key(purged_end)).keys().take(limit) {
         tree.remove(key?)?;
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Tracks which master leads, as this master knows it, and publishes every change.
 //!
-//! A leader that loses its quorum, and a follower that seeks votes in vain, both report that no leader
-//! is known.
+//! A leader that loses its quorum, and a follower whose vote requests keep failing, both report that no
+//! leader is known.
 
 use std::time::Duration;
 
@@ -33,12 +33,12 @@ pub struct Leadership {
     /// From then on its state contains everything that earlier leaders committed. Its loops may
     /// start, and fence their writes with this term.
     pub leading: Option<u64>,
-    /// Since when this master has known no leader.
+    /// When this master lost track of the leader.
     pub leaderless_since: Option<Instant>,
 }
 
 impl Leadership {
-    /// Combines openraft's metrics with the time since when this master has sought votes in vain.
+    /// Combines openraft's metrics with the start of this master's unsuccessful vote requests.
     fn from_metrics(metrics: &RaftMetrics<TypeConfig>, seeking_votes_since: Option<Instant>) -> Self {
         if has_lost_quorum(metrics) {
             return Self { term: metrics.current_term, ..Self::default() };
@@ -53,19 +53,20 @@ impl Leadership {
         }
         let membership = metrics.membership_config.membership();
         let leader = metrics.current_leader.and_then(|id| Some((id, membership.get_node(&id)?.clone())));
-        let leads = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
-        let applied_own = metrics.last_applied.is_some_and(|id| id.leader_id.term == metrics.current_term);
-        let leading = (leads && applied_own).then_some(metrics.current_term);
+        let is_leader = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
+        let has_applied_own_term =
+            metrics.last_applied.is_some_and(|id| id.leader_id.term == metrics.current_term);
+        let leading = (is_leader && has_applied_own_term).then_some(metrics.current_term);
         Self { leader, term: metrics.current_term, leading, leaderless_since: None }
     }
 
-    /// Keeps the time since when no leader is known, from the previous value.
-    fn with_leaderless_since(&self, mut now: Self) -> Self {
-        if now.leader.is_none() {
-            let since = now.leaderless_since.or(self.leaderless_since);
-            now.leaderless_since = since.or_else(|| Some(Instant::now()));
+    /// Carries `leaderless_since` over from the previous value.
+    fn with_leaderless_since(&self, mut current: Self) -> Self {
+        if current.leader.is_none() {
+            let since = current.leaderless_since.or(self.leaderless_since);
+            current.leaderless_since = since.or_else(|| Some(Instant::now()));
         }
-        now
+        current
     }
 
     /// Whether there has been no leader for longer than an election takes. Then no majority is
@@ -78,9 +79,9 @@ impl Leadership {
 /// Whether this leader has lost its quorum. Its proposals would not commit, and the next leader
 /// would overwrite them.
 pub(crate) fn has_lost_quorum(metrics: &RaftMetrics<TypeConfig>) -> bool {
-    let alone = metrics.membership_config.membership().voter_ids().count() < 2;
+    let is_sole_voter = metrics.membership_config.membership().voter_ids().count() < 2;
     metrics.state == ServerState::Leader
-        && !alone
+        && !is_sole_voter
         && metrics.last_quorum_acked.as_ref().is_some_and(|acked| acked.elapsed() > QUORUM_TIMEOUT)
 }
 
@@ -94,23 +95,23 @@ pub(crate) async fn publish_leadership(
     let mut metrics = raft.metrics();
     drop(raft);
     loop {
-        let now = {
+        let current = {
             let metrics = metrics.borrow_and_update();
             if metrics.state == ServerState::Leader {
                 peers.record_leader_contact();
             }
             Leadership::from_metrics(&metrics, peers.seeking_votes_since())
         };
-        sender.send_if_modified(|known| {
-            let now = known.with_leaderless_since(now);
-            let changed = *known != now;
-            *known = now;
+        sender.send_if_modified(|published| {
+            let current = published.with_leaderless_since(current);
+            let changed = *published != current;
+            *published = current;
             changed
         });
         match tokio::time::timeout(CHECK_INTERVAL, metrics.changed()).await {
             Ok(Ok(())) | Err(_) => {}
             Ok(Err(_)) => {
-                sender.send_modify(|known| (known.leader, known.leading) = (None, None));
+                sender.send_modify(|published| (published.leader, published.leading) = (None, None));
                 return;
             }
         }

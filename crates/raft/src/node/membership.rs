@@ -18,7 +18,7 @@ use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_maj
 use crate::types::{self, Member, TypeConfig};
 
 /// A member must have answered within this time to get a vote or the leadership.
-const ANSWER_WINDOW: Duration = Duration::from_secs(2);
+const RESPONSE_WINDOW: Duration = Duration::from_secs(2);
 /// How often the leader checks for an incomplete membership change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -58,7 +58,7 @@ impl RaftHandle {
     /// Starts an election at once if this master is the only voter.
     pub(crate) async fn lead_if_only_voter(&self) -> Result<(), ProposeError> {
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
-        if membership.membership().voter_ids().eq([self.peers.me]) {
+        if membership.membership().voter_ids().eq([self.peers.own_id]) {
             let elected = self.raft.trigger().elect(false).await;
             elected.map_err(|error| ProposeError::Stopped(error.to_string()))?;
         }
@@ -73,7 +73,7 @@ impl RaftHandle {
         if let MembershipChange::Promote(id) = change {
             self.wait_until_caught_up(id).await?;
         }
-        let _alone = self.membership_lock.lock().await;
+        let _guard = self.membership_lock.lock().await;
         if has_lost_quorum(&self.raft.metrics().borrow_watched()) {
             return Err(no_majority_error());
         }
@@ -93,22 +93,22 @@ impl RaftHandle {
     /// Updates this master's own name and addresses. Refused if there are other members, because
     /// they would keep using the old address.
     pub(crate) async fn update_sole_member(&self, member: Member) -> Result<(), ProposeError> {
-        let _alone = self.membership_lock.lock().await;
-        let (me, metrics) = (self.peers.me, self.raft.metrics().borrow_watched().clone());
-        if metrics.membership_config.membership().nodes().any(|(id, _)| *id != me) {
+        let _guard = self.membership_lock.lock().await;
+        let (own_id, metrics) = (self.peers.own_id, self.raft.metrics().borrow_watched().clone());
+        if metrics.membership_config.membership().nodes().any(|(id, _)| *id != own_id) {
             return Err(ProposeError::Refused(
                 "a master's address can change only if it is the sole member".to_owned(),
             ));
         }
-        let moved = ChangeMembers::SetNodes(BTreeMap::from([(me, member)]));
-        self.raft.change_membership(moved, true).await.map(drop).map_err(change_error)
+        let update = ChangeMembers::SetNodes(BTreeMap::from([(own_id, member)]));
+        self.raft.change_membership(update, true).await.map(drop).map_err(change_error)
     }
 
     /// Removes a voter in a single change, so that a leader can remove itself.
     fn removal_change(&self, id: u64) -> ChangeMembers<u64, Member> {
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let votes = metrics.membership_config.membership().voter_ids().any(|voter| voter == id);
-        if votes {
+        let is_voter = metrics.membership_config.membership().voter_ids().any(|voter| voter == id);
+        if is_voter {
             ChangeMembers::RemoveVoters(BTreeSet::from([id]))
         } else {
             ChangeMembers::RemoveNodes(BTreeSet::from([id]))
@@ -119,9 +119,9 @@ impl RaftHandle {
     /// cluster its majority.
     async fn wait_until_caught_up(&self, id: u64) -> Result<(), ProposeError> {
         let mut metrics = self.raft.metrics();
-        let wanted = metrics.borrow_watched().last_log_index;
+        let expected = metrics.borrow_watched().last_log_index;
         let ready = async {
-            while !is_ready_to_vote(&metrics.borrow_watched(), id, wanted) {
+            while !is_ready_to_vote(&metrics.borrow_watched(), id, expected) {
                 if metrics.changed().await.is_err() {
                     return;
                 }
@@ -140,11 +140,11 @@ impl RaftHandle {
             if !self.must_complete_joint_change() {
                 continue;
             }
-            let _alone = self.membership_lock.lock().await;
+            let _guard = self.membership_lock.lock().await;
             // Another task may have completed it while this one waited for the lock.
             if self.must_complete_joint_change() {
-                let nothing_more = ChangeMembers::AddVoterIds(BTreeSet::new());
-                match timeout(PROPOSE_TIMEOUT, self.raft.change_membership(nothing_more, false)).await {
+                let empty_change = ChangeMembers::AddVoterIds(BTreeSet::new());
+                match timeout(PROPOSE_TIMEOUT, self.raft.change_membership(empty_change, false)).await {
                     Ok(Ok(_)) => {
                         tracing::info!("completed an interrupted membership change")
                     }
@@ -158,8 +158,8 @@ impl RaftHandle {
     fn must_complete_joint_change(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let half = metrics.membership_config.membership().get_joint_config().len() > 1;
-        half && metrics.state == ServerState::Leader && !has_lost_quorum(&metrics)
+        let is_joint = metrics.membership_config.membership().get_joint_config().len() > 1;
+        is_joint && metrics.state == ServerState::Leader && !has_lost_quorum(&metrics)
     }
 
     /// Transfers leadership. The target must be a voter: the cluster accepts no writes while it
@@ -167,13 +167,13 @@ impl RaftHandle {
     async fn transfer_leadership_as_leader(&self, to: Option<u64>) -> Result<(), ProposeError> {
         let refused = |why: &str| Err(ProposeError::Refused(why.to_owned()));
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let me = self.peers.me;
+        let own_id = self.peers.own_id;
         let to = match to {
-            Some(to) if to == me && metrics.state == ServerState::Leader => return Ok(()),
+            Some(to) if to == own_id && metrics.state == ServerState::Leader => return Ok(()),
             Some(to) if !metrics.membership_config.membership().voter_ids().any(|voter| voter == to) => {
                 return refused("cannot transfer leadership to a non-voter");
             }
-            to => to.or_else(|| choose_successor(&metrics, me)),
+            to => to.or_else(|| choose_successor(&metrics, own_id)),
         };
         let Some(to) = to else { return refused("cannot transfer leadership: there is no other voter") };
         let outcome = self.raft.trigger().transfer_leader(to).await;
@@ -182,9 +182,9 @@ impl RaftHandle {
 }
 
 /// Chooses the next leader: a voter that answers and has the most of the log.
-fn choose_successor(metrics: &RaftMetrics<TypeConfig>, me: u64) -> Option<u64> {
-    let voters = metrics.membership_config.membership().voter_ids().filter(|id| *id != me);
-    voters.max_by_key(|id| (has_answered_lately(metrics, *id), matched_index(metrics, *id)))
+fn choose_successor(metrics: &RaftMetrics<TypeConfig>, own_id: u64) -> Option<u64> {
+    let voters = metrics.membership_config.membership().voter_ids().filter(|id| *id != own_id);
+    voters.max_by_key(|id| (has_responded_recently(metrics, *id), matched_index(metrics, *id)))
 }
 
 /// The last log index that a member is known to have. Known only on the leader.
@@ -194,20 +194,21 @@ fn matched_index(metrics: &RaftMetrics<TypeConfig>, id: u64) -> Option<u64> {
 }
 
 /// Whether a member has answered recently. Known only on the leader.
-fn has_answered_lately(metrics: &RaftMetrics<TypeConfig>, id: u64) -> bool {
-    let heard = metrics.heartbeat.as_ref().and_then(|heard| heard.get(&id)).and_then(Option::as_ref);
-    heard.is_some_and(|heard| heard.elapsed() < ANSWER_WINDOW)
+fn has_responded_recently(metrics: &RaftMetrics<TypeConfig>, id: u64) -> bool {
+    let last_response =
+        metrics.heartbeat.as_ref().and_then(|last_response| last_response.get(&id)).and_then(Option::as_ref);
+    last_response.is_some_and(|last_response| last_response.elapsed() < RESPONSE_WINDOW)
 }
 
 /// Whether a learner has caught up and answers. Returns true for non-members and on followers: Raft
 /// refuses those changes itself.
-fn is_ready_to_vote(metrics: &RaftMetrics<TypeConfig>, id: u64, wanted: Option<u64>) -> bool {
+fn is_ready_to_vote(metrics: &RaftMetrics<TypeConfig>, id: u64, expected: Option<u64>) -> bool {
     let membership = metrics.membership_config.membership();
-    let votes = membership.voter_ids().any(|voter| voter == id);
-    if metrics.replication.is_none() || votes || membership.get_node(&id).is_none() {
+    let is_voter = membership.voter_ids().any(|voter| voter == id);
+    if metrics.replication.is_none() || is_voter || membership.get_node(&id).is_none() {
         return true;
     }
-    matched_index(metrics, id) >= wanted && has_answered_lately(metrics, id)
+    matched_index(metrics, id) >= expected && has_responded_recently(metrics, id)
 }
 
 fn change_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> ProposeError {
@@ -232,36 +233,36 @@ mod tests {
     use super::*;
     use crate::types::{Membership, StoredMembership, log_id};
 
-    /// What a leader knows of three voters: when each was heard, and what it has.
-    fn metrics(known: [(u64, Duration, u64); 2]) -> RaftMetrics<TypeConfig> {
+    /// The metrics of a leader of three voters, from each follower's id, heartbeat age and log index.
+    fn metrics(followers: [(u64, Duration, u64); 2]) -> RaftMetrics<TypeConfig> {
         let members = BTreeMap::from([1, 2, 3].map(|id| (id, Member::default())));
         let membership = Membership::new(vec![[1, 2, 3].into()], members).expect("all are members");
-        let heard = |age: Duration| Some(SerdeInstant::new(TokioInstant::now() - age));
+        let last_response = |age: Duration| Some(SerdeInstant::new(TokioInstant::now() - age));
         let mut metrics = RaftMetrics::new_initial(1);
         metrics.membership_config = Arc::new(StoredMembership::new(Some(log_id(1, 1)), membership));
-        metrics.replication = Some(known.map(|(id, _, index)| (id, Some(log_id(1, index)))).into());
-        metrics.heartbeat = Some(known.map(|(id, age, _)| (id, heard(age))).into());
+        metrics.replication = Some(followers.map(|(id, _, index)| (id, Some(log_id(1, index)))).into());
+        metrics.heartbeat = Some(followers.map(|(id, age, _)| (id, last_response(age))).into());
         metrics
     }
 
     #[test]
     fn successor_answers_and_has_most_of_the_log() {
-        let (now, long_ago) = (Duration::ZERO, 2 * ANSWER_WINDOW);
+        let (now, long_ago) = (Duration::ZERO, 2 * RESPONSE_WINDOW);
         assert_eq!(choose_successor(&metrics([(2, long_ago, 9), (3, now, 7)]), 1), Some(3));
         assert_eq!(choose_successor(&metrics([(2, now, 9), (3, now, 7)]), 1), Some(2));
-        // Unknown, so any voter will do.
+        // If no voter has responded, any of them is chosen.
         assert!(choose_successor(&metrics([(2, long_ago, 9), (3, long_ago, 9)]), 1).is_some());
     }
 
     #[test]
     fn lagging_or_silent_learner_gets_no_vote() {
-        let (now, long_ago) = (Duration::ZERO, 2 * ANSWER_WINDOW);
+        let (now, long_ago) = (Duration::ZERO, 2 * RESPONSE_WINDOW);
         let mut metrics = metrics([(2, now, 9), (3, long_ago, 9)]);
         let members = BTreeMap::from([1, 2, 3].map(|id| (id, Member::default())));
         let membership = Membership::new(vec![[1].into()], members).expect("all are members");
         metrics.membership_config = Arc::new(StoredMembership::new(Some(log_id(1, 1)), membership));
-        let told = [(2, 9), (2, 10), (3, 9), (1, 10), (4, 10)]
-            .map(|(id, wanted)| is_ready_to_vote(&metrics, id, Some(wanted)));
-        assert_eq!(told, [true, false, false, true, true], "a voter and a stranger are left to Raft");
+        let readiness = [(2, 9), (2, 10), (3, 9), (1, 10), (4, 10)]
+            .map(|(id, expected)| is_ready_to_vote(&metrics, id, Some(expected)));
+        assert_eq!(readiness, [true, false, false, true, true], "Raft itself handles voters and non-members");
     }
 }

@@ -26,7 +26,7 @@ impl Default for RaftTimings {
 
 /// The options of a member.
 #[derive(Clone)]
-pub struct NodeOptions {
+pub struct RaftNodeOptions {
     /// The folder that contains the databases `log/` and `state/`.
     pub dir: PathBuf,
     /// The cluster's id, sent with every message between masters.

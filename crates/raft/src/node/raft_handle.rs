@@ -1,4 +1,4 @@
-//! Proposals and linearizable reads, on the leader or forwarded to it. [`Node`](crate::Node), the read
+//! Proposals and linearizable reads, on the leader or forwarded to it. [`RaftNode`](crate::RaftNode), the read
 //! barrier and the gRPC services share one handle.
 //!
 //! An error tells whether a retry is safe: [`ProposeError::NoLeader`] means that nothing was written.
@@ -24,7 +24,7 @@ use xebec_state::Reply;
 use crate::log::store::LogObserver;
 use crate::node::leadership::{Leadership, has_lost_quorum};
 use crate::state::machine::{PublishedState, StateMachine};
-use crate::transport::channels::Traffic;
+use crate::transport::channels::TrafficClass;
 use crate::transport::network::{MAX_MESSAGE_BYTES, PeerNetwork};
 use crate::types::{Command, Member, TypeConfig};
 
@@ -62,8 +62,8 @@ pub enum ProposeError {
 
 /// Why this master could not commit a proposal itself.
 pub(crate) enum LocalProposeError {
-    At(u64, Member),
-    Nobody,
+    ForwardTo(u64, Member),
+    NoLeader,
     Failed(ProposeError),
 }
 
@@ -71,7 +71,7 @@ impl From<LocalProposeError> for ProposeError {
     fn from(error: LocalProposeError) -> Self {
         match error {
             LocalProposeError::Failed(error) => error,
-            LocalProposeError::At(..) | LocalProposeError::Nobody => {
+            LocalProposeError::ForwardTo(..) | LocalProposeError::NoLeader => {
                 Self::NoLeader("the leader has changed".to_owned())
             }
         }
@@ -96,10 +96,10 @@ impl RaftHandle {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
             let outcome = match self.propose_as_leader(bytes.clone()).await {
-                Err(LocalProposeError::At(id, member)) => {
+                Err(LocalProposeError::ForwardTo(id, member)) => {
                     self.propose_to_leader(id, &member, bytes.clone()).await
                 }
-                here => here.map(|(reply, _)| reply).map_err(ProposeError::from),
+                local => local.map(|(reply, _)| reply).map_err(ProposeError::from),
             };
             match outcome {
                 Err(ProposeError::NoLeader(_)) if self.may_retry_until(deadline) => {
@@ -114,7 +114,7 @@ impl RaftHandle {
     /// Proposes on this master. Fails if it is not the leader.
     pub(crate) async fn propose_with_fence(&self, bytes: Bytes) -> Result<Reply, ProposeError> {
         self.propose_as_leader(bytes).await.map(|(reply, _)| reply).map_err(|error| match error {
-            LocalProposeError::At(..) | LocalProposeError::Nobody => ProposeError::NotLeading,
+            LocalProposeError::ForwardTo(..) | LocalProposeError::NoLeader => ProposeError::NotLeading,
             LocalProposeError::Failed(error) => error,
         })
     }
@@ -127,8 +127,8 @@ impl RaftHandle {
                 format!("transaction of {} bytes exceeds the limit of {MAX_TRANSACTION_BYTES}", bytes.len());
             return failed(ProposeError::Refused(why));
         }
-        if let Some(ended) = self.stopped_error() {
-            return failed(ended);
+        if let Some(error) = self.stopped_error() {
+            return failed(error);
         }
         if has_lost_quorum(&self.raft.metrics().borrow_watched()) {
             return failed(no_majority_error());
@@ -139,7 +139,7 @@ impl RaftHandle {
             Ok(Ok(ClientWriteResponse { log_id, data: Some(reply), .. })) => Ok((reply.0, log_id.index)),
             Ok(Ok(_)) => failed(ProposeError::Unknown("the reply is missing".to_owned())),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
-                Err(local_error_from_forward(forward, self.peers.me))
+                Err(local_error_from_forward(forward, self.peers.own_id))
             }
             Ok(Err(RaftError::APIError(error))) => failed(ProposeError::Unknown(error.to_string())),
             // The entry may be in the log already, and other masters may still commit it.
@@ -151,16 +151,16 @@ impl RaftHandle {
 
     async fn propose_to_leader(&self, id: u64, leader: &Member, bytes: Bytes) -> Result<Reply, ProposeError> {
         let request = v1::ProposeRequest { envelope: self.peers.envelope(id), transaction: bytes };
-        let mut client = self.peer_client(leader, Traffic::Data)?;
-        let answer = timeout(2 * PROPOSE_TIMEOUT, client.propose(request)).await;
-        let answer = answer
+        let mut client = self.peer_client(leader, TrafficClass::Data)?;
+        let response = timeout(2 * PROPOSE_TIMEOUT, client.propose(request)).await;
+        let response = response
             .map_err(|_| ProposeError::Unknown(format!("{} did not answer", leader.name)))?
             .map_err(|status| from_status(&status))?
             .into_inner();
         // The transaction is committed, even if this master lags.
-        let here = self.wait_applied(answer.applied_index).await;
-        here.map_err(|error| ProposeError::Unknown(error.to_string()))?;
-        Reply::decode(answer.reply).map_err(|error| ProposeError::Unknown(error.to_string()))
+        let local = self.wait_applied(response.applied_index).await;
+        local.map_err(|error| ProposeError::Unknown(error.to_string()))?;
+        Reply::decode(response.reply).map_err(|error| ProposeError::Unknown(error.to_string()))
     }
 
     /// Makes a linearizable read possible: asks the leader for a read index, then waits until this
@@ -169,7 +169,9 @@ impl RaftHandle {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
             let index = match self.leader() {
-                Some((id, member)) if id != self.peers.me => self.read_index_from_leader(id, &member).await,
+                Some((id, member)) if id != self.peers.own_id => {
+                    self.read_index_from_leader(id, &member).await
+                }
                 _ => self.read_index_as_leader().await,
             };
             match index {
@@ -185,11 +187,12 @@ impl RaftHandle {
 
     async fn read_index_from_leader(&self, id: u64, leader: &Member) -> Result<u64, ProposeError> {
         let request = v1::ReadIndexRequest { envelope: self.peers.envelope(id) };
-        let mut client = self.peer_client(leader, Traffic::Signals)?;
-        let answer = timeout(READ_ATTEMPT_TIMEOUT, client.read_index(request)).await;
-        let answer = answer.map_err(|_| ProposeError::NoLeader(format!("{} did not answer", leader.name)))?;
-        let answer = answer.map_err(|status| ProposeError::NoLeader(status.message().to_owned()))?;
-        Ok(answer.into_inner().index)
+        let mut client = self.peer_client(leader, TrafficClass::Control)?;
+        let response = timeout(READ_ATTEMPT_TIMEOUT, client.read_index(request)).await;
+        let response =
+            response.map_err(|_| ProposeError::NoLeader(format!("{} did not answer", leader.name)))?;
+        let response = response.map_err(|status| ProposeError::NoLeader(status.message().to_owned()))?;
+        Ok(response.into_inner().index)
     }
 
     /// The read index. Only the leader can give it.
@@ -235,15 +238,15 @@ impl RaftHandle {
     async fn wait_for_leader_change(&self) {
         let mut metrics = self.raft.metrics();
         let known = self.leader();
-        let moved = async { while self.leader() == known && metrics.changed().await.is_ok() {} };
+        let changed = async { while self.leader() == known && metrics.changed().await.is_ok() {} };
         // Retry after the timeout as well: the known leader may have been reachable all the time.
-        let _ = timeout(RETRY_INTERVAL, moved).await;
+        let _ = timeout(RETRY_INTERVAL, changed).await;
     }
 
     async fn wait_applied(&self, index: u64) -> Result<(), ProposeError> {
         let mut applied = self.published.applied.subscribe();
-        let there = applied.wait_for(|last| last.is_some_and(|last| last.index >= index));
-        match timeout(PROPOSE_TIMEOUT, there).await {
+        let caught_up = applied.wait_for(|last| last.is_some_and(|last| last.index >= index));
+        match timeout(PROPOSE_TIMEOUT, caught_up).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(ProposeError::Stopped("this master is shutting down".to_owned())),
             Err(_) => {
@@ -252,7 +255,11 @@ impl RaftHandle {
         }
     }
 
-    pub(crate) fn peer_channel(&self, member: &Member, traffic: Traffic) -> Result<Channel, ProposeError> {
+    pub(crate) fn peer_channel(
+        &self,
+        member: &Member,
+        traffic: TrafficClass,
+    ) -> Result<Channel, ProposeError> {
         let channel = self.peers.channels.get(member, traffic);
         channel.map_err(|error| ProposeError::NoLeader(format!("{}: {error}", member.peer_address)))
     }
@@ -260,7 +267,7 @@ impl RaftHandle {
     pub(crate) fn peer_client(
         &self,
         member: &Member,
-        traffic: Traffic,
+        traffic: TrafficClass,
     ) -> Result<PeerClient<Channel>, ProposeError> {
         let client = PeerClient::new(self.peer_channel(member, traffic)?);
         Ok(client.max_decoding_message_size(MAX_MESSAGE_BYTES).max_encoding_message_size(MAX_MESSAGE_BYTES))
@@ -271,11 +278,11 @@ pub(crate) fn no_majority_error() -> ProposeError {
     ProposeError::NoLeader("no majority of the masters answers".to_owned())
 }
 
-fn local_error_from_forward(forward: ForwardToLeader<TypeConfig>, me: u64) -> LocalProposeError {
+fn local_error_from_forward(forward: ForwardToLeader<TypeConfig>, own_id: u64) -> LocalProposeError {
     match (forward.leader_id, forward.leader_node) {
         // A leader that has just stepped down may still name itself.
-        (Some(id), Some(member)) if id != me => LocalProposeError::At(id, member),
-        _ => LocalProposeError::Nobody,
+        (Some(id), Some(member)) if id != own_id => LocalProposeError::ForwardTo(id, member),
+        _ => LocalProposeError::NoLeader,
     }
 }
 
@@ -327,7 +334,7 @@ mod tests {
             ProposeError::Unknown("c".to_owned()),
             ProposeError::Stopped("d".to_owned()),
         ];
-        let told: Vec<String> =
+        let messages: Vec<String> =
             errors.into_iter().map(|error| from_status(&to_status(error)).to_string()).collect();
         expect_test::expect![[r#"
             [
@@ -338,7 +345,7 @@ mod tests {
                 "the outcome is unknown: d",
             ]
         "#]]
-        .assert_debug_eq(&told);
+        .assert_debug_eq(&messages);
     }
 
     #[tokio::test]
@@ -348,7 +355,8 @@ mod tests {
         drop(unused);
         let peers = PeerNetwork::new("test", 1, None);
         let member = Member { peer_address: address.to_string(), ..Member::default() };
-        let mut client = PeerClient::new(peers.channels.get(&member, Traffic::Signals).expect("an address"));
+        let mut client =
+            PeerClient::new(peers.channels.get(&member, TrafficClass::Control).expect("an address"));
         let status = client.propose(v1::ProposeRequest::default()).await.expect_err("nobody listens");
         assert!(matches!(from_status(&status), ProposeError::NoLeader(_)), "{status:?}");
     }

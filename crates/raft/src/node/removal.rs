@@ -65,13 +65,13 @@ impl RemovalEvidence {
 /// Waits until the removal of this master is proven, by memberships that it applied itself or that
 /// peers reported. Never completes if the store stops first.
 pub(crate) async fn wait_until_removed(
-    me: u64,
+    own_id: u64,
     mut applied: watch::Receiver<StoredMembership>,
     mut removal_evidence: watch::Receiver<RemovalEvidence>,
 ) {
     let mut own = RemovalEvidence::default();
     loop {
-        if let Some(observation) = MembershipObservation::from_applied(me, &applied.borrow_and_update()) {
+        if let Some(observation) = MembershipObservation::from_applied(own_id, &applied.borrow_and_update()) {
             own.add(observation);
         }
         if own.merge(*removal_evidence.borrow_and_update()).proves_removal() {
@@ -105,11 +105,11 @@ mod tests {
         let cases: [(&[(u64, bool)], bool); 7] = [
             (&[], false),
             (&[(7, true)], false),
-            // It joins, and is not known yet.
+            // A joining master that the peer does not know yet.
             (&[(7, false)], false),
             (&[(7, false), (9, true)], false),
             (&[(7, true), (9, false)], true),
-            // In whatever order it is heard, and from whomever that is behind.
+            // Neither the order of observations nor lagging peers matter.
             (&[(9, false), (7, true)], true),
             (&[(7, true), (3, false), (9, false), (5, true)], true),
         ];

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::disk::data_dir_error::DataDirError;
-use crate::disk::database::Damage;
+use crate::disk::database::DatabaseError;
 use crate::disk::identity;
 
 /// Why a member does not start.
@@ -11,18 +11,18 @@ use crate::disk::identity;
 pub enum StartError {
     /// The data folder cannot be used now, but its data may be intact.
     #[error("the data folder cannot be used: {0}")]
-    Fault(#[from] DataDirError),
+    DataDir(#[from] DataDirError),
     /// Another version of Xebec wrote the data folder.
-    #[error("the data folder {dir} was written by another version: {damage}")]
+    #[error("the data folder {dir} was written by another version: {cause}")]
     OtherVersion {
         /// The folder.
         dir: PathBuf,
         /// The record that this version cannot read.
         #[source]
-        damage: Damage,
+        cause: DatabaseError,
     },
     /// A database is damaged.
-    #[error("the data folder {dir} is damaged: {damage}; {}", identity::rejoin_instructions(&.dir.join("log"), .name))]
+    #[error("the data folder {dir} is damaged: {cause}; {}", identity::rejoin_instructions(&.dir.join("log"), .name))]
     Damaged {
         /// The folder.
         dir: PathBuf,
@@ -30,7 +30,7 @@ pub enum StartError {
         name: String,
         /// What is wrong.
         #[source]
-        damage: Damage,
+        cause: DatabaseError,
     },
     /// The log of a former member is missing.
     #[error(
@@ -53,13 +53,13 @@ pub enum StartError {
 impl StartError {
     /// Reports damage only if no other cause is possible, because operators discard a damaged
     /// folder.
-    pub(super) fn from_damage(dir: &Path, name: &str, damage: Damage) -> Self {
-        if damage.is_of_another_version() {
-            return Self::OtherVersion { dir: dir.to_owned(), damage };
+    pub(super) fn from_database_error(dir: &Path, name: &str, cause: DatabaseError) -> Self {
+        if cause.is_version_mismatch() {
+            return Self::OtherVersion { dir: dir.to_owned(), cause };
         }
-        match DataDirError::from_damage(dir, &damage) {
-            Some(fault) => Self::Fault(fault),
-            None => Self::Damaged { dir: dir.to_owned(), name: name.to_owned(), damage },
+        match DataDirError::from_database_error(dir, &cause) {
+            Some(fault) => Self::DataDir(fault),
+            None => Self::Damaged { dir: dir.to_owned(), name: name.to_owned(), cause },
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `e` + resource NUL + revision + chunk number | an event, cut to chunks |
+//! | `e` + resource NUL + revision + chunk number | an event, split into chunks |
 //! | `r` + resource | which events the resource's ring holds: one sealed record |
 //!
 //! Events are written in the same batch as their objects. Events that a ring drops from memory are
@@ -18,14 +18,14 @@ use prost::Message;
 use sled::{Batch, Tree};
 use xebec_state::{RingExtent, State, StoredRing};
 
-use crate::disk::database::{self, Damage, join_chunks};
+use crate::disk::database::{self, DatabaseError, join_chunks};
 
 /// The events that are on disk.
 #[derive(Debug, Default)]
 pub(crate) struct EventStore {
     rings: BTreeMap<Arc<str>, RingExtent>,
     /// The disk may contain stale events that belong to no state.
-    has_old: bool,
+    has_stale_events: bool,
 }
 
 impl EventStore {
@@ -35,39 +35,43 @@ impl EventStore {
     /// # Errors
     /// If the database cannot be read. Inconsistent events are not an error: they are discarded,
     /// and watches must list again.
-    pub(crate) fn load(tree: &Tree, state: State, floor: Option<u64>) -> Result<(Self, State), Damage> {
-        let without = |state| Ok((Self { has_old: true, ..Self::default() }, state));
-        let Some(floor) = floor else { return without(state) };
+    pub(crate) fn load(
+        tree: &Tree,
+        state: State,
+        floor: Option<u64>,
+    ) -> Result<(Self, State), DatabaseError> {
+        let without_events = |state| Ok((Self { has_stale_events: true, ..Self::default() }, state));
+        let Some(floor) = floor else { return without_events(state) };
         let with_events = match read_rings(tree) {
             Ok(rings) => state.clone().with_events(floor, rings).map_err(|error| error.to_string()),
-            Err(error @ Damage::Sled { .. }) => return Err(error),
+            Err(error @ DatabaseError::Sled { .. }) => return Err(error),
             Err(error) => Err(error.to_string()),
         };
         match with_events {
             Ok(state) => {
                 let rings = state.ring_extents().map(|(resource, extent)| (resource.clone(), extent));
-                Ok((Self { rings: rings.collect(), has_old: false }, state))
+                Ok((Self { rings: rings.collect(), has_stale_events: false }, state))
             }
             Err(error) => {
                 tracing::warn!(
                     error,
                     "discarding inconsistent stored events; existing watches must list again"
                 );
-                without(state)
+                without_events(state)
             }
         }
     }
 
     /// Adds to a batch the changes that bring the stored events up to date with `state`. Set
-    /// `whole` if `state` does not derive from the previous one.
+    /// `replace_all` if `state` does not derive from the previous one.
     pub(crate) fn add_changes(
         &mut self,
         tree: &Tree,
         batch: &mut Batch,
         state: &State,
-        whole: bool,
+        replace_all: bool,
     ) -> sled::Result<()> {
-        if whole || self.has_old {
+        if replace_all || self.has_stale_events {
             for prefix in [b"e", b"r"] {
                 for key in tree.scan_prefix(prefix).keys() {
                     batch.remove(key?);
@@ -76,17 +80,17 @@ impl EventStore {
             *self = Self::default();
         }
         for (resource, extent) in state.ring_extents() {
-            let known = self.rings.get(resource).copied().unwrap_or_default();
-            if known == extent {
+            let stored = self.rings.get(resource).copied().unwrap_or_default();
+            if stored == extent {
                 continue;
             }
-            if extent.floor > known.floor {
+            if extent.floor > stored.floor {
                 let dropped = event_key(resource, 0)..event_key(resource, extent.floor + 1);
                 for key in tree.range(dropped).keys() {
                     batch.remove(key?);
                 }
             }
-            for (revision, record) in state.event_records(resource, known.last) {
+            for (revision, record) in state.event_records(resource, stored.last) {
                 for (chunk, record) in database::seal_chunks(&event_key(resource, revision), &record) {
                     batch.insert(chunk, record);
                 }
@@ -98,15 +102,15 @@ impl EventStore {
     }
 }
 
-fn read_rings(tree: &Tree) -> Result<Vec<StoredRing>, Damage> {
-    let error = |source| Damage::Sled { what: "read the events".into(), source };
+fn read_rings(tree: &Tree) -> Result<Vec<StoredRing>, DatabaseError> {
+    let error = |source| DatabaseError::Sled { what: "read the events".into(), source };
     let mut rings = Vec::new();
     for pair in tree.scan_prefix(b"r") {
         let (key, record) = pair.map_err(error)?;
         let resource = String::from_utf8_lossy(&key[1..]).into_owned();
         let what = || format!("the events of {resource}");
         let extent = RingExtent::decode(database::unseal(&record, &what)?);
-        let extent = extent.map_err(|_| Damage::Checksum { what: what() })?;
+        let extent = extent.map_err(|_| DatabaseError::Checksum { what: what() })?;
         let events = tree.range(event_key(&resource, extent.floor + 1)..event_key(&resource, u64::MAX));
         let records = join_chunks(events, |_| what()).map(|value| value.map(|(_, value)| Bytes::from(value)));
         let records = records.collect::<Result<_, _>>()?;

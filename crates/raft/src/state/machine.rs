@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use xebec_state::{Key, Operation, Reply, State, Transaction};
 
 use crate::state::store::{AppliedState, StateStore};
-use crate::types::{Command, Entry, LogId, ReplyShown, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::types::{Command, DisplayReply, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The applied state, for readers.
 pub(crate) struct PublishedState {
@@ -131,7 +131,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.published.publish(&self.applied);
         self.store.write_behind(self.applied.clone(), dirty);
         for (responder, reply) in answers {
-            responder.send(reply.map(ReplyShown));
+            responder.send(reply.map(DisplayReply));
         }
         outcome
     }

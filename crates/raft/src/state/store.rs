@@ -1,12 +1,12 @@
 //! The database `state/`: the applied state, written by a background thread.
 //!
-//! Applying entries never waits for this database, because the log can rebuild it. Its position decides
-//! from where on the log must be kept.
+//! Applying entries never waits for this database, because the log can rebuild it. Its position
+//! determines how much of the log can be purged.
 //!
 //! | key | value |
 //! |---|---|
-//! | `o` + resource NUL namespace NUL name NUL + chunk number | an object, cut to chunks |
-//! | `m` | last applied, membership, revision, hash and the log's mark: one sealed record |
+//! | `o` + resource NUL namespace NUL name NUL + chunk number | an object, split into chunks |
+//! | `m` | last applied, membership, revision, hash and the log's durable position: one sealed record |
 //! | `e`, `r` | the last events, see [`crate::state::event_store`] |
 //!
 //! One batch updates objects, events and `m`, so the disk always holds one consistent state.
@@ -24,7 +24,7 @@ use sled::{Batch, Tree};
 use xebec_rpc::raft::v1;
 use xebec_state::{Key, State, StateBuilder, encode_object};
 
-use crate::disk::database::{self, Damage};
+use crate::disk::database::{self, DatabaseError};
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::event_store::EventStore;
 use crate::types::{self, LogId, StoredMembership};
@@ -88,7 +88,7 @@ struct PendingState {
     /// Rewrite everything, as after a snapshot was installed.
     replace_all: bool,
     /// The last entry of the newest state that was queued, and of the newest that is on disk.
-    handed_over: Option<LogId>,
+    queued: Option<LogId>,
     written: Option<LogId>,
     failed: Option<String>,
     /// The number of callers that wait for `written`.
@@ -100,37 +100,37 @@ impl StateStore {
     /// Opens the database and reads the state it holds.
     ///
     /// # Errors
-    /// [`Damage`] if the database cannot be used.
+    /// [`DatabaseError`] if the database cannot be used.
     pub(crate) fn open(
         path: &Path,
         durable_position: SharedDurablePosition,
-    ) -> Result<(Self, LoadedState), Damage> {
+    ) -> Result<(Self, LoadedState), DatabaseError> {
         let db = database::open(path)?;
-        let error = |source| Damage::Sled { what: format!("read {}", path.display()), source };
+        let error = |source| DatabaseError::Sled { what: format!("read {}", path.display()), source };
         let tree = db.open_tree("state").map_err(error)?;
         let (loaded, mut events) = load(&tree)?;
         // The log may be purged up to this state, so it must be durable.
         database::sync(&db, path)?;
         let applied = &loaded.applied;
-        let pending =
-            PendingState { handed_over: applied.last, written: applied.last, ..PendingState::default() };
+        let pending = PendingState { queued: applied.last, written: applied.last, ..PendingState::default() };
         let shared = Arc::new(WriterShared { pending: Mutex::new(pending), changed: Condvar::new() });
-        let (mine, thread) = (shared.clone(), std::thread::Builder::new().name("xebec-state".to_owned()));
+        let (for_thread, thread) =
+            (shared.clone(), std::thread::Builder::new().name("xebec-state".to_owned()));
         let thread = thread
             .spawn(move || {
-                run(&mine, |applied, dirty, replace_all| {
+                run(&for_thread, |applied, dirty, replace_all| {
                     write(&tree, &mut events, applied, durable_position.get(), dirty, replace_all)
                 });
                 drop((tree, db));
             })
-            .map_err(|e| Damage::Sled { what: "start the state writer".into(), source: e.into() })?;
+            .map_err(|e| DatabaseError::Sled { what: "start the state writer".into(), source: e.into() })?;
         Ok((Self { shared, thread: Some(thread) }, loaded))
     }
 
     /// Queues a state, with the keys that changed since the previous one.
     pub(crate) fn write_behind(&self, applied: AppliedState, dirty: impl IntoIterator<Item = Key>) {
         let mut pending = self.shared.lock();
-        pending.handed_over = applied.last;
+        pending.queued = applied.last;
         pending.next = Some(applied);
         pending.dirty.extend(dirty);
         self.shared.changed.notify_all();
@@ -139,7 +139,7 @@ impl StateStore {
     /// Queues a state that replaces everything.
     pub(crate) fn replace(&self, applied: AppliedState) {
         let mut pending = self.shared.lock();
-        pending.handed_over = applied.last;
+        pending.queued = applied.last;
         pending.next = Some(applied);
         pending.replace_all = true;
         self.shared.changed.notify_all();
@@ -151,11 +151,11 @@ impl StateStore {
     /// If a write failed.
     pub(crate) fn wait_written(&self) -> io::Result<()> {
         let mut pending = self.shared.lock();
-        let target = pending.handed_over;
+        let target = pending.queued;
         pending.waiters += 1;
         self.shared.changed.notify_all();
         while pending.written < target && pending.failed.is_none() {
-            pending = self.shared.changed.wait(pending).expect("no holder of this lock panics");
+            pending = self.shared.changed.wait(pending).expect("lock is not poisoned");
         }
         pending.waiters -= 1;
         match &pending.failed {
@@ -183,9 +183,9 @@ impl WriterShared {
         let mut pending = self.lock();
         loop {
             let due = last.map_or(Duration::ZERO, |last| WRITE_INTERVAL.saturating_sub(last.elapsed()));
-            let hurry = pending.is_closing || pending.replace_all || pending.waiters > 0;
+            let is_urgent = pending.is_closing || pending.replace_all || pending.waiters > 0;
             pending = match pending.next.take() {
-                Some(next) if hurry || due.is_zero() => {
+                Some(next) if is_urgent || due.is_zero() => {
                     return Some((
                         next,
                         std::mem::take(&mut pending.dirty),
@@ -194,16 +194,16 @@ impl WriterShared {
                 }
                 Some(next) => {
                     pending.next = Some(next);
-                    self.changed.wait_timeout(pending, due).expect("no holder of this lock panics").0
+                    self.changed.wait_timeout(pending, due).expect("lock is not poisoned").0
                 }
                 None if pending.is_closing => return None,
-                None => self.changed.wait(pending).expect("no holder of this lock panics"),
+                None => self.changed.wait(pending).expect("lock is not poisoned"),
             };
         }
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, PendingState> {
-        self.pending.lock().expect("no holder of this lock panics")
+        self.pending.lock().expect("lock is not poisoned")
     }
 }
 
@@ -215,7 +215,7 @@ fn run(
     while let Some((applied, dirty, replace_all)) = shared.next(last) {
         last = Some(Instant::now());
         // sled panics on inconsistent files. Report it to the callers: otherwise a snapshot would
-        // wait for ever, and this master could not stop.
+        // wait forever, and this master could not stop.
         let outcome = catch_unwind(AssertUnwindSafe(|| write(&applied, &dirty, replace_all)));
         let outcome = match outcome {
             Ok(written) => written.map_err(|error| error.to_string()),
@@ -290,23 +290,23 @@ fn state_record(applied: &AppliedState, durable_position: DurablePosition) -> St
     }
 }
 
-fn load(tree: &Tree) -> Result<(LoadedState, EventStore), Damage> {
+fn load(tree: &Tree) -> Result<(LoadedState, EventStore), DatabaseError> {
     let what = || "the state record".to_owned();
-    let sled_error = |source| Damage::Sled { what: "read the state".into(), source };
+    let sled_error = |source| DatabaseError::Sled { what: "read the state".into(), source };
     let Some(record) = tree.get(STATE_RECORD_KEY).map_err(sled_error)? else {
         return Ok(Default::default());
     };
-    let damaged = || Damage::Checksum { what: what() };
+    let damaged = || DatabaseError::Checksum { what: what() };
     let meta = StateRecord::decode(database::unseal(&record, &what)?).map_err(|_| damaged())?;
     let mut builder = StateBuilder::default();
     let object = |key: &[u8]| format!("the object {}", String::from_utf8_lossy(key).replace('\0', " "));
     for value in database::join_chunks(tree.range(b"o".as_slice()..b"p".as_slice()), object) {
         let (key, record) = value?;
-        builder.add(record.into()).map_err(|_| Damage::Checksum { what: object(&key) })?;
+        builder.add(record.into()).map_err(|_| DatabaseError::Checksum { what: object(&key) })?;
     }
     let state = builder.finish(meta.revision, meta.hash);
-    let state =
-        state.map_err(|error| Damage::Missing { what: format!("the state in this folder: {error}") })?;
+    let state = state
+        .map_err(|error| DatabaseError::Missing { what: format!("the state in this folder: {error}") })?;
     let (events, state) = EventStore::load(tree, state, meta.events_floor)?;
     let membership =
         types::membership_from_wire(meta.membership.unwrap_or_default()).map_err(|_| damaged())?;

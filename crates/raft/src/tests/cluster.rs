@@ -16,23 +16,23 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use xebec_state::{Key, Operation, Precondition, Refusal, Reply, Transaction};
 
-use crate::{Member, Node, NodeOptions, RaftTimings, StartError};
+use crate::{Member, RaftNode, RaftNodeOptions, RaftTimings, StartError};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Running {
-    node: Node,
+struct TestMember {
+    node: RaftNode,
     id: u64,
     member: Member,
     stop: CancellationToken,
     server: tokio::task::JoinHandle<()>,
 }
 
-impl Running {
+impl TestMember {
     async fn start(dir: &Path, id: u64, listener: TcpListener, expect_log: bool) -> Result<Self, StartError> {
         let address = listener.local_addr().expect("bound").to_string();
         let member = Member { name: format!("m{id}"), client_address: String::new(), peer_address: address };
-        let options = NodeOptions {
+        let options = RaftNodeOptions {
             dir: dir.join(format!("m{id}")),
             cluster_id: cluster_id(dir),
             raft_id: id,
@@ -41,7 +41,7 @@ impl Running {
             timings: RaftTimings { heartbeat_ms: 50, election_min_ms: 200, election_max_ms: 400 },
             expect_log,
         };
-        let node = Node::start(options).await?;
+        let node = RaftNode::start(options).await?;
         let (raft, peer) = node.services();
         let stop = CancellationToken::new();
         let stopped = stop.clone();
@@ -53,26 +53,26 @@ impl Running {
         Ok(Self { node, id, member, stop, server })
     }
 
-    /// As if it had been killed: no goodbye to the others.
+    /// Stops the member as a crash would, without notifying its peers.
     async fn stop(self) {
         self.server.abort();
         self.stop.cancel();
-        // Its open connections hold the services, and those the log.
+        // Open connections hold the services, which keep the log open.
         let _ = self.server.await;
         self.node.shutdown().await;
     }
 }
 
-/// One of its own for each test, since all run in this process.
+/// A unique cluster id per test, because all tests share this process.
 fn cluster_id(dir: &Path) -> String {
     dir.display().to_string()
 }
 
-/// Polls, since nothing here is worth a channel of its own.
-async fn eventually(what: &str, holds: impl Fn() -> bool) {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(tokio::time::Instant::now() < deadline, "{what}: not within {PATIENCE:?}");
+/// Polls until the condition holds. Panics after [`TIMEOUT`].
+async fn eventually(what: &str, condition: impl Fn() -> bool) {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    while !condition() {
+        assert!(tokio::time::Instant::now() < deadline, "{what}: not within {TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -81,24 +81,24 @@ async fn bind() -> TcpListener {
     TcpListener::bind("127.0.0.1:0").await.expect("a port")
 }
 
-async fn three(dir: &TempDir) -> Vec<Running> {
-    let mut all = Vec::new();
+async fn start_three(dir: &TempDir) -> Vec<TestMember> {
+    let mut members = Vec::new();
     for id in 1..=3 {
-        all.push(Running::start(dir.path(), id, bind().await, false).await.expect("starts"));
+        members.push(TestMember::start(dir.path(), id, bind().await, false).await.expect("starts"));
     }
-    all[0].node.bootstrap(all[0].member.clone()).await.expect("one cluster");
-    leader_of(&all[..1]).await;
-    for joiner in &all[1..] {
-        all[0].node.add_learner(joiner.id, joiner.member.clone()).await.expect("a learner");
-        all[0].node.promote(joiner.id).await.expect("a voter");
+    members[0].node.bootstrap(members[0].member.clone()).await.expect("cluster is bootstrapped");
+    wait_for_leader(&members[..1]).await;
+    for joiner in &members[1..] {
+        members[0].node.add_learner(joiner.id, joiner.member.clone()).await.expect("learner is added");
+        members[0].node.promote(joiner.id).await.expect("a voter");
     }
-    all
+    members
 }
 
-async fn leader_of(all: &[Running]) -> usize {
-    let leads = |running: &Running| running.node.leadership().borrow().leading.is_some();
-    eventually("one leads", || all.iter().any(leads)).await;
-    all.iter().position(leads).unwrap_or_default()
+async fn wait_for_leader(members: &[TestMember]) -> usize {
+    let is_leader = |member: &TestMember| member.node.leadership().borrow().leading.is_some();
+    eventually("a leader is elected", || members.iter().any(is_leader)).await;
+    members.iter().position(is_leader).unwrap_or_default()
 }
 
 fn key(name: &str) -> Key {

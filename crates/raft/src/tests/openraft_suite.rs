@@ -8,11 +8,11 @@ use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::StateStore;
 use crate::types::TypeConfig;
 
-struct Builder;
+struct TempStoreBuilder;
 
-impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder {
+impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for TempStoreBuilder {
     async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), openraft::StorageError<TypeConfig>> {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary folder");
         let (log, _) = LogStore::open(&dir.path().join("log")).expect("a fresh log opens");
         let (store, loaded) =
             StateStore::open(&dir.path().join("state"), log.durable_position()).expect("a fresh state opens");
@@ -24,5 +24,5 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn openraft_accepts_the_stores() {
-    Suite::test_all(Builder).await.expect("the whole suite");
+    Suite::test_all(TempStoreBuilder).await.expect("suite passes");
 }

@@ -14,18 +14,18 @@ use crate::types::Member;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Traffic {
+pub(crate) enum TrafficClass {
     /// Short messages with a waiting sender, such as heartbeats and votes.
-    Signals,
+    Control,
     /// Messages that may be large.
     Data,
 }
 
-impl Traffic {
+impl TrafficClass {
     /// How long a ping may remain unanswered. It may queue behind up to 4 MiB of data.
-    const fn ping_patience(self) -> Duration {
+    const fn ping_timeout(self) -> Duration {
         match self {
-            Self::Signals => Duration::from_secs(1),
+            Self::Control => Duration::from_secs(1),
             Self::Data => Duration::from_secs(3),
         }
     }
@@ -36,7 +36,7 @@ impl Traffic {
 pub(crate) struct PeerChannels {
     /// `None` only in tests, on loopback.
     tls: Option<Connector>,
-    channels: Arc<Mutex<BTreeMap<(String, Traffic), Channel>>>,
+    channels: Arc<Mutex<BTreeMap<(String, TrafficClass), Channel>>>,
 }
 
 impl PeerChannels {
@@ -48,8 +48,8 @@ impl PeerChannels {
     ///
     /// # Errors
     /// If the member's address is invalid.
-    pub(crate) fn get(&self, member: &Member, traffic: Traffic) -> Result<Channel, Error> {
-        let mut channels = self.channels.lock().expect("no holder of this lock panics");
+    pub(crate) fn get(&self, member: &Member, traffic: TrafficClass) -> Result<Channel, Error> {
+        let mut channels = self.channels.lock().expect("lock is not poisoned");
         let key = (member.peer_address.clone(), traffic);
         if let Some(channel) = channels.get(&key) {
             return Ok(channel.clone());
@@ -59,12 +59,12 @@ impl PeerChannels {
         Ok(channel)
     }
 
-    fn connect(&self, member: &Member, traffic: Traffic) -> Result<Channel, Error> {
+    fn connect(&self, member: &Member, traffic: TrafficClass) -> Result<Channel, Error> {
         let endpoint = Endpoint::from_shared(format!("http://{}", member.peer_address))?
             .connect_timeout(Duration::from_millis(500))
             .tcp_nodelay(true)
             .http2_keep_alive_interval(Duration::from_secs(1))
-            .keep_alive_timeout(traffic.ping_patience())
+            .keep_alive_timeout(traffic.ping_timeout())
             .initial_stream_window_size(1 << 20)
             .initial_connection_window_size(4 << 20);
         Ok(self.tls.as_ref().map_or_else(|| endpoint.connect_lazy(), |tls| tls.lazy(&endpoint)))

@@ -32,7 +32,7 @@ pub(crate) async fn answer_heartbeat(
             Ok(Ok(answer)) => return Ok(answer.into_stream_result(matched, matched)),
             Ok(Err(RaftError::Fatal(fatal))) => return Err(fatal),
             Ok(Err(RaftError::APIError(never))) => match never {},
-            Err(_) if log.has_followed(&vote, matched) => return Ok(Ok(matched)),
+            Err(_) if log.is_following(&vote, matched) => return Ok(Ok(matched)),
             // The vote for this leader is not on disk yet. Until then this master does not follow
             // it.
             Err(_) => {}

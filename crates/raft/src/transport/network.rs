@@ -23,7 +23,7 @@ use xebec_rpc::tls::Connector;
 
 use crate::node::removal::{MembershipObservation, RemovalEvidence};
 use crate::state::machine::SnapshotState;
-use crate::transport::channels::{PeerChannels, Traffic};
+use crate::transport::channels::{PeerChannels, TrafficClass};
 use crate::types::{self, Member, TypeConfig, Vote};
 
 type RpcError = RPCError<TypeConfig>;
@@ -38,45 +38,45 @@ const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 #[derive(Clone)]
 pub(crate) struct PeerNetwork {
     pub(crate) cluster_id: Arc<str>,
-    pub(crate) me: u64,
+    pub(crate) own_id: u64,
     pub(crate) channels: PeerChannels,
     /// What peers reported about this master's membership.
     pub(crate) removal_evidence: Arc<watch::Sender<RemovalEvidence>>,
-    /// Since when this master has sought votes without contact from a leader.
+    /// The time of the first vote request since the last contact from a leader.
     seeking_votes_since: Arc<Mutex<Option<Instant>>>,
 }
 
 impl PeerNetwork {
-    pub(crate) fn new(cluster_id: &str, me: u64, tls: Option<Connector>) -> Self {
+    pub(crate) fn new(cluster_id: &str, own_id: u64, tls: Option<Connector>) -> Self {
         let removal_evidence = Arc::new(watch::Sender::new(RemovalEvidence::default()));
         let channels = PeerChannels::new(tls);
         Self {
             cluster_id: cluster_id.into(),
-            me,
+            own_id,
             channels,
             removal_evidence,
             seeking_votes_since: Arc::default(),
         }
     }
 
-    /// Since when this master has sought votes without success. openraft itself keeps naming the
+    /// When this master's unsuccessful vote requests began. openraft itself keeps naming the
     /// last leader during this time.
     pub(crate) fn seeking_votes_since(&self) -> Option<Instant> {
-        *self.seeking_votes_since.lock().expect("no holder of this lock panics")
+        *self.seeking_votes_since.lock().expect("lock is not poisoned")
     }
 
     /// Records contact from a leader, or that this master leads.
     pub(crate) fn record_leader_contact(&self) {
-        *self.seeking_votes_since.lock().expect("no holder of this lock panics") = None;
+        *self.seeking_votes_since.lock().expect("lock is not poisoned") = None;
     }
 
     fn record_vote_request(&self) {
-        let mut since = self.seeking_votes_since.lock().expect("no holder of this lock panics");
+        let mut since = self.seeking_votes_since.lock().expect("lock is not poisoned");
         since.get_or_insert_with(Instant::now);
     }
 
     pub(crate) fn envelope(&self, to: u64) -> Option<v1::Envelope> {
-        Some(v1::Envelope { cluster_id: self.cluster_id.to_string(), from: self.me, to })
+        Some(v1::Envelope { cluster_id: self.cluster_id.to_string(), from: self.own_id, to })
     }
 }
 
@@ -96,7 +96,7 @@ pub(crate) struct PeerConnection {
 }
 
 impl PeerConnection {
-    fn client(&self, traffic: Traffic) -> Result<RaftClient<Channel>, RpcError> {
+    fn client(&self, traffic: TrafficClass) -> Result<RaftClient<Channel>, RpcError> {
         let channel = self.peers.channels.get(&self.member, traffic).map_err(|error| {
             RPCError::Unreachable(Unreachable::from_string(format!("{}: {error}", self.member.peer_address)))
         })?;
@@ -108,7 +108,7 @@ impl PeerConnection {
         append_message(&self.peers, self.target, request)
     }
 
-    async fn ask_for_vote(
+    async fn request_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
         pre_vote: bool,
@@ -122,17 +122,17 @@ impl PeerConnection {
             leadership_transfer: request.leadership_transfer,
         };
         self.peers.record_vote_request();
-        let mut client = self.client(Traffic::Signals)?;
-        let answer = call_with_timeout(option, client.vote(message)).await?.into_inner();
-        if let Some(asker) = answer.asker {
+        let mut client = self.client(TrafficClass::Control)?;
+        let response = call_with_timeout(option, client.vote(message)).await?.into_inner();
+        if let Some(asker) = response.asker {
             let observation =
                 MembershipObservation { membership_index: asker.membership_index, is_member: asker.member };
             self.peers.removal_evidence.send_modify(|removal_evidence| removal_evidence.add(observation));
         }
         Ok(VoteResponse {
-            vote: types::vote_from_wire(answer.vote.as_ref()).map_err(damaged_answer)?,
-            vote_granted: answer.granted,
-            last_log_id: answer.last_log_id.as_ref().map(types::log_id_from_wire),
+            vote: types::vote_from_wire(response.vote.as_ref()).map_err(invalid_response)?,
+            vote_granted: response.granted,
+            last_log_id: response.last_log_id.as_ref().map(types::log_id_from_wire),
         })
     }
 }
@@ -146,11 +146,11 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         let message = self.append_message(&request);
-        let mut client = self.client(Traffic::Data)?;
+        let mut client = self.client(TrafficClass::Data)?;
         let exchange = async {
-            let mut answers = client.append_entries(futures::stream::iter([message])).await?.into_inner();
-            let answer = answers.message().await?;
-            answer.ok_or_else(|| Status::unavailable("the peer ended the stream"))
+            let mut responses = client.append_entries(futures::stream::iter([message])).await?.into_inner();
+            let response = responses.message().await?;
+            response.ok_or_else(|| Status::unavailable("the peer ended the stream"))
         };
         append_result(&call_with_timeout(&option, exchange).await?).map(Into::into)
     }
@@ -166,18 +166,18 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         let (peers, target) = (self.peers.clone(), self.target);
         Box::pin(async move {
             // openraft's back-off is part of the input stream. Connect only after the first
-            // request, otherwise an unreachable peer is dialled in a tight loop.
+            // request, otherwise an unreachable peer is dialed in a tight loop.
             let Some(first) = input.next().await else {
                 return Ok(Box::pin(futures::stream::empty()) as BoxStream<'s, _>);
             };
             // A heartbeat is a single request without entries.
             let is_heartbeat = first.entries.is_empty() && input.size_hint() == (0, Some(0));
-            let traffic = if is_heartbeat { Traffic::Signals } else { Traffic::Data };
+            let traffic = if is_heartbeat { TrafficClass::Control } else { TrafficClass::Data };
             let requests = futures::stream::iter([first]).chain(input);
             let messages = requests.map(move |request| append_message(&peers, target, &request));
             let mut client = self.client(traffic)?;
-            let answers = client.append_entries(messages).await.map_err(rpc_error)?.into_inner();
-            let results = answers.map(|answer| append_result(&answer.map_err(rpc_error)?));
+            let responses = client.append_entries(messages).await.map_err(rpc_error)?.into_inner();
+            let results = responses.map(|response| append_result(&response.map_err(rpc_error)?));
             Ok(Box::pin(results) as BoxStream<'s, _>)
         })
     }
@@ -187,7 +187,7 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(request, false, &option).await
+        self.request_vote(request, false, &option).await
     }
 
     async fn pre_vote(
@@ -195,7 +195,7 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(request, true, &option).await
+        self.request_vote(request, true, &option).await
     }
 
     async fn full_snapshot(
@@ -218,14 +218,14 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         let header = v1::SnapshotChunk { part: Some(v1::snapshot_chunk::Part::Header(header)) };
         let messages = std::iter::once(header)
             .chain(snapshot.snapshot.into_snapshot(SNAPSHOT_CHUNK_BYTES).map(snapshot_chunk));
-        let mut client = self.client(Traffic::Data).map_err(streaming_error)?;
+        let mut client = self.client(TrafficClass::Data).map_err(streaming_error)?;
         let sending = client.install_snapshot(futures::stream::iter(messages));
-        let answer = tokio::select! {
+        let response = tokio::select! {
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            answer = sending => answer.map_err(|status| streaming_error(rpc_error(status)))?.into_inner(),
+            response = sending => response.map_err(|status| streaming_error(rpc_error(status)))?.into_inner(),
         };
-        let vote = types::vote_from_wire(answer.vote.as_ref())
-            .map_err(|error| streaming_error(damaged_answer(error)))?;
+        let vote = types::vote_from_wire(response.vote.as_ref())
+            .map_err(|error| streaming_error(invalid_response(error)))?;
         Ok(SnapshotResponse { vote })
     }
 
@@ -240,14 +240,14 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             to_node_id: *request.to_node_id(),
             last_log_id: request.last_log_id().map(types::log_id_to_wire),
         };
-        let mut client = self.client(Traffic::Signals)?;
+        let mut client = self.client(TrafficClass::Control)?;
         call_with_timeout(&option, client.transfer_leader(message)).await?;
         Ok(Ok(()))
     }
 }
 
-fn snapshot_chunk(piece: Bytes) -> v1::SnapshotChunk {
-    v1::SnapshotChunk { part: Some(v1::snapshot_chunk::Part::Data(piece)) }
+fn snapshot_chunk(data: Bytes) -> v1::SnapshotChunk {
+    v1::SnapshotChunk { part: Some(v1::snapshot_chunk::Part::Data(data)) }
 }
 
 fn append_message(
@@ -264,20 +264,20 @@ fn append_message(
     }
 }
 
-fn append_result(answer: &v1::AppendEntriesResponse) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+fn append_result(response: &v1::AppendEntriesResponse) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
     use v1::append_entries_response::Outcome;
-    let log_id = answer.log_id.as_ref().map(types::log_id_from_wire);
-    match answer.outcome() {
+    let log_id = response.log_id.as_ref().map(types::log_id_from_wire);
+    match response.outcome() {
         Outcome::Success | Outcome::Partial => Ok(Ok(log_id)),
         Outcome::Conflict => {
-            let log_id = log_id.ok_or_else(|| damaged_answer(types::MissingField("conflicting log id")))?;
+            let log_id = log_id.ok_or_else(|| invalid_response(types::MissingField("conflicting log id")))?;
             Ok(Err(StreamAppendError::Conflict(log_id)))
         }
         Outcome::HigherVote => {
-            let vote = types::vote_from_wire(answer.vote.as_ref()).map_err(damaged_answer)?;
+            let vote = types::vote_from_wire(response.vote.as_ref()).map_err(invalid_response)?;
             Ok(Err(StreamAppendError::HigherVote(vote)))
         }
-        Outcome::Unspecified => Err(damaged_answer(types::MissingField("outcome"))),
+        Outcome::Unspecified => Err(invalid_response(types::MissingField("outcome"))),
     }
 }
 
@@ -286,7 +286,7 @@ async fn call_with_timeout<T>(
     call: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, RpcError> {
     match tokio::time::timeout(option.hard_ttl(), call).await {
-        Ok(answer) => answer.map_err(rpc_error),
+        Ok(response) => response.map_err(rpc_error),
         Err(_) => Err(RPCError::Network(NetworkError::from_string("request timed out"))),
     }
 }
@@ -301,7 +301,7 @@ fn rpc_error(status: Status) -> RpcError {
     }
 }
 
-fn damaged_answer(error: types::MissingField) -> RpcError {
+fn invalid_response(error: types::MissingField) -> RpcError {
     RPCError::Network(NetworkError::new(&error))
 }
 

@@ -28,7 +28,7 @@ pub type RaftService = v1::raft_server::RaftServer<RaftRpc>;
 /// The gRPC service `xebec.raft.v1.Peer`.
 pub type PeerService = v1::peer_server::PeerServer<PeerRpc>;
 
-type AppendAnswer = Result<StreamAppendResult<TypeConfig>, Fatal<TypeConfig>>;
+type AppendResult = Result<StreamAppendResult<TypeConfig>, Fatal<TypeConfig>>;
 
 /// Serves Raft's own messages.
 pub struct RaftRpc(RaftHandle);
@@ -51,15 +51,19 @@ impl RaftHandle {
     pub(crate) fn admit(&self, envelope: Option<&v1::Envelope>) -> Result<(), Status> {
         let envelope = envelope.ok_or_else(|| Status::invalid_argument("envelope: missing"))?;
         if *envelope.cluster_id != *self.peers.cluster_id {
-            tracing::warn!(from = envelope.from, theirs = %envelope.cluster_id, "refused a master of another cluster");
+            tracing::warn!(
+                from = envelope.from,
+                peer_cluster_id = %envelope.cluster_id,
+                "refused a master of another cluster"
+            );
             return Err(Status::failed_precondition("this master belongs to another cluster"));
         }
-        if envelope.to != self.peers.me {
+        if envelope.to != self.peers.own_id {
             tracing::warn!(from = envelope.from, to = envelope.to, "refused a message for another master");
             return Err(Status::failed_precondition("this address now belongs to another master"));
         }
         #[cfg(test)]
-        crate::tests::cluster::partition::passes(envelope)?;
+        crate::tests::cluster::partition::check_reachable(envelope)?;
         Ok(())
     }
 }
@@ -76,16 +80,16 @@ impl v1::raft_server::Raft for RaftRpc {
         let (refusal, refused) = oneshot::channel();
         let requests = admitted_requests(handle.clone(), request.into_inner(), refusal);
         let peers = handle.peers.clone();
-        let answers = answer_append_stream(handle, requests.boxed()).await.inspect(move |result| {
+        let responses = answer_append_stream(handle, requests.boxed()).await.inspect(move |result| {
             if matches!(result, Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) {
                 peers.record_leader_contact();
             }
         });
-        let answers = answers.map(append_response);
+        let responses = responses.map(append_response);
         // The last answer contains the reason for the end of the stream, so that the leader backs
         // off.
         let last = stream::once(refused).filter_map(|refused| ready(refused.ok().map(Err)));
-        Ok(Response::new(answers.chain(last).boxed()))
+        Ok(Response::new(responses.chain(last).boxed()))
     }
 
     async fn vote(&self, request: Request<v1::VoteRequest>) -> Result<Response<v1::VoteResponse>, Status> {
@@ -98,13 +102,13 @@ impl v1::raft_server::Raft for RaftRpc {
             leadership_transfer: wire.leadership_transfer,
         };
         let raft = &self.0.raft;
-        let answer = if wire.pre_vote { raft.pre_vote(request).await } else { raft.vote(request).await };
-        let answer = answer.map_err(|error| Status::unavailable(error.to_string()))?;
+        let response = if wire.pre_vote { raft.pre_vote(request).await } else { raft.vote(request).await };
+        let response = response.map_err(|error| Status::unavailable(error.to_string()))?;
         let asker = MembershipObservation::from_applied(from, &self.0.published.membership.borrow());
         Ok(Response::new(v1::VoteResponse {
-            vote: Some(types::vote_to_wire(&answer.vote)),
-            granted: answer.vote_granted,
-            last_log_id: answer.last_log_id.as_ref().map(types::log_id_to_wire),
+            vote: Some(types::vote_to_wire(&response.vote)),
+            granted: response.vote_granted,
+            last_log_id: response.last_log_id.as_ref().map(types::log_id_to_wire),
             asker: asker.map(|MembershipObservation { membership_index, is_member }| {
                 v1::vote_response::Standing { membership_index, member: is_member }
             }),
@@ -137,8 +141,8 @@ impl v1::raft_server::Raft for RaftRpc {
             last_membership: StoredMembership::new(membership_id, membership),
         };
         let installed = self.0.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: state }).await;
-        let answer = installed.map_err(|error| Status::unavailable(error.to_string()))?;
-        Ok(Response::new(v1::InstallSnapshotResponse { vote: Some(types::vote_to_wire(&answer.vote)) }))
+        let response = installed.map_err(|error| Status::unavailable(error.to_string()))?;
+        Ok(Response::new(v1::InstallSnapshotResponse { vote: Some(types::vote_to_wire(&response.vote)) }))
     }
 
     async fn transfer_leader(
@@ -197,15 +201,15 @@ impl v1::peer_server::Peer for PeerRpc {
 async fn answer_append_stream(
     handle: RaftHandle,
     mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-) -> BoxStream<'static, AppendAnswer> {
+) -> BoxStream<'static, AppendResult> {
     let Some(first) = requests.next().await else { return stream::empty().boxed() };
     if !first.entries.is_empty() {
         return handle.raft.stream_append(stream::iter([first]).chain(requests)).boxed();
     }
-    let answer = answer_heartbeat(&handle.raft, &handle.log, first).await;
-    let goes_on = matches!(answer, Ok(Ok(_)));
-    let answers = stream::iter([answer]);
-    if goes_on { answers.chain(handle.raft.stream_append(requests)).boxed() } else { answers.boxed() }
+    let response = answer_heartbeat(&handle.raft, &handle.log, first).await;
+    let is_accepted = matches!(response, Ok(Ok(_)));
+    let responses = stream::iter([response]);
+    if is_accepted { responses.chain(handle.raft.stream_append(requests)).boxed() } else { responses.boxed() }
 }
 
 /// Passes on the requests that are addressed to this master. The first other one ends the stream.
@@ -237,7 +241,7 @@ fn append_request(wire: v1::AppendEntriesRequest) -> Result<AppendEntriesRequest
     })
 }
 
-fn append_response(result: AppendAnswer) -> Result<v1::AppendEntriesResponse, Status> {
+fn append_response(result: AppendResult) -> Result<v1::AppendEntriesResponse, Status> {
     use v1::append_entries_response::Outcome;
     let result = result.map_err(|error| Status::unavailable(error.to_string()))?;
     let (outcome, log_id, vote) = match result {

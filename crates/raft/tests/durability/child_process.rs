@@ -2,16 +2,16 @@
 
 use std::io::Write as _;
 
-/// The folder that a child works in.
-pub(crate) const FOLDER: &str = "XEBEC_TEST_FOLDER";
+/// The environment variable with the child's working folder.
+pub(crate) const DIR_VARIABLE: &str = "XEBEC_TEST_FOLDER";
 
-/// This binary again, with only the ignored test `name` to run.
-pub(crate) fn again(name: &str) -> [String; 5] {
-    let me = std::env::current_exe().expect("known on Linux").display().to_string();
-    [me, name.to_owned(), "--exact".to_owned(), "--ignored".to_owned(), "--nocapture".to_owned()]
+/// The command that runs only the ignored test `name`, which includes its module path.
+pub(crate) fn command_line(name: &str) -> [String; 5] {
+    let program = std::env::current_exe().expect("executable path is known").display().to_string();
+    [program, name.to_owned(), "--exact".to_owned(), "--ignored".to_owned(), "--nocapture".to_owned()]
 }
 
-/// Tells the parent, in one write.
-pub(crate) fn tell(line: &str) {
-    std::io::stdout().write_all(format!("\n{line}\n").as_bytes()).expect("the parent listens");
+/// Sends a line to the parent in a single write.
+pub(crate) fn report(line: &str) {
+    std::io::stdout().write_all(format!("\n{line}\n").as_bytes()).expect("stdout is open");
 }

@@ -1,6 +1,5 @@
-//! A member loses its power, again and again: every answered write is read back. What is
-//! lost is what was not synced (`disk.rs`); in every second run some of that survives
-//! all the same, page by page, as a disk may write in any order.
+//! Every acknowledged write survives repeated power losses. A power loss drops all unsynced data (see
+//! [`disk`]). In every second run random unsynced pages survive, because a disk may write in any order.
 
 mod crash_image;
 mod disk;
@@ -11,35 +10,35 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use crash_image::Random;
+use crash_image::SeededRandom;
 use xebec_state::Reply;
 
 use crate::{child_process, single_node};
 
-/// Each object's last answered write: its bytes and its revision.
-type Told = BTreeMap<String, (usize, u64)>;
+/// The size and revision of each object's last acknowledged write.
+type AcknowledgedWrites = BTreeMap<String, (usize, u64)>;
 
 const RUNS: u64 = 20;
 const WRITERS: u64 = 32;
-const LIES: &str = "XEBEC_TEST_DISK_LIES";
+const IGNORE_SYNC_VARIABLE: &str = "XEBEC_TEST_DISK_IGNORES_SYNC";
 
-/// Writes until it is killed, telling each answer.
+/// Writes until it is killed, and reports each answer.
 #[test]
 #[ignore = "runs only as the child of the tests below"]
 fn child_that_is_killed() {
-    let Some(dir) = std::env::var_os(child_process::FOLDER).map(PathBuf::from) else { return };
+    let Some(dir) = std::env::var_os(child_process::DIR_VARIABLE).map(PathBuf::from) else { return };
     let new = !dir.join("live/log").exists();
-    disk::watch(&dir.join("live"), &dir.join("durable"), std::env::var_os(LIES).is_some());
+    disk::watch(&dir.join("live"), &dir.join("durable"), std::env::var_os(IGNORE_SYNC_VARIABLE).is_some());
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
-        let node = Arc::new(single_node::alone(&dir.join("live"), new).await);
+        let node = Arc::new(single_node::start(&dir.join("live"), new).await);
         let base = node.state().revision();
-        let writers = (0..WRITERS).map(|writer| tokio::spawn(write_on(node.clone(), writer, base)));
+        let writers = (0..WRITERS).map(|writer| tokio::spawn(write_forever(node.clone(), writer, base)));
         futures::future::join_all(writers).await;
     });
 }
 
-async fn write_on(node: Arc<xebec_raft::Node>, writer: u64, base: u64) {
+async fn write_forever(node: Arc<xebec_raft::RaftNode>, writer: u64, base: u64) {
     for number in 0.. {
         // Half of the writes replace one of a few objects; some are larger than a chunk.
         let name =
@@ -47,27 +46,27 @@ async fn write_on(node: Arc<xebec_raft::Node>, writer: u64, base: u64) {
         let bytes = if number % 97 == 7 { 150_000 } else { 200 + (number % 1_000) as usize };
         let reply = node.propose(&single_node::put(&name, bytes)).await.expect("accepted");
         let Reply::Applied { revisions } = reply else { panic!("{reply:?}") };
-        child_process::tell(&format!("answered {name} {bytes} {}", revisions[0]));
+        child_process::report(&format!("answered {name} {bytes} {}", revisions[0]));
     }
 }
 
-/// Runs a child until it has told so many answers, kills it, and notes all it told.
-fn run_and_kill(dir: &Path, answers: u64, lies: bool, told: &mut Told) {
-    let [me, arguments @ ..] = child_process::again("power_loss::child_that_is_killed");
-    let mut command = Command::new(me);
-    command.args(arguments).env(child_process::FOLDER, dir).stdout(Stdio::piped());
-    if lies {
-        command.env(LIES, "1");
+/// Runs a child until it has reported `answers` writes, kills it, and records all reported writes.
+fn run_and_kill(dir: &Path, answers: u64, ignores_sync: bool, acknowledged: &mut AcknowledgedWrites) {
+    let [program, arguments @ ..] = child_process::command_line("power_loss::child_that_is_killed");
+    let mut command = Command::new(program);
+    command.args(arguments).env(child_process::DIR_VARIABLE, dir).stdout(Stdio::piped());
+    if ignores_sync {
+        command.env(IGNORE_SYNC_VARIABLE, "1");
     }
-    let mut child = command.spawn().expect("runs");
+    let mut child = command.spawn().expect("running");
     let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
     let mut seen = 0;
     for line in lines {
         let line = line.expect("text");
         let Some(answer) = line.strip_prefix("answered ") else { continue };
         let words: Vec<&str> = answer.split(' ').collect();
-        let number = |at: usize| words[at].parse::<u64>().expect("a number");
-        told.insert(words[0].to_owned(), (number(1) as usize, number(2)));
+        let number = |offset: usize| words[offset].parse::<u64>().expect("a number");
+        acknowledged.insert(words[0].to_owned(), (number(1) as usize, number(2)));
         seen += 1;
         if seen == answers {
             child.kill().expect("was running");
@@ -77,46 +76,55 @@ fn run_and_kill(dir: &Path, answers: u64, lies: bool, told: &mut Told) {
     assert!(seen >= answers, "the child ended by itself after {seen} answers");
 }
 
-/// The answered writes that the folder does not hold any more.
-fn lost(dir: &Path, told: &Told) -> Vec<String> {
+/// The acknowledged writes that are missing from the data folder.
+fn lost_writes(dir: &Path, acknowledged: &AcknowledgedWrites) -> Vec<String> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
-        let node = single_node::alone(&dir.join("live"), false).await;
+        let node = single_node::start(&dir.join("live"), false).await;
         let state = node.state();
         let kept = |name: &str, bytes: usize, revision: u64| {
             let Some(entry) = state.get(&single_node::key(name)) else { return false };
             let length = entry.value.len();
-            let whole = entry.value == single_node::value(name, length);
-            // A later write of the same object may have been made and not answered.
-            whole && (entry.revision > revision || (entry.revision, length) == (revision, bytes))
+            let is_intact = entry.value == single_node::value(name, length);
+            // A later write of the same object may have been committed but not acknowledged.
+            is_intact && (entry.revision > revision || (entry.revision, length) == (revision, bytes))
         };
-        let lost = told.iter().filter(|(name, (bytes, revision))| !kept(name, *bytes, *revision));
+        let lost_writes =
+            acknowledged.iter().filter(|(name, (bytes, revision))| !kept(name, *bytes, *revision));
         let found =
             |name| state.get(&single_node::key(name)).map(|entry| (entry.value.len(), entry.revision));
-        let lost =
-            lost.map(|(name, told)| format!("{name}: told {told:?}, found {:?}", found(name))).collect();
+        let lost_writes = lost_writes
+            .map(|(name, acknowledged)| {
+                format!("{name}: acknowledged {acknowledged:?}, found {:?}", found(name))
+            })
+            .collect();
         node.shutdown().await;
-        lost
+        lost_writes
     })
 }
 
 #[test]
-fn twenty_power_losses_lose_no_answered_write() {
+fn power_loss_loses_no_acknowledged_write() {
     for seed in 0..RUNS {
-        let dir = tempfile::tempdir().expect("a folder");
-        let mut random = Random::new(seed);
-        let mut told = BTreeMap::new();
-        // The second round begins with the recovery from the first. Every third time the
-        // first is only killed: what it did not sync is still in the page cache, and must
-        // not be taken for synced by the second.
+        let dir = tempfile::tempdir().expect("temporary folder");
+        let mut random = SeededRandom::new(seed);
+        let mut acknowledged = BTreeMap::new();
+        // The second round begins with the recovery from the first. In every third run the first child
+        // is killed without a power loss. Its unsynced data stays in the page cache, and the second
+        // child must not treat it as durable.
         for round in 0..2 {
-            run_and_kill(dir.path(), 1 + random.below(3_000), false, &mut told);
+            run_and_kill(dir.path(), 1 + random.below(3_000), false, &mut acknowledged);
             if round == 1 || seed % 3 != 2 {
                 let keep_some = seed % 2 == 1;
                 crash_image::lose_power(dir.path(), keep_some.then_some(&mut random));
             }
         }
-        assert_eq!(lost(dir.path(), &told), Vec::<String>::new(), "run {seed}, told {}", told.len());
+        assert_eq!(
+            lost_writes(dir.path(), &acknowledged),
+            Vec::<String>::new(),
+            "run {seed}, {} objects",
+            acknowledged.len()
+        );
         for database in ["log", "state"] {
             let blobs = dir.path().join("live").join(database).join("blobs");
             assert_eq!(
@@ -129,10 +137,10 @@ fn twenty_power_losses_lose_no_answered_write() {
 }
 
 #[test]
-fn a_disk_that_lies_about_syncing_is_noticed() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let mut told = BTreeMap::new();
-    run_and_kill(dir.path(), 500, true, &mut told);
+fn disk_that_ignores_syncs_loses_everything() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let mut acknowledged = BTreeMap::new();
+    run_and_kill(dir.path(), 500, true, &mut acknowledged);
     crash_image::lose_power(dir.path(), None);
     let left = std::fs::read_dir(dir.path().join("live")).map_or(0, Iterator::count);
     assert_eq!(left, 0, "nothing was ever synced, so nothing may be left");

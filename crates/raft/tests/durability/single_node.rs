@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use xebec_raft::{Member, Node, NodeOptions, RaftTimings};
+use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftTimings};
 use xebec_state::{Key, Operation, Transaction};
 
-/// A member that is its own quorum, leading.
-pub(crate) async fn alone(dir: &Path, new: bool) -> Node {
+/// Starts the only member of a cluster, and waits until it leads.
+pub(crate) async fn start(dir: &Path, new: bool) -> RaftNode {
     let member = Member { name: "m1".to_owned(), ..Member::default() };
-    let options = NodeOptions {
+    let options = RaftNodeOptions {
         dir: dir.to_owned(),
         cluster_id: "test".to_owned(),
         raft_id: 1,
@@ -18,11 +18,14 @@ pub(crate) async fn alone(dir: &Path, new: bool) -> Node {
         timings: RaftTimings { heartbeat_ms: 20, election_min_ms: 60, election_max_ms: 120 },
         expect_log: !new,
     };
-    let node = Node::start(options).await.expect("the folder is whole");
+    let node = RaftNode::start(options).await.expect("master starts");
     if new {
-        node.bootstrap(member).await.expect("a new cluster");
+        node.bootstrap(member).await.expect("cluster is bootstrapped");
     }
-    node.leadership().wait_for(|leadership| leadership.leading.is_some()).await.expect("leads");
+    node.leadership()
+        .wait_for(|leadership| leadership.leading.is_some())
+        .await
+        .expect("member is the leader");
     node
 }
 
@@ -30,7 +33,7 @@ pub(crate) fn key(name: &str) -> Key {
     Key::new("configmaps", "default", name)
 }
 
-/// A value that says whose it is, so that one of another key would be seen.
+/// A value that repeats its object's name, so that mixed-up values are detected.
 pub(crate) fn value(name: &str, bytes: usize) -> Bytes {
     name.bytes().cycle().take(bytes).collect()
 }

@@ -30,11 +30,11 @@ impl SnapshotReader {
     ///
     /// # Errors
     /// [`SnapshotError`] on the first invalid record. The reader cannot be used afterwards.
-    pub fn add(&mut self, piece: &[u8]) -> Result<(), SnapshotError> {
-        self.buffer.extend_from_slice(piece);
+    pub fn add(&mut self, chunk: &[u8]) -> Result<(), SnapshotError> {
+        self.buffer.extend_from_slice(chunk);
         while let Some(body) = self.next_body()? {
             let record = wire::Frame::decode(body)?.record;
-            self.take(record.ok_or(SnapshotError::Malformed("unknown record type"))?)?;
+            self.read_record(record.ok_or(SnapshotError::Malformed("unknown record type"))?)?;
         }
         Ok(())
     }
@@ -79,9 +79,9 @@ impl SnapshotReader {
         Ok(Some(body))
     }
 
-    fn take(&mut self, record: Record) -> Result<(), SnapshotError> {
+    fn read_record(&mut self, record: Record) -> Result<(), SnapshotError> {
         match (record, self.head.is_some()) {
-            (Record::Head(head), false) => self.take_head(head),
+            (Record::Head(head), false) => self.read_head(head),
             (Record::Head(_), true) => Err(SnapshotError::Malformed("duplicate head record")),
             (_, false) => Err(SnapshotError::Malformed("the first record is not the head")),
             (Record::Ring(ring), true) => {
@@ -90,8 +90,8 @@ impl SnapshotReader {
                 self.state.rings.insert(resource, EventRing { floor: ring.floor, ..EventRing::default() });
                 Ok(())
             }
-            (Record::Event(event), true) => self.take_event(event),
-            (Record::Object(object), true) => self.take_object(object),
+            (Record::Event(event), true) => self.read_event(event),
+            (Record::Object(object), true) => self.read_object(object),
             (Record::End(end), true) => {
                 self.end = Some(end);
                 Ok(())
@@ -99,7 +99,7 @@ impl SnapshotReader {
         }
     }
 
-    fn take_head(&mut self, head: wire::Head) -> Result<(), SnapshotError> {
+    fn read_head(&mut self, head: wire::Head) -> Result<(), SnapshotError> {
         if head.magic != MAGIC {
             return Err(SnapshotError::Malformed("wrong magic number"));
         }
@@ -110,7 +110,7 @@ impl SnapshotReader {
         Ok(())
     }
 
-    fn take_event(&mut self, event: wire::Event) -> Result<(), SnapshotError> {
+    fn read_event(&mut self, event: wire::Event) -> Result<(), SnapshotError> {
         self.events += 1;
         let resource = self.ring.clone().ok_or(SnapshotError::Malformed("an event without a ring"))?;
         let ring =
@@ -138,7 +138,7 @@ impl SnapshotReader {
         Ok(())
     }
 
-    fn take_object(&mut self, object: wire::Object) -> Result<(), SnapshotError> {
+    fn read_object(&mut self, object: wire::Object) -> Result<(), SnapshotError> {
         self.objects += 1;
         let key = Key::new(&object.resource, &object.namespace, &object.name);
         let value = object.value.or_else(|| self.received.get(&key).cloned());

@@ -13,44 +13,44 @@ use crate::event_ring::Event;
 use crate::{Entry, Key, ProposalId, State};
 
 impl State {
-    /// Encodes this state as chunks of about `piece_bytes`. A chunk with a large object is larger.
+    /// Encodes this state as chunks of about `chunk_bytes`. A chunk with a large object is larger.
     /// Encodes lazily, one chunk at a time.
-    pub fn into_snapshot(self, piece_bytes: usize) -> impl Iterator<Item = Bytes> + Send {
+    pub fn into_snapshot(self, chunk_bytes: usize) -> impl Iterator<Item = Bytes> + Send {
         let mut frames = SnapshotRecords::new(self);
         std::iter::from_fn(move || {
-            let mut piece = BytesMut::new();
-            while piece.len() < piece_bytes {
+            let mut chunk = BytesMut::new();
+            while chunk.len() < chunk_bytes {
                 let Some(record) = frames.next() else { break };
-                put_frame(&mut piece, record);
+                put_frame(&mut chunk, record);
             }
-            (!piece.is_empty()).then(|| piece.freeze())
+            (!chunk.is_empty()).then(|| chunk.freeze())
         })
     }
 }
 
-pub(super) fn put_frame(piece: &mut BytesMut, record: Record) {
+pub(super) fn put_frame(chunk: &mut BytesMut, record: Record) {
     let frame = wire::Frame { record: Some(record) };
     let length = frame.encoded_len();
-    piece.reserve(FRAME_HEADER_BYTES + length);
-    piece.put_u32(u32::try_from(length).expect("a record is bounded like a transaction"));
-    let checksum_at = piece.len();
-    piece.put_u32(0);
-    frame.encode(piece).expect("the buffer grows");
-    let checksum = crc32fast::hash(&piece[checksum_at + 4..]);
-    piece[checksum_at..checksum_at + 4].copy_from_slice(&checksum.to_be_bytes());
+    chunk.reserve(FRAME_HEADER_BYTES + length);
+    chunk.put_u32(u32::try_from(length).expect("a record is bounded like a transaction"));
+    let checksum_at = chunk.len();
+    chunk.put_u32(0);
+    frame.encode(chunk).expect("the buffer grows");
+    let checksum = crc32fast::hash(&chunk[checksum_at + 4..]);
+    chunk[checksum_at..checksum_at + 4].copy_from_slice(&checksum.to_be_bytes());
 }
 
 /// Iterates over the records of a snapshot.
 struct SnapshotRecords {
     state: State,
-    stage: Stage,
+    stage: NextRecord,
     /// The last value of each key that was sent with an event.
     sent: HashMap<Key, Bytes>,
     objects: u64,
     events: u64,
 }
 
-enum Stage {
+enum NextRecord {
     Head,
     Ring(Option<Arc<str>>),
     Event(Arc<str>, usize),
@@ -60,42 +60,42 @@ enum Stage {
 
 impl SnapshotRecords {
     fn new(state: State) -> Self {
-        Self { state, stage: Stage::Head, sent: HashMap::new(), objects: 0, events: 0 }
+        Self { state, stage: NextRecord::Head, sent: HashMap::new(), objects: 0, events: 0 }
     }
 
     fn next(&mut self) -> Option<Record> {
         loop {
-            match std::mem::replace(&mut self.stage, Stage::Done) {
-                Stage::Head => {
-                    self.stage = Stage::Ring(None);
+            match std::mem::replace(&mut self.stage, NextRecord::Done) {
+                NextRecord::Head => {
+                    self.stage = NextRecord::Ring(None);
                     return Some(Record::Head(self.head()));
                 }
-                Stage::Ring(after) => match self.ring_after(after.as_ref()) {
+                NextRecord::Ring(after) => match self.ring_after(after.as_ref()) {
                     Some((resource, floor)) => {
                         let record = wire::Ring { resource: resource.to_string(), floor };
-                        self.stage = Stage::Event(resource, 0);
+                        self.stage = NextRecord::Event(resource, 0);
                         return Some(Record::Ring(record));
                     }
-                    None => self.stage = Stage::Object(None),
+                    None => self.stage = NextRecord::Object(None),
                 },
-                Stage::Event(resource, index) => match self.event_at(&resource, index) {
+                NextRecord::Event(resource, index) => match self.event_at(&resource, index) {
                     Some(event) => {
-                        self.stage = Stage::Event(resource, index + 1);
+                        self.stage = NextRecord::Event(resource, index + 1);
                         return Some(Record::Event(self.event(event)));
                     }
-                    None => self.stage = Stage::Ring(Some(resource)),
+                    None => self.stage = NextRecord::Ring(Some(resource)),
                 },
-                Stage::Object(after) => match self.object_after(after.as_ref()) {
+                NextRecord::Object(after) => match self.object_after(after.as_ref()) {
                     Some((key, entry)) => {
                         let record = self.object(&key, &entry);
-                        self.stage = Stage::Object(Some(key));
+                        self.stage = NextRecord::Object(Some(key));
                         return Some(Record::Object(record));
                     }
                     None => {
                         return Some(Record::End(wire::End { objects: self.objects, events: self.events }));
                     }
                 },
-                Stage::Done => return None,
+                NextRecord::Done => return None,
             }
         }
     }
@@ -121,14 +121,14 @@ impl SnapshotRecords {
     fn event(&mut self, event: Event) -> wire::Event {
         self.events += 1;
         let known = self.sent.insert(event.key.clone(), event.value.clone());
-        let share = |bytes: &Bytes| Some(bytes) != known.as_ref();
+        let must_send = |bytes: &Bytes| Some(bytes) != known.as_ref();
         wire::Event {
             kind: event.kind as u32,
             namespace: event.key.namespace.to_string(),
             name: event.key.name.to_string(),
             revision: event.revision,
-            value: share(&event.value).then_some(event.value),
-            previous: share(&event.previous).then_some(event.previous),
+            value: must_send(&event.value).then_some(event.value),
+            previous: must_send(&event.previous).then_some(event.previous),
             previous_revision: event.previous_revision,
             proposal: ProposalId::to_wire(event.proposal),
         }

@@ -15,8 +15,8 @@ fn node(name: &str) -> Target {
     Target::object(resource_table::find("", "nodes").expect("a kind"), "", name)
 }
 
-/// Registers the Node of an agent with this certificate, and tells its status, as the agent does.
-pub(super) async fn register(master: &Running, certificate: &[u8]) -> Object {
+/// Registers the Node of an agent with this certificate, and reports its status, as the agent does.
+pub(super) async fn register(master: &TestMaster, certificate: &[u8]) -> Object {
     let user = xebec_apiserver::authentication::certificate(certificate).expect("a user");
     let name = user.node().expect("a node").to_owned();
     let context = RequestContext::new(user, "test".to_owned());
@@ -29,9 +29,9 @@ pub(super) async fn register(master: &Running, certificate: &[u8]) -> Object {
 }
 
 /// A host with its key.
-struct Host(KeyPair);
+struct JoiningHost(KeyPair);
 
-impl Host {
+impl JoiningHost {
     fn new() -> Self {
         Self(KeyPair::generate().expect("a key"))
     }
@@ -45,10 +45,10 @@ impl Host {
         describe(&self.0.subject_public_key_info())
     }
 
-    /// Joins by a token and gets its certificate.
+    /// Joins with a token and returns the issued certificate.
     async fn join(
         &self,
-        master: &Running,
+        master: &TestMaster,
         token: &str,
         name: &str,
         earlier: &str,
@@ -60,35 +60,36 @@ impl Host {
             certificate: earlier.to_owned(),
         };
         let joined = NodesService(master.shared.clone()).join(Request::new(request)).await;
-        let answer = joined.map_err(told)?.into_inner();
+        let answer = joined.map_err(describe_status)?.into_inner();
         Ok(certificate_der(&answer.certificate).expect("a certificate"))
     }
 
-    async fn renew(&self, master: &Running, certificate: &[u8]) -> Result<(), String> {
-        let renewal = renewal(Some(certificate.to_vec()), &self.csr());
-        NodesService(master.shared.clone()).renew(renewal).await.map(drop).map_err(told)
+    async fn renew(&self, master: &TestMaster, certificate: &[u8]) -> Result<(), String> {
+        let renewal_request = renewal_request(Some(certificate.to_vec()), &self.csr());
+        NodesService(master.shared.clone()).renew(renewal_request).await.map(drop).map_err(describe_status)
     }
 }
 
-fn told(status: tonic::Status) -> String {
+fn describe_status(status: tonic::Status) -> String {
     format!("{:?}: {}", status.code(), status.message())
 }
 
-async fn token(master: &Running, uses: u32) -> String {
+async fn token(master: &TestMaster, uses: u32) -> String {
     let admin = master.certificate("xebec-admin", "system:masters");
-    let request = shown(Some(admin), v1::CreateTokenRequest { uses, ..Default::default() });
-    let made = ClusterService(master.shared.clone()).create_token(request).await;
-    made.expect("made").into_inner().token
+    let request =
+        request_with_certificate(Some(admin), v1::CreateTokenRequest { uses, ..Default::default() });
+    let created = ClusterService(master.shared.clone()).create_token(request).await;
+    created.expect("created").into_inner().token
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn token_does_not_permit_another_hosts_name() {
-    let master = Running::start().await;
-    let (token, [host, other]) = (token(&master, 0).await, [Host::new(), Host::new()]);
-    let first = host.join(&master, &token, "n1", "").await.expect("nobody has the name");
+    let master = TestMaster::start().await;
+    let (token, [host, other]) = (token(&master, 0).await, [JoiningHost::new(), JoiningHost::new()]);
+    let first = host.join(&master, &token, "n1", "").await.expect("name is free");
     let registered = register(&master, &first).await;
     assert_eq!(bound_to(&registered), Some(&*host.key()));
-    let refused = other.join(&master, &token, "n1", "").await.expect_err("it is taken");
+    let refused = other.join(&master, &token, "n1", "").await.expect_err("name belongs to another host");
     assert_eq!(
         refused,
         "AlreadyExists: node \"n1\" is in the cluster already, with another key: if its host was installed \
@@ -100,14 +101,14 @@ async fn token_does_not_permit_another_hosts_name() {
     let other_key = other.renew(&master, &first).await.expect_err("another key");
     assert!(other_key.starts_with("InvalidArgument: node \"n1\": renewal cannot change the key"));
 
-    // The name is forgotten with the Node, and given anew.
+    // Deleting the Node frees its name.
     let admin = RequestContext::internal("test");
     master.shared.api.delete(&admin, &node("n1"), &DeleteOptions::default()).await.expect("deleted");
     let deleted = host.renew(&master, &first).await.expect_err("there is no Node");
     assert!(deleted.starts_with("PermissionDenied: there is no Node \"n1\""), "{deleted}");
-    let second = other.join(&master, &token, "n1", "").await.expect("installed anew");
+    let second = other.join(&master, &token, "n1", "").await.expect("name is free");
     register(&master, &second).await;
-    let late = host.renew(&master, &first).await.expect_err("the name is another's");
+    let late = host.renew(&master, &first).await.expect_err("name belongs to another host");
     assert!(
         late.starts_with("Unauthenticated: Unauthorized: node \"n1\" is in the cluster already"),
         "{late}"
@@ -116,20 +117,20 @@ async fn token_does_not_permit_another_hosts_name() {
     master.stop().await;
 }
 
-/// A Node of a version that remembered no keys.
+/// Earlier versions did not bind Nodes to keys.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_of_an_earlier_version_keeps_its_name() {
-    let master = Running::start().await;
-    let (token, [host, other]) = (token(&master, 0).await, [Host::new(), Host::new()]);
+async fn node_of_an_earlier_version_keeps_its_name() {
+    let master = TestMaster::start().await;
+    let (token, [host, other]) = (token(&master, 0).await, [JoiningHost::new(), JoiningHost::new()]);
     let certificate = host.join(&master, &token, "n1", "").await.expect("joined");
     register(&master, &certificate).await;
     let admin = RequestContext::internal("test");
-    let forget = async || {
+    let unbind = async || {
         let patch = xebec_apiserver::Patch::Merge(json!({"metadata": {"annotations": {NODE_KEY: null}}}));
         master.shared.api.patch(&admin, &node("n1"), &patch).await.expect("patched")
     };
-    assert_eq!(bound_to(&forget().await), None);
-    other.join(&master, &token, "n1", "").await.expect_err("it is a Node's");
+    assert_eq!(bound_to(&unbind().await), None);
+    other.join(&master, &token, "n1", "").await.expect_err("name belongs to another host");
     let pem = master.shared.keys.authority.sign(
         &host.csr(),
         &CertificatePurpose::Client {
@@ -140,53 +141,56 @@ async fn a_node_of_an_earlier_version_keeps_its_name() {
     );
     let expired = pem.expect("signed");
     other.join(&master, &token, "n1", &expired).await.expect_err("another host's certificate");
-    host.join(&master, &token, "n1", &expired).await.expect("it proves who it is");
+    host.join(&master, &token, "n1", &expired).await.expect("expired certificate identifies the host");
 
     host.renew(&master, &certificate).await.expect("renewed");
-    let bound = master.shared.api.get(&admin, &node("n1")).await.expect("there");
-    assert_eq!(bound_to(&bound), Some(&*host.key()), "remembered at the renewal");
-    forget().await;
+    let bound = master.shared.api.get(&admin, &node("n1")).await.expect("exists");
+    assert_eq!(bound_to(&bound), Some(&*host.key()), "a renewal binds the key");
+    unbind().await;
     master.shared.bind_registered("n1", &host.key()).await;
-    let bound = master.shared.api.get(&admin, &node("n1")).await.expect("there");
-    assert_eq!(bound_to(&bound), Some(&*host.key()), "and with a session");
+    let bound = master.shared.api.get(&admin, &node("n1")).await.expect("exists");
+    assert_eq!(bound_to(&bound), Some(&*host.key()), "a session binds the key");
     master.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tokens_are_counted_listed_and_deleted() {
-    let master = Running::start().await;
+    let master = TestMaster::start().await;
     let service = ClusterService(master.shared.clone());
-    let [once, many] = [token(&master, 1).await, token(&master, 0).await];
+    let [single_use, unlimited] = [token(&master, 1).await, token(&master, 0).await];
     let id = |token: &str| token.split('.').nth(1).unwrap_or_default().to_owned();
-    let (host, other) = (Host::new(), Host::new());
-    other.join(&master, &once, "N 2", "").await.expect_err("no name: costs no use");
+    let (host, other) = (JoiningHost::new(), JoiningHost::new());
+    other.join(&master, &single_use, "N 2", "").await.expect_err("invalid name, which consumes no use");
     for _ in 0..2 {
-        host.join(&master, &once, "n1", "").await.expect("the first, also when it asks again");
+        host.join(&master, &single_use, "n1", "").await.expect("first host joins and may retry");
     }
-    let spent = other.join(&master, &once, "n2", "").await.expect_err("the second");
+    let spent = other.join(&master, &single_use, "n2", "").await.expect_err("token is used up");
     assert!(spent.starts_with("Unauthenticated: the token has no uses left"), "{spent}");
-    other.join(&master, &many, "n2", "").await.expect("any number");
+    other.join(&master, &unlimited, "n2", "").await.expect("token is unlimited");
 
     let admin = || Some(master.certificate("xebec-admin", "system:masters"));
-    let listed = service.list_tokens(shown(admin(), v1::ListTokensRequest {})).await.expect("listed");
+    let listed = service
+        .list_tokens(request_with_certificate(admin(), v1::ListTokensRequest {}))
+        .await
+        .expect("listed");
     let mut listed: Vec<_> =
         listed.into_inner().tokens.into_iter().map(|token| (token.id, token.used, token.uses)).collect();
     listed.sort();
-    let mut wanted = [(id(&once), 1, 1), (id(&many), 0, 0)];
-    wanted.sort();
-    assert_eq!(listed, wanted);
+    let mut expected = [(id(&single_use), 1, 1), (id(&unlimited), 0, 0)];
+    expected.sort();
+    assert_eq!(listed, expected);
 
-    let remove = async |who, id: &str| {
-        let request = shown(who, v1::DeleteTokenRequest { id: id.to_owned() });
-        service.delete_token(request).await.map(drop).map_err(told)
+    let remove = async |certificate, id: &str| {
+        let request = request_with_certificate(certificate, v1::DeleteTokenRequest { id: id.to_owned() });
+        service.delete_token(request).await.map(drop).map_err(describe_status)
     };
     let node = Some(master.certificate("system:node:n1", "system:nodes"));
-    let refused = remove(node, &id(&many)).await.expect_err("no admin");
+    let refused = remove(node, &id(&unlimited)).await.expect_err("not an admin");
     assert!(refused.starts_with("PermissionDenied"), "{refused}");
-    remove(admin(), &id(&many)).await.expect("taken back");
-    let again = remove(admin(), &id(&many)).await.expect_err("gone");
+    remove(admin(), &id(&unlimited)).await.expect("deleted");
+    let again = remove(admin(), &id(&unlimited)).await.expect_err("already deleted");
     assert!(again.starts_with("NotFound: there is no join token"), "{again}");
-    let late = Host::new().join(&master, &many, "n3", "").await.expect_err("taken back");
+    let late = JoiningHost::new().join(&master, &unlimited, "n3", "").await.expect_err("deleted");
     assert!(late.starts_with("Unauthenticated: the token is unknown"), "{late}");
     drop(service);
     master.stop().await;

@@ -24,7 +24,7 @@ const HOST_BITS: u32 = 64;
 /// The connection permits of a port.
 #[derive(Debug)]
 pub(super) struct ConnectionLimiter {
-    most: usize,
+    capacity: usize,
     table: Mutex<PermitTable>,
 }
 
@@ -59,8 +59,8 @@ pub(super) struct ConnectionPermit {
 
 impl ConnectionLimiter {
     /// A limiter for this many connections.
-    pub(super) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most, table: Mutex::default() })
+    pub(super) fn new(capacity: usize) -> Arc<Self> {
+        Arc::new(Self { capacity, table: Mutex::default() })
     }
 
     /// Acquires a permit. `authenticated` means that the client presented a certificate. Evicts an
@@ -72,25 +72,28 @@ impl ConnectionLimiter {
     ) -> Option<ConnectionPermit> {
         let source = host(address);
         let table = &mut *self.table();
-        let most_of_address = self.most - self.most / RESERVED_FROM_ADDRESS;
-        let most_anonymous = (self.most / ANONYMOUS_SHARE).max(1);
-        let most_anonymous_of_address = (most_anonymous / ANONYMOUS_SHARE_OF_ADDRESS).max(1);
-        let here = table.sources.get(&source);
-        let (held_here, anonymous_here) = here.map_or((0, 0), |here| (here.held, here.anonymous.len()));
-        if held_here >= most_of_address || !authenticated && anonymous_here >= most_anonymous_of_address {
-            let oldest = here.and_then(|here| here.anonymous.first().copied());
-            table.free(oldest?);
-        } else if table.held >= self.most || !authenticated && table.anonymous.len() >= most_anonymous {
+        let max_per_address = self.capacity - self.capacity / RESERVED_FROM_ADDRESS;
+        let max_anonymous = (self.capacity / ANONYMOUS_SHARE).max(1);
+        let max_anonymous_per_address = (max_anonymous / ANONYMOUS_SHARE_OF_ADDRESS).max(1);
+        let permits = table.sources.get(&source);
+        let (held_by_source, anonymous_of_source) =
+            permits.map_or((0, 0), |permits| (permits.held, permits.anonymous.len()));
+        if held_by_source >= max_per_address
+            || !authenticated && anonymous_of_source >= max_anonymous_per_address
+        {
+            let oldest = permits.and_then(|permits| permits.anonymous.first().copied());
+            table.evict(oldest?);
+        } else if table.held >= self.capacity || !authenticated && table.anonymous.len() >= max_anonymous {
             let oldest = table.anonymous.first().copied();
-            table.free(oldest?);
+            table.evict(oldest?);
         }
         let (number, eviction) = (table.next, CancellationToken::new());
         table.next += 1;
         table.held += 1;
-        let here = table.sources.entry(source).or_default();
-        here.held += 1;
+        let permits = table.sources.entry(source).or_default();
+        permits.held += 1;
         if !authenticated {
-            here.anonymous.insert(number);
+            permits.anonymous.insert(number);
             table.anonymous.insert(number);
             table.evictable.insert(number, (source, eviction.clone()));
         }
@@ -105,7 +108,7 @@ impl ConnectionLimiter {
 
 impl PermitTable {
     /// Evicts an unauthenticated connection.
-    fn free(&mut self, number: u64) {
+    fn evict(&mut self, number: u64) {
         if let Some((source, eviction)) = self.evictable.remove(&number) {
             eviction.cancel();
             self.anonymous.remove(&number);
@@ -115,10 +118,10 @@ impl PermitTable {
 
     fn release(&mut self, source: IpAddr, number: u64) {
         self.held -= 1;
-        if let Some(here) = self.sources.get_mut(&source) {
-            here.held -= 1;
-            here.anonymous.remove(&number);
-            if here.held == 0 {
+        if let Some(permits) = self.sources.get_mut(&source) {
+            permits.held -= 1;
+            permits.anonymous.remove(&number);
+            if permits.held == 0 {
                 self.sources.remove(&source);
             }
         }
@@ -134,8 +137,8 @@ impl ConnectionPermit {
         let table = &mut *self.limiter.table();
         if table.evictable.remove(&self.number).is_some() {
             table.anonymous.remove(&self.number);
-            if let Some(here) = table.sources.get_mut(&self.source) {
-                here.anonymous.remove(&self.number);
+            if let Some(permits) = table.sources.get_mut(&self.source) {
+                permits.anonymous.remove(&self.number);
             }
         }
     }
@@ -146,10 +149,10 @@ impl ConnectionPermit {
 
     /// Evicts the connection, unless its client is authenticated.
     pub(super) fn evict_if_anonymous(&self) {
-        self.limiter.table().free(self.number);
+        self.limiter.table().evict(self.number);
     }
 
-    /// Cancelled when the connection is evicted.
+    /// Canceled when the connection is evicted.
     pub(super) fn eviction(&self) -> &CancellationToken {
         &self.eviction
     }
@@ -186,50 +189,66 @@ mod tests {
         IpAddr::from([192, 0, 2, last])
     }
 
-    fn gave_way(limiter: &[ConnectionPermit]) -> Vec<usize> {
-        let numbered = limiter.iter().enumerate();
-        numbered.filter(|(_, permit)| permit.eviction().is_cancelled()).map(|(at, _)| at).collect()
+    fn evicted_indices(permits: &[ConnectionPermit]) -> Vec<usize> {
+        let numbered = permits.iter().enumerate();
+        numbered.filter(|(_, permit)| permit.eviction().is_cancelled()).map(|(index, _)| index).collect()
     }
 
     #[test]
     fn anonymous_connections_do_not_block_others() {
         let limiter = ConnectionLimiter::new(64);
-        // From more addresses than there are places for it.
-        let crowd: Vec<_> =
-            (0..100).map(|at| limiter.acquire(address(at), false).expect("a place")).collect();
-        assert_eq!(gave_way(&crowd), (0..84).collect::<Vec<_>>(), "a quarter is theirs, the newest stay");
-        let known: Vec<_> =
-            (0..64).map(|at| limiter.acquire(address(at % 4), true).expect("for who is known")).collect();
-        assert_eq!(gave_way(&crowd).len(), 100, "nobody of the crowd is left");
-        assert!(gave_way(&known).is_empty());
-        assert!(limiter.acquire(address(9), true).is_none(), "all places are taken by who is known");
+        // More anonymous clients than permits, each from its own address.
+        let anonymous: Vec<_> = (0..100)
+            .map(|index| limiter.acquire(address(index), false).expect("permit is granted"))
+            .collect();
+        assert_eq!(
+            evicted_indices(&anonymous),
+            (0..84).collect::<Vec<_>>(),
+            "the newest keep a quarter of the permits"
+        );
+        let authenticated: Vec<_> = (0..64)
+            .map(|index| limiter.acquire(address(index % 4), true).expect("permit is granted"))
+            .collect();
+        assert_eq!(evicted_indices(&anonymous).len(), 100, "all anonymous connections are evicted");
+        assert!(evicted_indices(&authenticated).is_empty());
+        assert!(limiter.acquire(address(9), true).is_none(), "authenticated clients hold all permits");
         assert!(limiter.acquire(address(9), false).is_none());
-        drop(known);
+        drop(authenticated);
         assert!(limiter.acquire(address(9), false).is_some());
-        drop(crowd);
+        drop(anonymous);
         let table = limiter.table();
-        assert_eq!((table.held, table.sources.len(), table.evictable.len()), (0, 0, 0), "all is forgotten");
+        assert_eq!(
+            (table.held, table.sources.len(), table.evictable.len()),
+            (0, 0, 0),
+            "all permits are released"
+        );
     }
 
     #[test]
     fn request_token_authenticates_the_connection() {
         let limiter = ConnectionLimiter::new(64);
-        let client = limiter.acquire(address(1), false).expect("a place");
+        let client = limiter.acquire(address(1), false).expect("permit is granted");
         assert!(!client.is_authenticated());
         client.mark_authenticated();
         client.evict_if_anonymous();
-        let crowd: Vec<_> = (0..20).map(|_| limiter.acquire(address(1), false).expect("a place")).collect();
-        assert_eq!(gave_way(&crowd), (0..16).collect::<Vec<_>>(), "an address has four of them");
+        let anonymous: Vec<_> =
+            (0..20).map(|_| limiter.acquire(address(1), false).expect("permit is granted")).collect();
+        assert_eq!(
+            evicted_indices(&anonymous),
+            (0..16).collect::<Vec<_>>(),
+            "an address keeps four anonymous permits"
+        );
         assert!(client.is_authenticated() && !client.eviction().is_cancelled());
     }
 
     #[test]
     fn one_address_cannot_hold_every_permit() {
         let limiter = ConnectionLimiter::new(64);
-        let balancer: Vec<_> = (0..48).map(|_| limiter.acquire(address(1), true).expect("a place")).collect();
+        let balancer: Vec<_> =
+            (0..48).map(|_| limiter.acquire(address(1), true).expect("permit is granted")).collect();
         assert!(limiter.acquire(address(1), true).is_none());
         assert!(limiter.acquire(address(2), true).is_some());
-        assert!(gave_way(&balancer).is_empty());
+        assert!(evicted_indices(&balancer).is_empty());
         let network = ["2001:db8::1", "2001:db8::ffff:1", "2001:db8:0:1::1", "::ffff:192.0.2.1"];
         let hosts = network.map(|text| host(text.parse().expect("an address")).to_string());
         assert_eq!(hosts, ["2001:db8::", "2001:db8::", "2001:db8:0:1::", "192.0.2.1"]);

@@ -13,12 +13,12 @@ use super::connection_limiter::ConnectionPermit;
 /// A stream together with its connection's permit.
 pub(super) struct PermitStream<S> {
     stream: S,
-    _place: Arc<ConnectionPermit>,
+    _permit: Arc<ConnectionPermit>,
 }
 
 impl<S> PermitStream<S> {
     pub(super) fn new(stream: S, permit: Arc<ConnectionPermit>) -> Self {
-        Self { stream, _place: permit }
+        Self { stream, _permit: permit }
     }
 }
 

@@ -39,11 +39,11 @@ impl RequestActivity {
     /// Waits until the connection is idle for long enough: for `first` if it never had a request,
     /// otherwise for `between` since the last one.
     pub(super) async fn wait_idle(&self, first: Duration, between: Duration) {
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             let until = match &*self.counts() {
-                RequestCounts { active: 0, ended: None } => began + first,
-                RequestCounts { active: 0, ended: Some(ended) } => began.max(*ended) + between,
+                RequestCounts { active: 0, ended: None } => started_at + first,
+                RequestCounts { active: 0, ended: Some(ended) } => started_at.max(*ended) + between,
                 // Check again later instead of being notified, so that a request costs only a
                 // counter.
                 RequestCounts { .. } => Instant::now() + between,
@@ -69,9 +69,9 @@ impl ActiveRequest {
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
-        let mut uses = self.0.counts();
-        uses.active -= 1;
-        uses.ended = Some(Instant::now());
+        let mut counts = self.0.counts();
+        counts.active -= 1;
+        counts.ended = Some(Instant::now());
     }
 }
 
@@ -108,11 +108,11 @@ mod tests {
     const FIRST: Duration = Duration::from_secs(30);
     const BETWEEN: Duration = Duration::from_secs(90);
 
-    /// After how many seconds it was idle.
+    /// The seconds until the connection counts as idle.
     async fn idle_after(activity: Arc<RequestActivity>) -> u64 {
-        let began = Instant::now();
+        let started_at = Instant::now();
         activity.wait_idle(FIRST, BETWEEN).await;
-        began.elapsed().as_secs()
+        started_at.elapsed().as_secs()
     }
 
     #[tokio::test(start_paused = true)]
@@ -123,10 +123,10 @@ mod tests {
         tokio::time::sleep(Duration::from_secs(10)).await;
         let request = activity.begin();
         tokio::time::sleep(Duration::from_secs(1000)).await;
-        assert!(!waiting.is_finished(), "a request may last");
+        assert!(!waiting.is_finished(), "an active request prevents the timeout");
         drop(activity.begin());
         drop(request.until_sent(Body::from("text")));
-        assert_eq!(waiting.await.expect("no panic"), 1100);
-        assert_eq!(idle_after(activity).await, 90, "from when it is asked");
+        assert_eq!(waiting.await.expect("task does not panic"), 1100);
+        assert_eq!(idle_after(activity).await, 90, "the timeout starts with the wait");
     }
 }

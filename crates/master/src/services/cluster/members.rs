@@ -12,14 +12,14 @@ use xebec_raft::{Member, MemberStatus};
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The ids of the members whose peer port accepts connections.
-pub(crate) async fn reachable_members(members: &[MemberStatus], me: &str) -> BTreeSet<u64> {
-    let answers = members.iter().map(|member| async move {
+pub(crate) async fn reachable_members(members: &[MemberStatus], own_id: &str) -> BTreeSet<u64> {
+    let probes = members.iter().map(|member| async move {
         let connect = TcpStream::connect(&member.member.peer_address);
-        let answers = member.member.name == me
+        let is_reachable = member.member.name == own_id
             || matches!(tokio::time::timeout(CONNECT_TIMEOUT, connect).await, Ok(Ok(_)));
-        answers.then_some(member.raft_id)
+        is_reachable.then_some(member.raft_id)
     });
-    join_all(answers).await.into_iter().flatten().collect()
+    join_all(probes).await.into_iter().flatten().collect()
 }
 
 /// The id of the member with this name.
@@ -41,8 +41,8 @@ pub(crate) fn find_by_name(members: &[MemberStatus], name: &str) -> Result<u64, 
 /// # Errors
 /// If another member has the same name or id. The message says what to do.
 pub(crate) fn is_new_member(members: &[MemberStatus], id: u64, joining: &Member) -> Result<bool, String> {
-    let twin = members.iter().find(|known| known.member.name == joining.name || known.raft_id == id);
-    let Some(MemberStatus { raft_id, member, voter, .. }) = twin else { return Ok(true) };
+    let duplicate = members.iter().find(|known| known.member.name == joining.name || known.raft_id == id);
+    let Some(MemberStatus { raft_id, member, voter, .. }) = duplicate else { return Ok(true) };
     if *raft_id == id && member == joining && !voter {
         return Ok(false);
     }
@@ -60,22 +60,22 @@ pub(crate) fn is_new_member(members: &[MemberStatus], id: u64, joining: &Member)
 /// If there is no majority. The message names the unreachable members.
 pub(crate) fn check_removal(
     members: &[MemberStatus],
-    answering: &BTreeSet<u64>,
+    reachable: &BTreeSet<u64>,
     id: u64,
 ) -> Result<(), String> {
-    let staying = members.iter().filter(|member| member.voter && member.raft_id != id);
-    let (there, away): (Vec<&MemberStatus>, Vec<&MemberStatus>) =
-        staying.partition(|member| answering.contains(&member.raft_id));
+    let remaining = members.iter().filter(|member| member.voter && member.raft_id != id);
+    let (online, offline): (Vec<&MemberStatus>, Vec<&MemberStatus>) =
+        remaining.partition(|member| reachable.contains(&member.raft_id));
     // Raft itself refuses to remove the last voter.
-    if away.is_empty() || there.len() > away.len() {
+    if offline.is_empty() || online.len() > offline.len() {
         return Ok(());
     }
-    let mut silent: Vec<&str> = away.iter().map(|member| member.member.name.as_str()).collect();
-    silent.sort_unstable();
+    let mut offline_names: Vec<&str> = offline.iter().map(|member| member.member.name.as_str()).collect();
+    offline_names.sort_unstable();
     Err(format!(
         "the remaining masters would have no majority, which would block all writes: no answer from {}; \
          start or remove the unreachable masters first",
-        silent.join(", ")
+        offline_names.join(", ")
     ))
 }
 
@@ -89,10 +89,10 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_found_by_its_name() {
+    fn member_is_found_by_its_name() {
         let members = [member(2, true), member(1, true)];
         assert_eq!(find_by_name(&members, "m2"), Ok(2));
-        let none = find_by_name(&members, "m9").expect_err("nobody's name");
+        let none = find_by_name(&members, "m9").expect_err("unknown name");
         assert_eq!(none, "there is no master \"m9\": the masters are m1, m2");
     }
 
@@ -101,15 +101,15 @@ mod tests {
         let members = [member(1, true), member(2, false)];
         let named = |name: &str| Member { name: name.to_owned(), ..Member::default() };
         assert_eq!(is_new_member(&members, 3, &named("m3")), Ok(true));
-        assert_eq!(is_new_member(&members, 2, &named("m2")), Ok(false), "it heard no answer");
+        assert_eq!(is_new_member(&members, 2, &named("m2")), Ok(false), "retry after a lost response");
         let moved = Member { peer_address: "10.0.0.2:6444".to_owned(), ..named("m2") };
-        for (why, id, twin) in [
-            ("it votes", 1, named("m1")),
+        for (why, id, duplicate) in [
+            ("already a voter", 1, named("m1")),
             ("another id", 3, named("m2")),
             ("another name", 2, named("m3")),
             ("another address", 2, moved),
         ] {
-            let refused = is_new_member(&members, id, &twin).expect_err(why);
+            let refused = is_new_member(&members, id, &duplicate).expect_err(why);
             assert!(refused.contains("is already a member: remove it first"), "{why}: {refused}");
         }
     }
@@ -119,16 +119,20 @@ mod tests {
         let three = [member(1, true), member(2, true), member(3, true)];
         let all = BTreeSet::from([1, 2, 3]);
         let without_2 = BTreeSet::from([1, 3]);
-        assert_eq!(check_removal(&three, &without_2, 2), Ok(()), "the one that is lost");
+        assert_eq!(check_removal(&three, &without_2, 2), Ok(()), "the unreachable member can be removed");
         assert_eq!(check_removal(&three, &all, 2), Ok(()));
         assert_eq!(
             check_removal(&three, &without_2, 3).expect_err("one of two would be left"),
             "the remaining masters would have no majority, which would block all writes: no answer \
              from m2; start or remove the unreachable masters first"
         );
-        // Who has no vote does not count.
-        let learning = [member(1, true), member(2, false)];
-        assert_eq!(check_removal(&learning, &BTreeSet::from([1]), 2), Ok(()));
-        assert_eq!(check_removal(&[member(1, true)], &BTreeSet::from([1]), 1), Ok(()), "left to Raft");
+        // Learners do not count.
+        let with_learner = [member(1, true), member(2, false)];
+        assert_eq!(check_removal(&with_learner, &BTreeSet::from([1]), 2), Ok(()));
+        assert_eq!(
+            check_removal(&[member(1, true)], &BTreeSet::from([1]), 1),
+            Ok(()),
+            "Raft checks the last voter"
+        );
     }
 }

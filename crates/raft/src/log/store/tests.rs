@@ -14,8 +14,8 @@ fn entry(index: u64, bytes: usize) -> Entry {
     Entry::new(log_id(1, index), EntryPayload::Normal(Command(vec![index as u8; bytes].into())))
 }
 
-/// A log whose entries are on the disk, and none of them in memory.
-async fn reopened(dir: &Path, entries: u64) -> LogStore {
+/// A log with entries on disk and an empty cache.
+async fn reopened_log(dir: &Path, entries: u64) -> LogStore {
     let (mut log, closed) = LogStore::open(dir).expect("opens");
     log.blocking_append((0..entries).map(|index| entry(index, 10))).await.expect("appended");
     drop(log);
@@ -24,10 +24,10 @@ async fn reopened(dir: &Path, entries: u64) -> LogStore {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_entry_that_is_being_written_is_read_from_memory() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let mut log = reopened(dir.path(), 3).await;
-    // The writer has got as far as the first of its parts.
+async fn entry_that_is_being_written_is_read_from_memory() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let mut log = reopened_log(dir.path(), 3).await;
+    // The writer has written only the first chunk of this entry.
     let large = entry(3, 3 * database::CHUNK_BYTES);
     log.cache().push(large.clone());
     let bytes = types::entry_to_wire(&large).encode_to_vec();
@@ -43,21 +43,21 @@ async fn an_entry_that_is_being_written_is_read_from_memory() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn heartbeat_requires_the_durable_vote_and_matching_entries() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let mut log = reopened(dir.path(), 3).await;
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let mut log = reopened_log(dir.path(), 3).await;
     let observer = log.observer();
     let vote = |term| {
         let wire = v1::Vote { term, node_id: 4, committed: true };
-        types::vote_from_wire(Some(&wire)).expect("whole")
+        types::vote_from_wire(Some(&wire)).expect("valid")
     };
-    assert!(!observer.has_followed(&vote(2), None), "no vote yet");
+    assert!(!observer.is_following(&vote(2), None), "no vote yet");
     log.save_vote(&vote(2)).await.expect("saved");
-    let follows = |matched| observer.has_followed(&vote(2), matched);
+    let follows = |matched| observer.is_following(&vote(2), matched);
     assert!(follows(None) && follows(Some(log_id(1, 2))));
-    assert!(!observer.has_followed(&vote(1), None) && !observer.has_followed(&vote(3), None));
-    // Of another term, or not here.
+    assert!(!observer.is_following(&vote(1), None) && !observer.is_following(&vote(3), None));
+    // An entry of another term, and a missing entry.
     assert!(!follows(Some(log_id(2, 2))) && !follows(Some(log_id(1, 3))));
-    // A large entry takes those before it out of the memory.
+    // A large entry evicts the earlier ones from the cache.
     for entry in [entry(3, 10), entry(4, CACHE_BYTES + 1)] {
         log.blocking_append([entry]).await.expect("appended");
     }
@@ -65,13 +65,13 @@ async fn heartbeat_requires_the_durable_vote_and_matching_entries() {
     log.truncate_after(Some(log_id(1, 1))).await.expect("truncated");
     assert!(follows(Some(log_id(1, 1))) && !follows(Some(log_id(1, 3))) && !follows(Some(log_id(1, 4))));
     drop(log);
-    assert!(!observer.has_followed(&vote(2), None), "the log is closed");
+    assert!(!observer.is_following(&vote(2), None), "the log is closed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn log_is_read_exactly_to_its_end() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let mut log = reopened(dir.path(), 3).await;
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let mut log = reopened_log(dir.path(), 3).await;
     assert_eq!(log.try_get_log_entries(..).await.expect("read").len(), 3);
     assert_eq!(log.limited_get_log_entries(2, 9).await.expect("read"), [entry(2, 10)]);
     assert_eq!(log.limited_get_log_entries(3, 9).await.expect("read"), []);

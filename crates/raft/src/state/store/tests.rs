@@ -11,8 +11,8 @@ fn key(name: &str) -> Key {
     Key::new("pods", "default", name)
 }
 
-/// Applies one operation and says which keys changed.
-fn step(applied: &mut AppliedState, operation: Operation) -> [Key; 1] {
+/// Applies one operation and returns the changed key.
+fn apply_operation(applied: &mut AppliedState, operation: Operation) -> [Key; 1] {
     let (Operation::Put(key, _) | Operation::Delete(key)) = &operation;
     let key = key.clone();
     let transaction = Transaction { operations: vec![operation], ..Transaction::default() };
@@ -22,7 +22,7 @@ fn step(applied: &mut AppliedState, operation: Operation) -> [Key; 1] {
     [key]
 }
 
-fn same(loaded: &State, state: &State) {
+fn assert_same_objects(loaded: &State, state: &State) {
     assert_eq!((loaded.revision(), loaded.hash()), (state.revision(), state.hash()));
     assert!(loaded.objects().eq(state.objects()));
 }
@@ -35,7 +35,7 @@ fn open_state(dir: &Path, durable_position: DurablePosition) -> (StateStore, Loa
 
 #[test]
 fn queued_state_is_written() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let durable_position = DurablePosition { last_index: 7, term: 2, truncations: 1 };
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), durable_position);
     let members = [(4, Member { name: "m4".to_owned(), ..Member::default() })];
@@ -43,56 +43,56 @@ fn queued_state_is_written() {
         Membership::new(vec![[4].into()], std::collections::BTreeMap::from(members)).expect("a voter");
     applied.membership = StoredMembership::new(Some(log_id(1, 0)), membership);
     let value = |name: &str, bytes: usize, applied: &mut AppliedState| {
-        let dirty = step(applied, Operation::Put(key(name), vec![b'v'; bytes].into()));
+        let dirty = apply_operation(applied, Operation::Put(key(name), vec![b'v'; bytes].into()));
         store.write_behind(applied.clone(), dirty);
     };
-    // It grows over chunks, shrinks, and one comes and goes before anybody writes it.
+    // One object grows to several chunks and shrinks. Another is deleted before it reaches the disk.
     value("grows", 10, &mut applied);
     value("grows", 200_000, &mut applied);
     store.wait_written().expect("written");
     value("grows", 60_000, &mut applied);
     value("gone", 100_000, &mut applied);
-    let dirty = step(&mut applied, Operation::Delete(key("gone")));
+    let dirty = apply_operation(&mut applied, Operation::Delete(key("gone")));
     store.write_behind(applied.clone(), dirty);
     store.wait_written().expect("written");
-    // Waiting once more is no work.
+    // A second wait returns at once.
     store.wait_written().expect("written");
     drop(store);
     let (_, loaded) = open_state(dir.path(), DurablePosition::default());
-    same(&loaded.applied.state, &applied.state);
+    assert_same_objects(&loaded.applied.state, &applied.state);
     assert_eq!((loaded.applied.last, loaded.durable_position), (applied.last, durable_position));
     assert_eq!(loaded.applied.membership, applied.membership);
 }
 
 #[test]
 fn pending_state_is_written_on_close() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), DurablePosition::default());
     for number in 0..500 {
-        let dirty = step(&mut applied, Operation::Put(key(&format!("p-{number}")), "v".into()));
+        let dirty = apply_operation(&mut applied, Operation::Put(key(&format!("p-{number}")), "v".into()));
         store.write_behind(applied.clone(), dirty);
     }
     drop(store);
     let (_, loaded) = open_state(dir.path(), DurablePosition::default());
-    same(&loaded.applied.state, &applied.state);
+    assert_same_objects(&loaded.applied.state, &applied.state);
 }
 
 #[test]
-fn a_snapshot_replaces_everything_on_disk() {
-    let dir = tempfile::tempdir().expect("a folder");
+fn snapshot_replaces_everything_on_disk() {
+    let dir = tempfile::tempdir().expect("temporary folder");
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), DurablePosition::default());
-    let dirty = step(&mut applied, Operation::Put(key("old"), vec![b'v'; 100_000].into()));
+    let dirty = apply_operation(&mut applied, Operation::Put(key("old"), vec![b'v'; 100_000].into()));
     store.write_behind(applied, dirty);
     store.wait_written().expect("written");
     let mut other = AppliedState { last: Some(log_id(5, 900)), ..AppliedState::default() };
-    step(&mut other, Operation::Put(key("new"), "v".into()));
+    apply_operation(&mut other, Operation::Put(key("new"), "v".into()));
     store.replace(other.clone());
     store.wait_written().expect("written");
-    let dirty = step(&mut other, Operation::Put(key("newer"), "v".into()));
+    let dirty = apply_operation(&mut other, Operation::Put(key("newer"), "v".into()));
     store.write_behind(other.clone(), dirty);
     drop(store);
     let (_, loaded) = open_state(dir.path(), DurablePosition::default());
-    same(&loaded.applied.state, &other.state);
+    assert_same_objects(&loaded.applied.state, &other.state);
     assert!(loaded.applied.state.get(&key("old")).is_none());
 }
 
@@ -100,8 +100,8 @@ fn a_snapshot_replaces_everything_on_disk() {
 fn writer_panic_is_reported_to_callers() {
     let shared =
         Arc::new(WriterShared { pending: Mutex::new(PendingState::default()), changed: Condvar::new() });
-    let mine = shared.clone();
-    let thread = std::thread::spawn(move || run(&mine, |_, _, _| panic!("as sled does")));
+    let for_thread = shared.clone();
+    let thread = std::thread::spawn(move || run(&for_thread, |_, _, _| panic!("simulated sled panic")));
     let store = StateStore { shared, thread: Some(thread) };
     store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
     let why = store.wait_written().expect_err("nothing was written").to_string();

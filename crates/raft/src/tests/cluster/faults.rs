@@ -7,49 +7,53 @@ use super::*;
 use crate::ProposeError;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn acknowledged_writes_survive_the_leader_and_its_fence_does_not() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let mut all = three(&dir).await;
-    let leader = leader_of(&all).await;
-    let term = all[leader].node.leadership().borrow().leading.expect("leads");
+async fn leader_change_keeps_writes_and_invalidates_the_fence() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let mut members = start_three(&dir).await;
+    let leader = wait_for_leader(&members).await;
+    let term = members[leader].node.leadership().borrow().leading.expect("member is the leader");
     let fenced = Transaction { fence: Some(term), ..create("fenced", 10) };
-    assert!(matches!(all[leader].node.propose(&fenced).await.expect("its term"), Reply::Applied { .. }));
-    all.remove(leader).stop().await;
-    let next = leader_of(&all).await;
-    all[next].node.propose(&create("after", 10)).await.expect("writes go on");
-    let state = all[next].node.state();
+    assert!(matches!(
+        members[leader].node.propose(&fenced).await.expect("fence matches the term"),
+        Reply::Applied { .. }
+    ));
+    members.remove(leader).stop().await;
+    let next = wait_for_leader(&members).await;
+    members[next].node.propose(&create("after", 10)).await.expect("write succeeds");
+    let state = members[next].node.state();
     assert!(state.get(&key("fenced")).is_some() && state.get(&key("after")).is_some());
     let late = Transaction { fence: Some(term), ..create("late", 10) };
-    let refused = all[next].node.propose(&late).await.expect("answered");
+    let refused = members[next].node.propose(&late).await.expect("answered");
     assert!(matches!(refused, Reply::Refused(Refusal::Fenced { .. })), "{refused:?}");
-    for running in all {
-        running.stop().await;
+    for member in members {
+        member.stop().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lost_or_damaged_log_is_refused_with_the_way_back() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let lost = Running::start(dir.path(), 1, bind().await, true).await.err().expect("refused").to_string();
+async fn lost_or_damaged_log_error_says_how_to_rejoin() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let lost = TestMember::start(dir.path(), 1, bind().await, true).await.err().expect("refused").to_string();
     assert!(lost.contains("has an identity but no log"), "{lost}");
     assert!(lost.contains("xctl token create --master"), "{lost}");
 
-    let whole = Running::start(dir.path(), 2, bind().await, false).await.expect("starts");
-    whole.node.bootstrap(whole.member.clone()).await.expect("one cluster");
-    leader_of(std::slice::from_ref(&whole)).await;
-    whole.stop().await;
+    let intact = TestMember::start(dir.path(), 2, bind().await, false).await.expect("starts");
+    intact.node.bootstrap(intact.member.clone()).await.expect("cluster is bootstrapped");
+    wait_for_leader(std::slice::from_ref(&intact)).await;
+    intact.stop().await;
     let log = dir.path().join("m2/log/db");
-    let length = std::fs::metadata(&log).expect("there").len();
+    let length = std::fs::metadata(&log).expect("exists").len();
     std::fs::write(&log, vec![0; length as usize]).expect("wiped");
-    let wiped = Running::start(dir.path(), 2, bind().await, true).await.err().expect("refused").to_string();
+    let wiped =
+        TestMember::start(dir.path(), 2, bind().await, true).await.err().expect("refused").to_string();
     assert!(wiped.contains("to rejoin"), "{wiped}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_master_of_another_cluster_is_refused() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let alone = Running::start(dir.path(), 1, bind().await, false).await.expect("starts");
-    let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", alone.member.peer_address));
+async fn master_of_another_cluster_is_refused() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
+    let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", single.member.peer_address));
     let channel = channel.expect("an address").connect().await.expect("connects");
     let mut client = xebec_rpc::raft::v1::raft_client::RaftClient::new(channel);
     let ours = cluster_id(dir.path());
@@ -67,142 +71,142 @@ async fn a_master_of_another_cluster_is_refused() {
         let refused = client.vote(request).await.expect_err("refused");
         assert_eq!((refused.code(), refused.message()), (tonic::Code::FailedPrecondition, why));
     }
-    assert_eq!(alone.node.leadership().borrow().term, 0, "a refused message changes nothing");
-    alone.stop().await;
+    assert_eq!(single.node.leadership().borrow().term, 0, "a refused message changes nothing");
+    single.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_cut_off_commits_nothing() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let all = three(&dir).await;
-    let leader = leader_of(&all).await;
-    let term = all[leader].node.leadership().borrow().leading.expect("leads");
-    let isolation = Isolation::new(cluster_id(dir.path()), all[leader].id);
-    // Its own loops, and its clients, find out that nothing is certain.
+async fn isolated_leader_commits_nothing() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let members = start_three(&dir).await;
+    let leader = wait_for_leader(&members).await;
+    let term = members[leader].node.leadership().borrow().leading.expect("member is the leader");
+    let isolation = Isolation::new(cluster_id(dir.path()), members[leader].id);
+    // Proposals and reads on the isolated leader fail, while the majority makes progress.
     let fenced = Transaction { fence: Some(term), ..create("fenced", 10) };
-    let lonely = all[leader].node.propose(&fenced);
-    let others: Vec<&Running> = all.iter().filter(|running| running.id != all[leader].id).collect();
+    let isolated_write = members[leader].node.propose(&fenced);
+    let others: Vec<&TestMember> = members.iter().filter(|member| member.id != members[leader].id).collect();
     let ahead = async {
-        let leads = |running: &&&Running| running.node.leadership().borrow().leading.is_some();
-        eventually("another one leads", || others.iter().any(|running| leads(&running))).await;
+        let is_leader = |member: &&&TestMember| member.node.leadership().borrow().leading.is_some();
+        eventually("a new leader is elected", || others.iter().any(|member| is_leader(&member))).await;
         others[0].node.propose(&create("ahead", 10)).await.expect("two are a quorum");
     };
-    let (outcome, ()) = tokio::join!(lonely, ahead);
+    let (outcome, ()) = tokio::join!(isolated_write, ahead);
     assert!(matches!(outcome, Err(ProposeError::Unknown(_) | ProposeError::NotLeading)), "{outcome:?}");
-    let read = all[leader].node.barrier().await;
+    let read = members[leader].node.barrier().await;
     assert!(matches!(read, Err(ProposeError::NoLeader(_))), "{read:?}");
-    let known = all[leader].node.leadership().borrow().clone();
-    assert_eq!((known.leader, known.leading), (None, None), "it has stopped to claim that it leads");
-    let refused = all[leader].node.propose(&create("refused", 10)).await;
-    assert!(matches!(refused, Err(ProposeError::NoLeader(_))), "nothing happened: {refused:?}");
+    let known = members[leader].node.leadership().borrow().clone();
+    assert_eq!((known.leader, known.leading), (None, None), "the isolated leader steps down");
+    let refused = members[leader].node.propose(&create("refused", 10)).await;
+    assert!(matches!(refused, Err(ProposeError::NoLeader(_))), "nothing is written: {refused:?}");
     drop(isolation);
-    // It gives way, and what only it had is gone.
-    let mut leadership = all[leader].node.leadership();
-    leadership.wait_for(|known| known.leader.is_some()).await.expect("it runs");
-    all[leader].node.barrier().await.expect("a read point again");
-    let state = all[leader].node.state();
+    // The old leader follows the new one and drops its uncommitted entries.
+    let mut leadership = members[leader].node.leadership();
+    leadership.wait_for(|known| known.leader.is_some()).await.expect("running");
+    members[leader].node.barrier().await.expect("read barrier passes");
+    let state = members[leader].node.state();
     assert!(state.get(&key("ahead")).is_some() && state.get(&key("fenced")).is_none());
-    let late = all[leader].node.propose(&Transaction { fence: Some(term), ..create("late", 10) }).await;
+    let late = members[leader].node.propose(&Transaction { fence: Some(term), ..create("late", 10) }).await;
     assert!(
         matches!(late, Err(ProposeError::NotLeading) | Ok(Reply::Refused(Refusal::Fenced { .. }))),
         "{late:?}"
     );
-    for running in all {
-        running.stop().await;
+    for member in members {
+        member.stop().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_that_is_cut_off_names_no_leader() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let all = three(&dir).await;
-    let leader = leader_of(&all).await;
-    let follower = &all[(leader + 1) % 3];
+async fn isolated_follower_reports_no_leader() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let members = start_three(&dir).await;
+    let leader = wait_for_leader(&members).await;
+    let follower = &members[(leader + 1) % 3];
     let known = || follower.node.leadership().borrow().leader.clone();
-    eventually("it knows the leader", || known().is_some()).await;
+    eventually("the follower knows the leader", || known().is_some()).await;
     let isolation = Isolation::new(cluster_id(dir.path()), follower.id);
-    eventually("it knows none any more", || known().is_none()).await;
+    eventually("the follower knows no leader", || known().is_none()).await;
     let why = follower.node.barrier().await.expect_err("there is no majority").to_string();
     assert_eq!(why, "no leader can be reached: no majority of the masters answers");
     drop(isolation);
-    eventually("it knows the leader again", || known().is_some()).await;
-    follower.node.propose(&create("again", 10)).await.expect("passed on");
-    for running in all {
-        running.stop().await;
+    eventually("the follower knows the leader again", || known().is_some()).await;
+    follower.node.propose(&create("again", 10)).await.expect("write succeeds");
+    for member in members {
+        member.stop().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn writes_go_through_a_change_of_leader() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let mut all = three(&dir).await;
-    let leader = leader_of(&all).await;
-    let killed = all.remove(leader);
+async fn writes_continue_during_a_leader_change() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let mut members = start_three(&dir).await;
+    let leader = wait_for_leader(&members).await;
+    let killed = members.remove(leader);
     let write = async |writer: usize| {
-        let mut answered = Vec::new();
+        let mut acknowledged = Vec::new();
         for number in 0..40 {
             let name = format!("w-{writer}-{number}");
-            match all[writer % 2].node.propose(&create(&name, 50)).await {
-                Ok(_) => answered.push(name),
-                // It was under way when the leader died.
+            match members[writer % 2].node.propose(&create(&name, 50)).await {
+                Ok(_) => acknowledged.push(name),
+                // The write was in flight when the leader died.
                 Err(ProposeError::Unknown(_)) => {}
                 Err(error) => panic!("{name}: {error}"),
             }
         }
-        answered
+        acknowledged
     };
-    let (answered, ()) = tokio::join!(futures::future::join_all((0..8).map(write)), killed.stop());
-    let answered: Vec<String> = answered.into_iter().flatten().collect();
-    assert!(answered.len() > 8 * 30, "{}", answered.len());
-    for reader in &all {
-        reader.node.barrier().await.expect("a read point");
+    let (acknowledged, ()) = tokio::join!(futures::future::join_all((0..8).map(write)), killed.stop());
+    let acknowledged: Vec<String> = acknowledged.into_iter().flatten().collect();
+    assert!(acknowledged.len() > 8 * 30, "{}", acknowledged.len());
+    for reader in &members {
+        reader.node.barrier().await.expect("read barrier passes");
         let state = reader.node.state();
-        let lost: Vec<&String> = answered.iter().filter(|name| state.get(&key(name)).is_none()).collect();
+        let lost: Vec<&String> = acknowledged.iter().filter(|name| state.get(&key(name)).is_none()).collect();
         assert_eq!(lost, Vec::<&String>::new());
     }
-    for running in all {
-        running.stop().await;
+    for member in members {
+        member.stop().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopped_master_reports_the_reason() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let alone = Running::start(dir.path(), 1, bind().await, false).await.expect("starts");
-    alone.node.bootstrap(alone.member.clone()).await.expect("one cluster");
-    leader_of(std::slice::from_ref(&alone)).await;
-    let mut leadership = alone.node.leadership();
-    alone.node.stop().await;
-    let why = tokio::time::timeout(PATIENCE, alone.node.stopped()).await.expect("ends");
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
+    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
+    wait_for_leader(std::slice::from_ref(&single)).await;
+    let mut leadership = single.node.leadership();
+    single.node.stop().await;
+    let why = tokio::time::timeout(TIMEOUT, single.node.stopped()).await.expect("ends");
     assert!(!why.is_empty());
-    // What `wait_for` lends keeps the sender waiting for as long as it lives.
-    leadership.wait_for(|leadership| leadership.leading.is_none()).await.map(drop).expect("it leads no more");
-    let refused = alone.node.propose(&create("late", 10)).await;
+    // Drop the guard that `wait_for` returns, because it blocks the sender.
+    leadership.wait_for(|leadership| leadership.leading.is_none()).await.map(drop).expect("leadership ends");
+    let refused = single.node.propose(&create("late", 10)).await;
     assert!(matches!(refused, Err(ProposeError::Stopped(_))), "{refused:?}");
-    alone.stop().await;
+    single.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proposals_of_a_stopped_leader_have_an_unknown_outcome() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let all = three(&dir).await;
-    let leader = leader_of(&all).await;
-    let node = &all[leader].node;
-    let in_the_log = || node.handle.raft.metrics().borrow_watched().last_log_index;
-    let before = in_the_log();
-    let isolation = Isolation::new(cluster_id(dir.path()), all[leader].id);
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let members = start_three(&dir).await;
+    let leader = wait_for_leader(&members).await;
+    let node = &members[leader].node;
+    let last_log_index = || node.handle.raft.metrics().borrow_watched().last_log_index;
+    let before = last_log_index();
+    let isolation = Isolation::new(cluster_id(dir.path()), members[leader].id);
     let transaction = create("under-way", 10);
-    let ends = async {
-        eventually("it is in the leader's log", || in_the_log() > before).await;
+    let stop_leader = async {
+        eventually("the entry is in the leader's log", || last_log_index() > before).await;
         node.stop().await;
     };
-    let (outcome, ()) = tokio::join!(node.propose(&transaction), ends);
+    let (outcome, ()) = tokio::join!(node.propose(&transaction), stop_leader);
     assert!(matches!(outcome, Err(ProposeError::Unknown(_))), "{outcome:?}");
-    // From now on nothing happens here.
+    // Later proposals are known not to be written.
     let late = node.propose(&transaction).await;
     assert!(matches!(late, Err(ProposeError::Stopped(_))), "{late:?}");
     drop(isolation);
-    for running in all {
-        running.stop().await;
+    for member in members {
+        member.stop().await;
     }
 }

@@ -12,12 +12,12 @@ use crate::describe_io_error;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// A disk of its own, in memory.
+/// A tmpfs of limited size.
 struct SmallDisk(TempDir);
 
 impl SmallDisk {
     fn mount(mebibytes: u32) -> Self {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary folder");
         let size = format!("size={mebibytes}m");
         let mounted =
             Command::new("mount").args(["-t", "tmpfs", "-o", &size, "xebec-test"]).arg(dir.path()).status();
@@ -25,13 +25,13 @@ impl SmallDisk {
         Self(dir)
     }
 
-    fn remount(&self, how: &str) {
-        let option = format!("remount,{how}");
+    fn remount(&self, mode: &str) {
+        let option = format!("remount,{mode}");
         let mounted = Command::new("mount").args(["-o", &option]).arg(self.0.path()).status();
         assert!(mounted.expect("mount runs").success());
     }
 
-    /// Leaves so much room, with a file that takes the rest.
+    /// Writes a file that fills the disk except for `free_kib`, and returns its path.
     fn fill(&self, free_kib: u64) -> PathBuf {
         let disk = nix::sys::statvfs::statvfs(self.0.path()).expect("a disk");
         let free = disk.blocks_available() * disk.fragment_size();
@@ -44,92 +44,95 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // What a failed test leaves open keeps the disk until this process ends.
+        // Unmount lazily, because a failed test may leave files open.
         let _ = Command::new("umount").arg("--lazy").arg(self.0.path()).status();
     }
 }
 
-/// A folder with a few objects, whose master has stopped.
-async fn filled(dir: &Path) {
-    let alone = Running::start(dir, 1, bind().await, false).await.expect("starts");
-    alone.node.bootstrap(alone.member.clone()).await.expect("one cluster");
-    leader_of(std::slice::from_ref(&alone)).await;
+/// Writes a few objects to a data folder, then stops its master.
+async fn populate(dir: &Path) {
+    let single = TestMember::start(dir, 1, bind().await, false).await.expect("starts");
+    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
+    wait_for_leader(std::slice::from_ref(&single)).await;
     for name in NAMES {
-        alone.node.propose(&create(name, 100_000)).await.expect("accepted");
+        single.node.propose(&create(name, 100_000)).await.expect("accepted");
     }
-    alone.stop().await;
+    single.stop().await;
 }
 
-async fn refusal(dir: &Path) -> Option<String> {
-    match Running::start(dir, 1, bind().await, true).await {
+async fn start_error(dir: &Path) -> Option<String> {
+    match TestMember::start(dir, 1, bind().await, true).await {
         Err(error) => Some(error.to_string().replace(&dir.display().to_string(), "DIR")),
-        Ok(running) => {
-            running.stop().await;
+        Ok(member) => {
+            member.stop().await;
             None
         }
     }
 }
 
-async fn is_whole(dir: &Path) {
-    let again = Running::start(dir, 1, bind().await, true).await.expect("nothing was lost");
-    leader_of(std::slice::from_ref(&again)).await;
+async fn assert_intact(dir: &Path) {
+    let again = TestMember::start(dir, 1, bind().await, true).await.expect("nothing was lost");
+    wait_for_leader(std::slice::from_ref(&again)).await;
     assert!(NAMES.iter().all(|name| again.node.state().get(&key(name)).is_some()));
     again.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_disk_is_reported_and_keeps_its_data() {
-    if !root_or_skip("a disk of a test's own") {
+    if !root_or_skip("mounting a tmpfs") {
         return;
     }
     let disk = SmallDisk::mount(48);
-    filled(disk.0.path()).await;
+    populate(disk.0.path()).await;
     let mut full = 0;
     for free_kib in [0, 4, 100, 1_000, 3_000] {
         let ballast = disk.fill(free_kib);
-        if let Some(told) = refusal(disk.0.path()).await {
+        if let Some(message) = start_error(disk.0.path()).await {
             full += 1;
             let start = "the data folder cannot be used: DIR/m1";
-            assert!(told.starts_with(start) && told.contains("the disk mounted at DIR is full: "), "{told}");
-            assert!(told.ends_with("KiB more are needed: free up space and restart"), "{told}");
+            assert!(
+                message.starts_with(start) && message.contains("the disk mounted at DIR is full: "),
+                "{message}"
+            );
+            assert!(message.ends_with("KiB more are needed: free up space and restart"), "{message}");
         }
-        fs::remove_file(ballast).expect("there");
-        is_whole(disk.0.path()).await;
+        fs::remove_file(ballast).expect("exists");
+        assert_intact(disk.0.path()).await;
     }
-    assert!(full > 0, "a start needs some room");
+    assert!(full > 0, "at least one start fails for lack of space");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inaccessible_folder_is_not_reported_as_damaged() {
-    if !root_or_skip("a disk of a test's own") {
+    if !root_or_skip("mounting a tmpfs") {
         return;
     }
     let disk = SmallDisk::mount(48);
     let dir = disk.0.path();
-    filled(dir).await;
+    populate(dir).await;
     disk.remount("ro");
-    let read_only = refusal(dir).await.expect("refused");
+    let read_only = start_error(dir).await.expect("refused");
     disk.remount("rw");
     // Reading the memory at address 0 is an I/O error.
     let (log, aside) = (dir.join("m1/log/db"), dir.join("aside"));
     fs::rename(&log, &aside).expect("moved");
     std::os::unix::fs::symlink("/proc/self/mem", &log).expect("linked");
-    let failing = refusal(dir).await.expect("refused");
+    let failing = start_error(dir).await.expect("refused");
     fs::rename(&aside, &log).expect("moved back");
-    let running = Running::start(dir, 1, bind().await, true).await.expect("starts");
-    let locked = refusal(dir).await.expect("refused");
-    running.stop().await;
+    let member = TestMember::start(dir, 1, bind().await, true).await.expect("starts");
+    let locked = start_error(dir).await.expect("refused");
+    member.stop().await;
     expect_test::expect![[r#"
         the data folder cannot be used: DIR/m1/log/db: Read-only file system (os error 30): the disk is read-only, possibly after a failure: check `dmesg`, remount it read-write and restart
         the data folder cannot be used: DIR/m1/log/db: Input/output error (os error 5): the disk is failing: check `dmesg`, and keep the folder because its data may be intact
         the data folder cannot be used: DIR/m1: locked by another process, such as a running master: stop that process and restart"#]].assert_eq(&[read_only, failing, locked].join("\n"));
-    is_whole(dir).await;
+    assert_intact(dir).await;
 }
 
 #[test]
 fn io_errors_include_advice() {
     let errors = [libc::EACCES, libc::EMFILE, libc::EDQUOT, libc::EAGAIN, libc::EINVAL, libc::ENOENT];
-    let told = errors
+    let messages = errors
         .map(|code| describe_io_error(Path::new("/nowhere/log"), &std::io::Error::from_raw_os_error(code)));
     expect_test::expect![[r#"
         /nowhere/log: Permission denied (os error 13): grant the master's user read and write access and restart
@@ -137,5 +140,5 @@ fn io_errors_include_advice() {
         /nowhere/log: Disk quota exceeded (os error 122): the disk or the user's quota is full: check `df`, `df -i` and `quota`, then restart
         /nowhere/log: Resource temporarily unavailable (os error 11): the host is out of processes or memory: raise the limits (`TasksMax`, `MemoryMax` of a service) and restart
         /nowhere/log: Invalid argument (os error 22): fix the cause and restart; there is no sign of damaged data
-        /nowhere/log: No such file or directory (os error 2)"#]].assert_eq(&told.join("\n"));
+        /nowhere/log: No such file or directory (os error 2)"#]].assert_eq(&messages.join("\n"));
 }

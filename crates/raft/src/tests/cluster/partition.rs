@@ -1,5 +1,4 @@
-//! Isolates members from the network. The receiver drops the messages, because it admits every message
-//! anyway.
+//! Isolates members from the network. Messages are dropped by the receiver, where it checks their envelope.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -14,20 +13,20 @@ pub(super) struct Isolation(String, u64);
 
 impl Isolation {
     pub(super) fn new(cluster_id: String, raft_id: u64) -> Self {
-        ISOLATED.lock().expect("no panics").insert((cluster_id.clone(), raft_id));
+        ISOLATED.lock().expect("lock is not poisoned").insert((cluster_id.clone(), raft_id));
         Self(cluster_id, raft_id)
     }
 }
 
 impl Drop for Isolation {
     fn drop(&mut self) {
-        ISOLATED.lock().expect("no panics").remove(&(self.0.clone(), self.1));
+        ISOLATED.lock().expect("lock is not poisoned").remove(&(self.0.clone(), self.1));
     }
 }
 
-/// Whether a message gets through.
-pub(crate) fn passes(envelope: &Envelope) -> Result<(), Status> {
-    let isolated = ISOLATED.lock().expect("no panics");
+/// Fails if the sender or the receiver is isolated.
+pub(crate) fn check_reachable(envelope: &Envelope) -> Result<(), Status> {
+    let isolated = ISOLATED.lock().expect("lock is not poisoned");
     let cut = |raft_id| isolated.contains(&(envelope.cluster_id.clone(), raft_id));
     if cut(envelope.from) || cut(envelope.to) { Err(Status::unavailable("cut off")) } else { Ok(()) }
 }

@@ -1,14 +1,14 @@
-//! What a disk holds after the power came back.
+//! Builds the content of a disk after a power loss.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const PAGE: usize = 4096;
+const PAGE_BYTES: usize = 4096;
 
-/// Numbers from a seed (splitmix64), so that a run can be had again.
-pub(crate) struct Random(u64);
+/// A seeded generator (splitmix64), so that runs are reproducible.
+pub(crate) struct SeededRandom(u64);
 
-impl Random {
+impl SeededRandom {
     pub(crate) fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -22,43 +22,43 @@ impl Random {
     }
 }
 
-/// Makes `live` and `durable` both what is left: the synced bytes, and with `some` also
-/// about half of the pages that were only written.
-pub(crate) fn lose_power(dir: &Path, mut some: Option<&mut Random>) {
+/// Resets `live` and `durable` to the surviving data: the synced bytes, and with `reordering` about
+/// half of the unsynced pages.
+pub(crate) fn lose_power(dir: &Path, mut reordering: Option<&mut SeededRandom>) {
     let (live, durable) = (dir.join("live"), dir.join("durable"));
-    if let Some(random) = &mut some {
+    if let Some(random) = &mut reordering {
         for path in files(&live) {
-            let name = path.strip_prefix(&live).expect("below it");
-            mix(&path, &durable.join(name), random);
+            let name = path.strip_prefix(&live).expect("path is inside the folder");
+            keep_random_pages(&path, &durable.join(name), random);
         }
     }
     fs::remove_dir_all(&live).expect("removed");
-    fs::create_dir_all(&durable).expect("made");
+    fs::create_dir_all(&durable).expect("created");
     for path in files(&durable) {
-        let to = live.join(path.strip_prefix(&durable).expect("below it"));
-        fs::create_dir_all(to.parent().expect("below a folder")).expect("made");
+        let to = live.join(path.strip_prefix(&durable).expect("path is inside the folder"));
+        fs::create_dir_all(to.parent().expect("path has a parent")).expect("created");
         fs::copy(&path, to).expect("copied");
     }
 }
 
 /// Lets some pages of a file that were not synced survive.
-fn mix(live: &Path, durable: &Path, random: &mut Random) {
+fn keep_random_pages(live: &Path, durable: &Path, random: &mut SeededRandom) {
     let written = fs::read(live).expect("read");
     let mut kept = match fs::read(durable) {
         Ok(kept) => kept,
-        // Nobody ever synced it: it may be there or not.
+        // A file that was never synced may disappear.
         Err(_) if random.below(2) == 0 => return,
         Err(_) => Vec::new(),
     };
-    for (number, page) in written.chunks(PAGE).enumerate() {
-        let from = number * PAGE;
+    for (number, page) in written.chunks(PAGE_BYTES).enumerate() {
+        let from = number * PAGE_BYTES;
         let same = kept.get(from..from + page.len()) == Some(page);
         if !same && random.below(2) == 0 {
             kept.resize(kept.len().max(from + page.len()), 0);
             kept[from..from + page.len()].copy_from_slice(page);
         }
     }
-    fs::create_dir_all(durable.parent().expect("below a folder")).expect("made");
+    fs::create_dir_all(durable.parent().expect("path has a parent")).expect("created");
     fs::write(durable, kept).expect("written");
 }
 

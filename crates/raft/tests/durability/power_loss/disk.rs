@@ -1,7 +1,7 @@
-//! A disk that loses what was not synced. This binary's own `write`, `pwrite64`,
+//! A simulated disk that loses unsynced data. This binary's own `write`, `pwrite64`,
 //! `fdatasync`, `fsync`, `ftruncate64`, `rename` and `unlink` stand in for the C
 //! library's, for Rust's standard library and sled alike: files under a watched folder
-//! behave as ever, and a second folder gets the bytes of a file only when it is synced.
+//! behave normally, and a second folder gets the bytes of a file only when it is synced.
 //! After a kill that second folder is what a power loss would have left; anything that
 //! was only in the page cache is missing from it.
 //!
@@ -21,72 +21,72 @@ use std::sync::{Mutex, OnceLock};
 use libc::{SYS_fdatasync, SYS_ftruncate, SYS_pwrite64, SYS_readlinkat, SYS_rename, SYS_unlink, SYS_write};
 use libc::{c_char, c_int, c_void, off64_t, size_t, ssize_t};
 
-static DISK: OnceLock<Disk> = OnceLock::new();
+static DISK: OnceLock<SimulatedDisk> = OnceLock::new();
 
-struct Disk {
+struct SimulatedDisk {
     live: PathBuf,
     durable: PathBuf,
-    /// What was done to a file since it was synced.
-    pending: Mutex<HashMap<PathBuf, Vec<Change>>>,
-    /// Files that this process has synced: the first time, what an earlier process wrote
-    /// and did not sync goes to the disk too.
+    /// The changes to each file since its last sync.
+    pending: Mutex<HashMap<PathBuf, Vec<FileChange>>>,
+    /// Files that this process has synced. The first sync also persists the unsynced writes of earlier
+    /// processes.
     synced: Mutex<HashSet<PathBuf>>,
-    /// Claims to sync and does not: shows that the tests would notice.
-    lies: bool,
+    /// Reports success without syncing, to prove that the simulation loses data.
+    ignores_sync: bool,
 }
 
-enum Change {
+enum FileChange {
     Write(u64, Vec<u8>),
     Length(u64),
 }
 
-/// From now on files under `live` are watched, and what is synced goes to `durable`.
-pub(crate) fn watch(live: &Path, durable: &Path, lies: bool) {
-    let disk = Disk {
+/// Starts watching the files under `live`. Synced data is copied to `durable`.
+pub(crate) fn watch(live: &Path, durable: &Path, ignores_sync: bool) {
+    let disk = SimulatedDisk {
         live: live.to_owned(),
         durable: durable.to_owned(),
         pending: Mutex::default(),
         synced: Mutex::default(),
-        lies,
+        ignores_sync,
     };
-    assert!(DISK.set(disk).is_ok(), "one disk a process");
+    assert!(DISK.set(disk).is_ok(), "a process has only one simulated disk");
 }
 
-impl Disk {
+impl SimulatedDisk {
     fn watched(&self, path: &Path) -> Option<PathBuf> {
         Some(self.durable.join(path.strip_prefix(&self.live).ok()?))
     }
 
-    fn note(&self, path: PathBuf, change: Change) {
-        self.pending.lock().expect("no panics").entry(path).or_default().push(change);
+    fn record(&self, path: PathBuf, change: FileChange) {
+        self.pending.lock().expect("lock is not poisoned").entry(path).or_default().push(change);
     }
 
     fn sync(&self, path: &Path) {
-        if self.lies {
+        if self.ignores_sync {
             return;
         }
         let Some(durable) = self.watched(path) else { return };
-        let mut pending = self.pending.lock().expect("no panics");
-        if self.synced.lock().expect("no panics").insert(path.to_owned()) && path.is_file() {
-            fs::create_dir_all(durable.parent().expect("below a folder")).expect("made");
+        let mut pending = self.pending.lock().expect("lock is not poisoned");
+        if self.synced.lock().expect("lock is not poisoned").insert(path.to_owned()) && path.is_file() {
+            fs::create_dir_all(durable.parent().expect("path has a parent")).expect("created");
             fs::copy(path, &durable).expect("copied");
         }
         if path.is_dir() {
             return;
         }
-        fs::create_dir_all(durable.parent().expect("below a folder")).expect("made");
+        fs::create_dir_all(durable.parent().expect("path has a parent")).expect("created");
         let file = OpenOptions::new().create(true).truncate(false).write(true).open(durable).expect("opens");
         for change in pending.remove(path).unwrap_or_default() {
             match change {
-                Change::Write(at, bytes) => file.write_all_at(&bytes, at).expect("written"),
-                Change::Length(length) => file.set_len(length).expect("cut"),
+                FileChange::Write(offset, bytes) => file.write_all_at(&bytes, offset).expect("written"),
+                FileChange::Length(length) => file.set_len(length).expect("truncated"),
             }
         }
     }
 }
 
 /// The disk and the path of a descriptor, when it is watched.
-fn watched(fd: c_int) -> Option<(&'static Disk, PathBuf)> {
+fn watched(fd: c_int) -> Option<(&'static SimulatedDisk, PathBuf)> {
     let disk = DISK.get()?;
     let link = format!("/proc/self/fd/{fd}\0");
     let mut path = vec![0_u8; 4096];
@@ -99,31 +99,31 @@ fn watched(fd: c_int) -> Option<(&'static Disk, PathBuf)> {
     path.starts_with(&disk.live).then_some((disk, path))
 }
 
-fn note_write(fd: c_int, at: u64, buffer: *const c_void, written: ssize_t) {
+fn record_write(fd: c_int, offset: u64, buffer: *const c_void, written: ssize_t) {
     let Some((disk, path)) = watched(fd) else { return };
     let Ok(written) = usize::try_from(written) else { return };
-    // SAFETY: the kernel has just read as many bytes from there.
+    // SAFETY: the kernel has just read `written` bytes from the buffer.
     let bytes = unsafe { std::slice::from_raw_parts(buffer.cast::<u8>(), written) };
-    disk.note(path, Change::Write(at, bytes.to_vec()));
+    disk.record(path, FileChange::Write(offset, bytes.to_vec()));
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn pwrite64(fd: c_int, buffer: *const c_void, length: size_t, at: off64_t) -> ssize_t {
-    // SAFETY: passed on as it came.
-    let written = unsafe { libc::syscall(SYS_pwrite64, fd, buffer, length, at) } as ssize_t;
-    note_write(fd, at as u64, buffer, written);
+extern "C" fn pwrite64(fd: c_int, buffer: *const c_void, length: size_t, offset: off64_t) -> ssize_t {
+    // SAFETY: the caller's arguments are forwarded unchanged.
+    let written = unsafe { libc::syscall(SYS_pwrite64, fd, buffer, length, offset) } as ssize_t;
+    record_write(fd, offset as u64, buffer, written);
     written
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t {
-    // SAFETY: passed on as it came; a descriptor that cannot seek gives an error.
-    let (at, written) = unsafe {
-        let at = if watched(fd).is_some() { libc::lseek64(fd, 0, libc::SEEK_CUR) } else { -1 };
-        (at, libc::syscall(SYS_write, fd, buffer, length) as ssize_t)
+    // SAFETY: the caller's arguments are forwarded unchanged; a descriptor that cannot seek gives an error.
+    let (offset, written) = unsafe {
+        let offset = if watched(fd).is_some() { libc::lseek64(fd, 0, libc::SEEK_CUR) } else { -1 };
+        (offset, libc::syscall(SYS_write, fd, buffer, length) as ssize_t)
     };
-    if let Ok(at) = u64::try_from(at) {
-        note_write(fd, at, buffer, written);
+    if let Ok(offset) = u64::try_from(offset) {
+        record_write(fd, offset, buffer, written);
     }
     written
 }
@@ -133,7 +133,7 @@ extern "C" fn ftruncate64(fd: c_int, length: off64_t) -> c_int {
     // SAFETY: takes no pointers.
     let outcome = unsafe { libc::syscall(SYS_ftruncate, fd, length) } as c_int;
     if let (0, Some((disk, path))) = (outcome, watched(fd)) {
-        disk.note(path, Change::Length(length as u64));
+        disk.record(path, FileChange::Length(length as u64));
     }
     outcome
 }
@@ -161,10 +161,10 @@ extern "C" fn fsync(fd: c_int) -> c_int {
 
 #[unsafe(no_mangle)]
 extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
-    // SAFETY: passed on as they came, both end in a NUL.
+    // SAFETY: the caller's paths are forwarded unchanged, and both end in a NUL.
     let outcome = unsafe { libc::syscall(SYS_rename, from, to) } as c_int;
     // SAFETY: as above.
-    let (from, to) = unsafe { (path_of(from), path_of(to)) };
+    let (from, to) = unsafe { (path_from_c_string(from), path_from_c_string(to)) };
     if let (0, Some(disk)) = (outcome, DISK.get())
         && let (Some(from), Some(to)) = (disk.watched(&from), disk.watched(&to))
         && from.exists()
@@ -176,20 +176,20 @@ extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
 
 #[unsafe(no_mangle)]
 extern "C" fn unlink(path: *const c_char) -> c_int {
-    // SAFETY: passed on as it came, it ends in a NUL.
+    // SAFETY: the caller's path is forwarded unchanged, and ends in a NUL.
     let outcome = unsafe { libc::syscall(SYS_unlink, path) } as c_int;
     // SAFETY: as above.
-    let path = unsafe { path_of(path) };
-    if let Some(gone) = DISK.get().and_then(|disk| disk.watched(&path)).filter(|gone| gone.exists()) {
-        fs::remove_file(gone).expect("removed");
+    let path = unsafe { path_from_c_string(path) };
+    if let Some(copy) = DISK.get().and_then(|disk| disk.watched(&path)).filter(|copy| copy.exists()) {
+        fs::remove_file(copy).expect("removed");
     }
     outcome
 }
 
 /// # Safety
 /// `path` ends in a NUL.
-unsafe fn path_of(path: *const c_char) -> PathBuf {
-    // SAFETY: as asked for.
+unsafe fn path_from_c_string(path: *const c_char) -> PathBuf {
+    // SAFETY: guaranteed by the caller.
     let path = unsafe { CStr::from_ptr(path) };
     PathBuf::from(std::ffi::OsStr::from_bytes(path.to_bytes()))
 }

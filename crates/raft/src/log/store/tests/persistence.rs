@@ -16,7 +16,7 @@ fn entry(term: u64, index: u64, bytes: usize) -> Entry {
 
 fn vote(term: u64) -> Vote {
     let wire = xebec_rpc::raft::v1::Vote { term, node_id: 4, committed: false };
-    vote_from_wire(Some(&wire)).expect("whole")
+    vote_from_wire(Some(&wire)).expect("valid")
 }
 
 fn open(dir: &Path) -> LogStore {
@@ -25,9 +25,9 @@ fn open(dir: &Path) -> LogStore {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn entries_beyond_the_cache_come_from_the_disk() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = open(dir.path());
-    // Three times what is kept in memory.
+    // Three times the size of the cache.
     for index in 0..240 {
         log.blocking_append([entry(1, index, 100_000)]).await.expect("appended");
     }
@@ -35,7 +35,7 @@ async fn entries_beyond_the_cache_come_from_the_disk() {
     let indices: Vec<u64> = all.iter().map(|entry| entry.log_id.index).collect();
     assert_eq!(indices, (0..240).collect::<Vec<_>>());
     assert_eq!(all[7], entry(1, 7, 100_000));
-    // One read for replication is bounded by bytes, from the disk as from memory.
+    // One read for replication is bounded by bytes, both from disk and from memory.
     for from in [0, 230] {
         let part = log.limited_get_log_entries(from, 240).await.expect("read");
         let bytes: usize = part.len() * 100_000;
@@ -45,8 +45,8 @@ async fn entries_beyond_the_cache_come_from_the_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_entry_larger_than_every_bound_is_still_read() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn entry_larger_than_every_bound_is_still_read() {
+    let dir = tempfile::tempdir().expect("temporary folder");
     let large = entry(1, 0, 10 << 20);
     for _ in 0..2 {
         let mut log = open(dir.path());
@@ -60,8 +60,8 @@ async fn an_entry_larger_than_every_bound_is_still_read() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restart_finds_vote_committed_purged_and_the_truncated_end() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn restart_restores_the_vote_and_all_positions() {
+    let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = open(dir.path());
     log.save_vote(&vote(2)).await.expect("saved");
     log.blocking_append((0..20).map(|index| entry(1, index, 60_000))).await.expect("appended");
@@ -76,7 +76,7 @@ async fn a_restart_finds_vote_committed_purged_and_the_truncated_end() {
     assert_eq!(log.durable_position().get(), durable_position);
     assert_eq!(log.read_vote().await.expect("read"), Some(vote(2)));
     assert_eq!(log.read_committed().await.expect("read"), Some(log_id(1, 9)));
-    let state = log.get_log_state().await.expect("known");
+    let state = log.get_log_state().await.expect("state is readable");
     assert_eq!((state.last_purged_log_id, state.last_log_id), (Some(log_id(1, 4)), Some(log_id(2, 15))));
     let entries = log.try_get_log_entries(..).await.expect("read");
     let expected = (5..15).map(|index| entry(1, index, 60_000)).chain([entry(2, 15, 70_000)]);
@@ -84,8 +84,8 @@ async fn a_restart_finds_vote_committed_purged_and_the_truncated_end() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn purged_entries_are_gone_at_once_and_leave_the_disk_later() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn purged_entries_are_hidden_at_once_and_deleted_later() {
+    let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = open(dir.path());
     log.save_vote(&vote(1)).await.expect("saved");
     for first in (0..1_000).step_by(100) {
@@ -100,13 +100,17 @@ async fn purged_entries_are_gone_at_once_and_leave_the_disk_later() {
     }
     drop(log);
     let db = crate::disk::database::open(dir.path()).expect("opens");
-    let tree = db.open_tree("log").expect("there");
-    assert_eq!(tree.range(b"e".as_slice()..b"f".as_slice()).count(), 120, "twenty writes swept the rest");
+    let tree = db.open_tree("log").expect("exists");
+    assert_eq!(
+        tree.range(b"e".as_slice()..b"f".as_slice()).count(),
+        120,
+        "later writes delete the purged entries"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_far_ahead_leaves_a_log_that_goes_on_behind_it() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn log_continues_after_a_snapshot_beyond_its_end() {
+    let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = open(dir.path());
     log.save_vote(&vote(3)).await.expect("saved");
     log.blocking_append((0..10).map(|index| entry(1, index, 10))).await.expect("appended");
@@ -114,7 +118,7 @@ async fn a_snapshot_far_ahead_leaves_a_log_that_goes_on_behind_it() {
     log.blocking_append([entry(3, 5_001, 10)]).await.expect("appended");
     drop(log);
     let mut log = open(dir.path());
-    let state = log.get_log_state().await.expect("known");
+    let state = log.get_log_state().await.expect("state is readable");
     assert_eq!(
         (state.last_purged_log_id, state.last_log_id),
         (Some(log_id(3, 5_000)), Some(log_id(3, 5_001)))

@@ -27,24 +27,24 @@ fn put_object(store: &StateStore, applied: &mut AppliedState, name: &str, value:
 }
 
 /// Rewrites the state record as a version that keeps no events does.
-fn without_events_floor(path: &Path) {
+fn remove_events_floor(path: &Path) {
     let db = database::open(path).expect("opens");
-    let tree = db.open_tree("state").expect("there");
-    let record = tree.get(STATE_RECORD_KEY).expect("read").expect("there");
-    let meta = StateRecord::decode(database::unseal(&record, &String::new).expect("whole")).expect("ours");
+    let tree = db.open_tree("state").expect("exists");
+    let record = tree.get(STATE_RECORD_KEY).expect("read").expect("exists");
+    let meta = StateRecord::decode(database::unseal(&record, &String::new).expect("valid")).expect("valid");
     let older = StateRecord { events_floor: None, ..meta };
     tree.insert(STATE_RECORD_KEY, database::seal(&older.encode_to_vec())).expect("inserted");
     db.flush().expect("flushed");
 }
 
-/// Everything is printed: objects, revisions, rings, floors and the hash.
+/// The debug output covers objects, revisions, rings, floors and the hash.
 fn assert_same(found: &State, expected: &State) {
     assert_eq!(format!("{found:?}"), format!("{expected:?}"));
 }
 
 #[test]
 fn restart_restores_the_events() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let (mut store, mut applied) = open(dir.path());
     for round in 0..4_u8 {
         for number in 0..20_u8 {
@@ -54,16 +54,16 @@ fn restart_restores_the_events() {
             }
         }
         drop(store);
-        let (next, again) = open(dir.path());
-        assert_same(&again.state, &applied.state);
-        (store, applied) = (next, again);
+        let (next, reloaded) = open(dir.path());
+        assert_same(&reloaded.state, &applied.state);
+        (store, applied) = (next, reloaded);
     }
-    assert_eq!(applied.state.events_after("pods", 0).expect("all kept").len(), 80);
+    assert_eq!(applied.state.events_after("pods", 0).expect("events are retained").len(), 80);
 }
 
 #[test]
 fn dropped_events_are_deleted_from_disk() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     for round in 0..100_u8 {
         put_object(&store, &mut applied, "big", vec![round; 200_000].into());
@@ -72,29 +72,29 @@ fn dropped_events_are_deleted_from_disk() {
         }
     }
     drop(store);
-    let kept = applied.state.events_after("pods", 95).expect("the last ones");
-    let ring = applied.state.ring_extents().next().expect("one").1;
+    let kept = applied.state.events_after("pods", 95).expect("events are retained");
+    let ring = applied.state.ring_extents().next().expect("one ring").1;
     {
         let db = database::open(dir.path()).expect("opens");
-        let tree = db.open_tree("state").expect("there");
+        let tree = db.open_tree("state").expect("exists");
         let events = database::join_chunks(tree.scan_prefix(b"e"), |_| String::new());
         assert_eq!(events.count() as u64, ring.events);
     }
-    let (_, again) = open(dir.path());
-    assert_eq!(again.state.events_after("pods", 95), Ok(kept));
-    assert_eq!(again.state.events_after("pods", 3), Err(Compacted { floor: ring.floor }));
+    let (_, reloaded) = open(dir.path());
+    assert_eq!(reloaded.state.events_after("pods", 95), Ok(kept));
+    assert_eq!(reloaded.state.events_after("pods", 3), Err(Compacted { floor: ring.floor }));
 }
 
 #[test]
-fn a_snapshot_brings_its_own_events() {
-    let dir = tempfile::tempdir().expect("a folder");
+fn snapshot_replaces_the_events() {
+    let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "old", "1".into());
     store.wait_written().expect("written");
-    let (other_dir, mut other) = (tempfile::tempdir().expect("a folder"), AppliedState::default());
-    let (error, _) = open(other_dir.path());
+    let (other_dir, mut other) = (tempfile::tempdir().expect("temporary folder"), AppliedState::default());
+    let (other_store, _) = open(other_dir.path());
     for name in ["new", "newer"] {
-        put_object(&error, &mut other, name, "2".into());
+        put_object(&other_store, &mut other, name, "2".into());
     }
     store.replace(other.clone());
     drop(store);
@@ -103,17 +103,21 @@ fn a_snapshot_brings_its_own_events() {
 
 #[test]
 fn stale_events_of_an_older_version_are_ignored() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "a", "1".into());
     drop(store);
-    // It writes the state record anew, without what it does not know.
-    without_events_floor(dir.path());
-    let (store, mut again) = open(dir.path());
-    assert_eq!(again.state.events_after("pods", 0), Err(Compacted { floor: 1 }), "as that version has it");
-    put_object(&store, &mut again, "b", "2".into());
+    // An older version rewrites the state record without the fields that it does not know.
+    remove_events_floor(dir.path());
+    let (store, mut reloaded) = open(dir.path());
+    assert_eq!(
+        reloaded.state.events_after("pods", 0),
+        Err(Compacted { floor: 1 }),
+        "stale events are ignored"
+    );
+    put_object(&store, &mut reloaded, "b", "2".into());
     drop(store);
     let (_, last) = open(dir.path());
-    assert_same(&last.state, &again.state);
-    assert_eq!(last.state.events_after("pods", 1).expect("its own").len(), 1);
+    assert_same(&last.state, &reloaded.state);
+    assert_eq!(last.state.events_after("pods", 1).expect("events are retained").len(), 1);
 }
