@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
@@ -105,9 +106,9 @@ impl RaftNode {
         let (barrier, barrier_task) = ReadBarrier::new(handle.clone());
         let stop = CancellationToken::new();
         let tasks = vec![
-            tokio::spawn(stop.clone().run_until_cancelled_owned(barrier_task).map_to_unit()),
+            tokio::spawn(stop.clone().run_until_cancelled_owned(barrier_task).map(drop)),
             tokio::spawn(
-                stop.clone().run_until_cancelled_owned(handle.clone().complete_joint_changes()).map_to_unit(),
+                stop.clone().run_until_cancelled_owned(handle.clone().complete_joint_changes()).map(drop),
             ),
             // Ends when Raft ends, after it has published that this master does not lead.
             tokio::spawn(leadership::publish_leadership(handle.raft.clone(), handle.peers.clone(), sender)),
@@ -346,16 +347,5 @@ impl RaftNode {
             Ok(Err(_)) => Err(ProposeError::Stopped("this master is shutting down".to_owned())),
             Err(_) => Err(ProposeError::NoLeader(format!("none was elected within {PROPOSE_TIMEOUT:?}"))),
         }
-    }
-}
-
-/// Discards the result of a task that may have been canceled.
-trait MapToUnit {
-    fn map_to_unit(self) -> impl Future<Output = ()> + Send;
-}
-
-impl<F: Future<Output = Option<()>> + Send> MapToUnit for F {
-    async fn map_to_unit(self) {
-        self.await;
     }
 }

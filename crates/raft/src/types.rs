@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use bytes::Bytes;
+use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::vote::RaftLeaderId;
-use openraft::{EntryPayload, RaftTypeConfig};
 use xebec_rpc::raft::v1;
 use xebec_state::Reply;
 
@@ -156,11 +156,6 @@ pub(crate) fn entry_bytes(entry: &Entry) -> usize {
         EntryPayload::Blank | EntryPayload::Membership(_) => 256,
     }
 }
-
-const _: fn() = || {
-    fn is_config<C: RaftTypeConfig>() {}
-    is_config::<TypeConfig>();
-};
 
 #[cfg(test)]
 mod tests {

@@ -60,17 +60,15 @@ impl State {
     }
 
     fn check_precondition(&self, precondition: &Precondition) -> Result<(), Option<u64>> {
-        let (key, holds): (_, fn(Option<u64>, u64) -> bool) = match precondition {
-            Precondition::Absent(key) => (key, |found, _| found.is_none()),
-            Precondition::Exists(key) => (key, |found, _| found.is_some()),
-            Precondition::AtRevision(key, _) => (key, |found, expected| found == Some(expected)),
-        };
-        let expected = match precondition {
-            Precondition::AtRevision(_, revision) => *revision,
-            Precondition::Absent(_) | Precondition::Exists(_) => 0,
-        };
+        let (Precondition::Absent(key) | Precondition::Exists(key) | Precondition::AtRevision(key, _)) =
+            precondition;
         let found = self.get(key).map(|entry| entry.revision);
-        if holds(found, expected) { Ok(()) } else { Err(found) }
+        let holds = match precondition {
+            Precondition::Absent(_) => found.is_none(),
+            Precondition::Exists(_) => found.is_some(),
+            Precondition::AtRevision(_, expected) => found == Some(*expected),
+        };
+        if holds { Ok(()) } else { Err(found) }
     }
 
     fn apply_operation(&mut self, operation: &Operation, id: Option<ProposalId>) -> u64 {

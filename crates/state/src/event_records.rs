@@ -121,7 +121,7 @@ impl State {
                 name: record.name.into(),
             };
             let name = (key.namespace.clone(), key.name.clone());
-            let kind = event_kind(record.kind)?;
+            let kind = decode_event_kind(record.kind)?;
             let value = if kind == EventKind::Deleted {
                 record.previous.clone()
             } else {
@@ -160,7 +160,7 @@ fn encode_event(event: Event) -> Bytes {
     record.encode_to_vec().into()
 }
 
-fn event_kind(number: u32) -> Result<EventKind, SnapshotError> {
+pub(crate) fn decode_event_kind(number: u32) -> Result<EventKind, SnapshotError> {
     let kinds = [EventKind::Added, EventKind::Modified, EventKind::Deleted];
     let kind = kinds.into_iter().find(|kind| *kind as u32 == number);
     kind.ok_or(SnapshotError::Malformed("unknown event kind"))
@@ -171,8 +171,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::tests::{replica, transactions};
-    use crate::{Compacted, Operation, StateBuilder, Transaction, encode_object};
+    use crate::tests::{put, replica, transactions};
+    use crate::{Compacted, StateBuilder, encode_object};
 
     /// The state as it is loaded from disk, before its events are added.
     fn reloaded(state: &State) -> State {
@@ -189,11 +189,6 @@ mod tests {
             StoredRing { resource: resource.clone(), extent, records }
         };
         state.ring_extents().map(ring).collect()
-    }
-
-    fn put(state: &mut State, name: &str, value: Bytes) {
-        let operations = vec![Operation::Put(Key::new("pods", "default", name), value)];
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
     }
 
     proptest! {

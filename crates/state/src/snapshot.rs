@@ -128,8 +128,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::{SnapshotError, SnapshotReader, StateBuilder, encode_object};
-    use crate::tests::{replica, transactions};
-    use crate::{Compacted, Key, Operation, State, Transaction};
+    use crate::tests::{put, replica, transactions};
+    use crate::{Compacted, Key, State};
 
     fn encode_snapshot(state: &State) -> Vec<u8> {
         state.clone().into_snapshot(1 << 20).flatten().collect()
@@ -141,11 +141,6 @@ mod tests {
             reader.add(chunk)?;
         }
         reader.finish()
-    }
-
-    fn put(state: &mut State, name: &str, value: Bytes) {
-        let operations = vec![Operation::Put(Key::new("pods", "default", name), value)];
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
     }
 
     proptest! {

@@ -67,6 +67,12 @@ pub(crate) fn replica(history: &[(Transaction, u64)]) -> State {
     state
 }
 
+/// Creates or replaces a pod.
+pub(crate) fn put(state: &mut State, name: &str, value: Bytes) {
+    let operations = vec![Operation::Put(Key::new("pods", "default", name), value)];
+    state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+}
+
 /// A model of `apply` on a plain map.
 #[derive(Default)]
 struct ReferenceModel {

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
-use xebec_apiserver::clock::SystemClock;
+use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::testing::{MemoryStore, ProposalFault};
 use xebec_apiserver::{ApiServer, DeleteOptions, RequestContext, Settings, Target, system_objects};
 use xebec_controllers::{Action, ClusterSettings, ClusterView, Controller, ObjectKey, Plan};
@@ -50,7 +50,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         api: api.clone(),
         settings: ClusterSettings { ca_pem: "ca".to_owned(), ..ClusterSettings::default() },
         clock: Arc::new(SystemClock),
-        last_seen: Arc::new(|_| Some(SystemNow::now())),
+        last_seen: Arc::new(|_| Some(SystemClock.now())),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
         node_returned: Arc::new(Notify::new()),
     })
@@ -131,15 +131,6 @@ impl TestCluster {
 
 fn config_map(namespace: &str, name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": namespace, "name": name}})
-}
-
-struct SystemNow;
-
-impl SystemNow {
-    fn now() -> jiff::Timestamp {
-        use xebec_apiserver::clock::Clock as _;
-        SystemClock.now()
-    }
 }
 
 fn deployment(name: &str, replicas: u32) -> Value {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
 use xebec_api::error::{ApiError, Reason};
+use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
 use xebec_raft::{MemberStatus, ProposeError};
 use xebec_rpc::error::to_status;
@@ -14,11 +15,24 @@ use xebec_rpc::v1;
 use crate::bootstrap::FEATURE_LEVEL;
 use crate::master::MasterContext;
 use crate::pki::CertificatePurpose;
-use crate::services::require_administrator;
 use crate::tokens::TokenUse;
 
 /// Implements the `Cluster` service.
 pub(crate) struct ClusterService(pub Arc<MasterContext>);
+
+impl ClusterService {
+    /// Authenticates a request, and refuses everyone except the cluster's administrators.
+    fn authorize_admin<T>(&self, request: &Request<T>, action: &str) -> Result<RequestContext, Status> {
+        let context = authenticate(&self.0.api, request).map_err(|error| to_status(&error))?;
+        if context.user.groups.iter().any(|group| group == "system:masters") {
+            return Ok(context);
+        }
+        let message =
+            format!("User {:?} may not {action}: only members of system:masters may", context.user.name);
+        tracing::warn!("refused: {message}");
+        Err(to_status(&ApiError::new(Reason::Forbidden, message)))
+    }
+}
 
 #[tonic::async_trait]
 impl v1::cluster_server::Cluster for ClusterService {
@@ -62,8 +76,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::PromoteMasterRequest>,
     ) -> Result<Response<v1::PromoteMasterResponse>, Status> {
-        let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        require_administrator(&context, "promote masters").map_err(|error| to_status(&error))?;
+        self.authorize_admin(&request, "promote masters")?;
         let id = request.into_inner().raft_id;
         self.0.node.promote(id).await.map_err(|error| to_status(&api_error(error)))?;
         Ok(Response::new(v1::PromoteMasterResponse {}))
@@ -73,8 +86,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::RemoveMasterRequest>,
     ) -> Result<Response<v1::RemoveMasterResponse>, Status> {
-        let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        require_administrator(&context, "remove masters").map_err(|error| to_status(&error))?;
+        let context = self.authorize_admin(&request, "remove masters")?;
         let name = request.into_inner().name;
         self.0.remove_master(&name).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, name, "removed a master");
@@ -85,8 +97,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::TransferLeadershipRequest>,
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
-        let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        require_administrator(&context, "transfer leadership").map_err(|error| to_status(&error))?;
+        self.authorize_admin(&request, "transfer leadership")?;
         let to = request.into_inner().to;
         let id = if to.is_empty() {
             None
@@ -102,8 +113,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::CreateTokenRequest>,
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
-        let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        require_administrator(&context, "create join tokens").map_err(|error| to_status(&error))?;
+        let context = self.authorize_admin(&request, "create join tokens")?;
         let created = self.0.create_token(&context.user.name, &request.into_inner()).await;
         created.map(Response::new).map_err(|error| to_status(&error))
     }
@@ -112,8 +122,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::ListTokensRequest>,
     ) -> Result<Response<v1::ListTokensResponse>, Status> {
-        let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        require_administrator(&context, "list join tokens").map_err(|error| to_status(&error))?;
+        self.authorize_admin(&request, "list join tokens")?;
         let tokens = self.0.list_tokens().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListTokensResponse { tokens }))
     }
@@ -122,8 +131,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::DeleteTokenRequest>,
     ) -> Result<Response<v1::DeleteTokenResponse>, Status> {
-        let context = authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
-        require_administrator(&context, "delete join tokens").map_err(|error| to_status(&error))?;
+        let context = self.authorize_admin(&request, "delete join tokens")?;
         let id = request.into_inner().id;
         self.0.delete_token(&id).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, id, "deleted a join token");

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
-use crate::disk::database::DatabaseError;
+use crate::disk::database::{DatabaseError, is_locked};
 
 /// The free space that a start needs, in bytes: one segment for each database, plus the first
 /// writes.
@@ -58,7 +58,7 @@ impl DataDirError {
     /// Converts an error of the operating system. Returns `None` for other errors.
     #[must_use]
     pub fn from_error(path: &Path, error: &io::Error) -> Option<Self> {
-        if error.to_string().starts_with("could not acquire lock") {
+        if is_locked(error) {
             return Some(Self::Locked { path: path.to_owned() });
         }
         let code = os_error_code(error)?;

@@ -118,7 +118,7 @@ pub(crate) fn open(path: &Path) -> Result<sled::Db, DatabaseError> {
 }
 
 /// sled reports a lock only in the message. The error's kind is `Other`.
-fn is_locked(error: &std::io::Error) -> bool {
+pub(super) fn is_locked(error: &std::io::Error) -> bool {
     error.to_string().starts_with("could not acquire lock")
 }
 

@@ -81,6 +81,15 @@ async fn bind() -> TcpListener {
     TcpListener::bind("127.0.0.1:0").await.expect("a port")
 }
 
+/// Starts a cluster with one member, and waits until it leads.
+async fn start_single(dir: &Path, id: u64) -> TestMember {
+    let single = TestMember::start(dir, id, bind().await, false).await.expect("starts");
+    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
+    wait_for_leader(std::slice::from_ref(&single)).await;
+    single
+}
+
+/// Starts a cluster with three voters.
 async fn start_three(dir: &TempDir) -> Vec<TestMember> {
     let mut members = Vec::new();
     for id in 1..=3 {
@@ -95,6 +104,7 @@ async fn start_three(dir: &TempDir) -> Vec<TestMember> {
     members
 }
 
+/// Waits for a leader, and returns its index in `members`.
 async fn wait_for_leader(members: &[TestMember]) -> usize {
     let is_leader = |member: &TestMember| member.node.leadership().borrow().leading.is_some();
     eventually("a leader is elected", || members.iter().any(is_leader)).await;

@@ -8,7 +8,8 @@ use prost::Message;
 
 use super::wire::{self, Record};
 use super::{FORMAT, FRAME_HEADER_BYTES, MAGIC, MAX_FRAME_BYTES, SnapshotError};
-use crate::event_ring::{Event, EventKind, EventRing};
+use crate::event_records::decode_event_kind;
+use crate::event_ring::{Event, EventRing};
 use crate::{Entry, Key, ProposalId, State};
 
 /// Decodes a snapshot from chunks of any size.
@@ -115,12 +116,7 @@ impl SnapshotReader {
         let resource = self.ring.clone().ok_or(SnapshotError::Malformed("an event without a ring"))?;
         let ring =
             self.state.rings.get_mut(&resource).ok_or(SnapshotError::Malformed("an event without a ring"))?;
-        let kind = match event.kind {
-            0 => EventKind::Added,
-            1 => EventKind::Modified,
-            2 => EventKind::Deleted,
-            _ => return Err(SnapshotError::Malformed("unknown event kind")),
-        };
+        let kind = decode_event_kind(event.kind)?;
         let key = Key { resource, namespace: event.namespace.into(), name: event.name.into() };
         let known = self.received.get(&key);
         let unknown = SnapshotError::Malformed("an event shares a value that was not sent");

@@ -37,9 +37,7 @@ async fn lost_or_damaged_log_error_says_how_to_rejoin() {
     assert!(lost.contains("has an identity but no log"), "{lost}");
     assert!(lost.contains("xctl token create --master"), "{lost}");
 
-    let intact = TestMember::start(dir.path(), 2, bind().await, false).await.expect("starts");
-    intact.node.bootstrap(intact.member.clone()).await.expect("cluster is bootstrapped");
-    wait_for_leader(std::slice::from_ref(&intact)).await;
+    let intact = start_single(dir.path(), 2).await;
     intact.stop().await;
     let log = dir.path().join("m2/log/db");
     let length = std::fs::metadata(&log).expect("exists").len();
@@ -172,9 +170,7 @@ async fn writes_continue_during_a_leader_change() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopped_master_reports_the_reason() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
-    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
-    wait_for_leader(std::slice::from_ref(&single)).await;
+    let single = start_single(dir.path(), 1).await;
     let mut leadership = single.node.leadership();
     single.node.stop().await;
     let why = tokio::time::timeout(TIMEOUT, single.node.stopped()).await.expect("ends");

@@ -51,9 +51,7 @@ impl Drop for SmallDisk {
 
 /// Writes a few objects to a data folder, then stops its master.
 async fn populate(dir: &Path) {
-    let single = TestMember::start(dir, 1, bind().await, false).await.expect("starts");
-    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
-    wait_for_leader(std::slice::from_ref(&single)).await;
+    let single = start_single(dir, 1).await;
     for name in NAMES {
         single.node.propose(&create(name, 100_000)).await.expect("accepted");
     }

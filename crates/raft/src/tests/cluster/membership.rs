@@ -85,9 +85,7 @@ async fn any_member_can_transfer_leadership() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_bootstrap_and_removal_of_the_last_voter_are_refused() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
-    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
-    wait_for_leader(std::slice::from_ref(&single)).await;
+    let single = start_single(dir.path(), 1).await;
     let again = single.node.bootstrap(single.member.clone()).await.expect_err("refused").to_string();
     assert!(again.starts_with("cannot bootstrap a cluster: "), "{again}");
     let last = single.node.remove(1).await.expect_err("refused").to_string();
@@ -103,9 +101,7 @@ async fn second_bootstrap_and_removal_of_the_last_voter_are_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unreachable_learner_gets_no_vote() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
-    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
-    wait_for_leader(std::slice::from_ref(&single)).await;
+    let single = start_single(dir.path(), 1).await;
     // Nothing listens on the first port of loopback.
     let silent = Member {
         name: "m2".to_owned(),

@@ -75,9 +75,7 @@ async fn offline_member_catches_up_from_a_snapshot() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restart_restores_the_state() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
-    single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
-    wait_for_leader(std::slice::from_ref(&single)).await;
+    let single = start_single(dir.path(), 1).await;
     for i in 0..20 {
         single.node.propose(&create(&format!("w-{i}"), 100_000)).await.expect("accepted");
     }
