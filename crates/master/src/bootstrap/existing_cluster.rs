@@ -65,8 +65,12 @@ mod tests {
 
     #[tokio::test]
     async fn first_start_finds_no_existing_cluster() {
-        // Nothing listens on the first port of loopback.
-        let first = config("join = [\"127.0.0.1:1\", \"127.0.0.2:1\"]\nadmin_kubeconfig = \"/nowhere/k\"");
+        // A socket that is bound but does not listen refuses connections.
+        let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
+        closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+        let address = closed.local_addr().expect("bound");
+        let first =
+            config(&format!("join = [\"127.0.0.1:1\", \"{address}\"]\nadmin_kubeconfig = \"/nowhere/k\""));
         assert_eq!(find_existing_cluster(&first, false).await, None);
     }
 

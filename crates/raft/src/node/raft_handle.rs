@@ -350,9 +350,10 @@ mod tests {
 
     #[tokio::test]
     async fn refused_connection_is_retryable() {
-        let unused = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = unused.local_addr().expect("bound");
-        drop(unused);
+        // A socket that is bound but does not listen refuses connections.
+        let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
+        closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+        let address = closed.local_addr().expect("bound");
         let peers = PeerNetwork::new("test", 1, None);
         let member = Member { peer_address: address.to_string(), ..Member::default() };
         let mut client =

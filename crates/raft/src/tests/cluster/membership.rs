@@ -102,12 +102,12 @@ async fn second_bootstrap_and_removal_of_the_last_voter_are_refused() {
 async fn unreachable_learner_gets_no_vote() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let single = start_single(dir.path(), 1).await;
-    // Nothing listens on the first port of loopback.
-    let silent = Member {
-        name: "m2".to_owned(),
-        client_address: String::new(),
-        peer_address: "127.0.0.1:1".to_owned(),
-    };
+    // A socket that is bound but does not listen refuses connections.
+    let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
+    closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let address = closed.local_addr().expect("bound");
+    let silent =
+        Member { name: "m2".to_owned(), client_address: String::new(), peer_address: address.to_string() };
     single.node.add_learner(2, silent).await.expect("learner is added");
     let refused = single.node.promote(2).await.expect_err("refused");
     assert_eq!(
