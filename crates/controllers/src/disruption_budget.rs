@@ -72,7 +72,7 @@ mod tests {
 
     use super::*;
     use crate::replica_set::ReplicaSet;
-    use crate::test_cluster::TestCluster;
+    use crate::tests::TestCluster;
 
     #[test]
     fn status_follows_pods_and_their_owners() {

@@ -38,7 +38,7 @@ mod service_accounts;
 mod system_components;
 mod taint_eviction;
 #[cfg(test)]
-mod test_cluster;
+mod tests;
 mod view;
 
 pub use controller::{Controller, ObjectKey};

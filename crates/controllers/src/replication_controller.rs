@@ -45,7 +45,7 @@ impl Controller for ReplicationController {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_cluster::TestCluster;
+    use crate::tests::TestCluster;
     use expect_test::expect;
     use serde_json::json;
 

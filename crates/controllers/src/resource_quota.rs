@@ -52,7 +52,7 @@ mod tests {
 
     use super::*;
     use crate::resources::PODS;
-    use crate::test_cluster::TestCluster;
+    use crate::tests::TestCluster;
 
     #[test]
     fn status_follows_the_usage() {

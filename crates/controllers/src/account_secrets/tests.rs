@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::json;
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn secret(cluster: &mut TestCluster, name: &str, account: &str) {
     cluster.put(json!({"apiVersion": "v1", "kind": "Secret", "type": ACCOUNT_TOKEN_SECRET,

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn set(image: &str) -> Value {
     json!({

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::replica_set::ReplicaSet;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 const BOTH: [&dyn Controller; 2] = [&Deployment, &ReplicaSet];
 

@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn service(target: Value) -> Value {
     json!({

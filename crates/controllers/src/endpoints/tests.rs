@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn pod(name: &str, port: u16) -> Value {
     json!({

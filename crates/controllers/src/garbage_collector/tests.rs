@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn owned_by(owners: &[&Object]) -> Value {
     owners.iter().map(|owner| crate::owner::controller_reference(owner)).collect()

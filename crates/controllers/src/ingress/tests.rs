@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn cluster() -> TestCluster {
     let mut cluster = TestCluster::new();

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::resources::PODS;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn cluster() -> TestCluster {
     let mut cluster = TestCluster::new();

@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::json;
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn node(cluster: &TestCluster) -> String {
     let node = cluster.get(NODES, "", "n1").expect("it exists");

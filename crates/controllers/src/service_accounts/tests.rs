@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 #[test]
 fn namespace_gets_service_account_and_root_ca() {

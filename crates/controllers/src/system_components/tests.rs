@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::*;
 use crate::resources::{NODES, PODS};
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 #[test]
 fn new_cluster_gets_its_components_once() {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::node_lifecycle::NodeLifecycle;
-use crate::test_cluster::TestCluster;
+use crate::tests::TestCluster;
 
 fn pod(cluster: &mut TestCluster, name: &str, node: &str, owner: &str, tolerations: Value) {
     let owner =

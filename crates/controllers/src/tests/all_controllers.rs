@@ -4,9 +4,9 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::*;
-use crate::all;
-use crate::resources::{DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, NAMESPACES, NODES, SERVICES};
+use super::TestCluster;
+use crate::resources::{DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, NAMESPACES, NODES, PODS, SERVICES};
+use crate::{ClusterView, Controller, all};
 
 fn cluster() -> TestCluster {
     let mut cluster = TestCluster::new();

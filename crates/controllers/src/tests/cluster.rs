@@ -25,7 +25,7 @@ type ObjectId = (String, String, String);
 
 /// A simulated cluster.
 pub(crate) struct TestCluster {
-    pub(super) objects: BTreeMap<ObjectId, Object>,
+    pub(crate) objects: BTreeMap<ObjectId, Object>,
     revision: u64,
     pub(crate) now: Timestamp,
     pub(crate) leading_since: Timestamp,
@@ -34,7 +34,7 @@ pub(crate) struct TestCluster {
     pub(crate) masters: Vec<String>,
     /// If set, creates fail with this message.
     pub(crate) create_error: Option<String>,
-    pub(super) rejections: BTreeMap<ObjectKey, String>,
+    rejections: BTreeMap<ObjectKey, String>,
     /// Every write and event since the last call of `take_log`, one line each.
     log: Vec<String>,
     /// Resources that were listed across all namespaces since a test last cleared this.
@@ -222,13 +222,13 @@ impl TestCluster {
 }
 
 /// A pod's name without its generated suffix.
-pub(super) fn generate_name_or_name(object: &Object) -> &str {
+fn generate_name_or_name(object: &Object) -> &str {
     let generated = object.text(&["metadata", "generateName"]);
     if generated.is_empty() { object.name() } else { generated }
 }
 
 /// The storage name of an object's kind.
-pub(super) fn resource_of(object: &Object) -> String {
+fn resource_of(object: &Object) -> String {
     resource_table::by_kind(object.api_version(), object.kind()).expect("a known kind").storage_name()
 }
 
@@ -322,6 +322,3 @@ impl ClusterView for TestCluster {
         self.masters.clone()
     }
 }
-
-#[cfg(test)]
-mod tests;
