@@ -10,11 +10,11 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, secret};
 use crate::namespace::is_namespace_terminating;
 use crate::plan::{Action, Plan};
 use crate::resources::{SECRETS, SERVICE_ACCOUNTS};
@@ -69,7 +69,7 @@ impl Controller for AccountSecrets {
 }
 
 fn is_token_secret(secret: &Object) -> bool {
-    secret.text(&["type"]) == ACCOUNT_TOKEN_SECRET
+    secret::TYPE.get(secret) == ACCOUNT_TOKEN_SECRET
 }
 
 /// The ServiceAccount that a Secret names. If the Secret has a uid annotation, the account must
@@ -82,19 +82,19 @@ fn named_account(view: &dyn ClusterView, secret: &Object) -> Option<Object> {
 }
 
 fn fill_in_token_data(view: &dyn ClusterView, secret: &Object, account: &Object, plan: &mut Plan) {
-    if secret.get(&["immutable"]) == Some(&Value::Bool(true)) {
+    if secret::IMMUTABLE.get(secret) {
         return;
     }
     let mut new = secret.clone();
-    new.set(&["metadata", "annotations", ACCOUNT_UID], account.uid());
+    object::ANNOTATIONS.insert(&mut new, ACCOUNT_UID, account.uid());
     let pem = view.settings().ca_pem.as_str();
     if !pem.is_empty() {
-        new.set(&["data", "ca.crt"], STANDARD.encode(pem));
+        secret::DATA.insert(&mut new, "ca.crt", STANDARD.encode(pem));
     }
-    if secret.text(&["data", "namespace"]).is_empty() {
-        new.set(&["data", "namespace"], STANDARD.encode(secret.namespace()));
+    if secret::DATA.get(secret, "namespace").is_empty() {
+        secret::DATA.insert(&mut new, "namespace", STANDARD.encode(secret.namespace()));
     }
-    if secret.text(&["data", "token"]).is_empty() {
+    if secret::DATA.get(secret, "token").is_empty() {
         // Written even without other changes: the API server adds the token on this write.
         plan.actions.push(Action::Update(new));
     } else {
@@ -103,7 +103,7 @@ fn fill_in_token_data(view: &dyn ClusterView, secret: &Object, account: &Object,
 }
 
 fn delete_without_account(secret: &Object, now: Timestamp, plan: &mut Plan) {
-    let created = secret.text(&["metadata", "creationTimestamp"]).parse().unwrap_or(now);
+    let created = object::CREATION_TIMESTAMP.get(secret).unwrap_or(now);
     let age = Duration::try_from(now.duration_since(created)).unwrap_or_default();
     let had_account = secret.annotation(ACCOUNT_UID).is_some_and(|uid| !uid.is_empty());
     if !had_account && age < ACCOUNT_WAIT {

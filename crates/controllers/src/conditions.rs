@@ -1,19 +1,24 @@
 //! Access to `status.conditions`. A controller changes only the conditions that it owns.
 
 use jiff::Timestamp;
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
 pub(crate) use xebec_api::pod::condition as find;
-pub(crate) use xebec_api::time::rfc3339;
+
+use crate::fields::condition;
 
 /// The status of a condition: `True`, `False` or `Unknown`.
 pub(crate) fn status<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
-    find(object, kind)?.get("status")?.as_str()
+    condition::STATUS.find(find(object, kind)?)
 }
 
-/// One text field of a condition. Empty if there is no such condition.
-pub(crate) fn text<'a>(object: &'a Object, kind: &str, field: &str) -> &'a str {
-    find(object, kind).and_then(|condition| condition.get(field)?.as_str()).unwrap_or_default()
+/// The reason of a condition. Empty if there is no such condition.
+pub(crate) fn reason<'a>(object: &'a Object, kind: &str) -> &'a str {
+    find(object, kind).map_or("", |entry| condition::REASON.get(entry))
+}
+
+/// When the status of a condition last changed.
+pub(crate) fn transition_time(object: &Object, kind: &str) -> Option<Timestamp> {
+    condition::LAST_TRANSITION_TIME.get(find(object, kind)?)
 }
 
 /// A condition to write.
@@ -26,21 +31,16 @@ pub(crate) struct Condition<'a> {
 
 /// Removes a condition, if it exists.
 pub(crate) fn remove(object: &mut Object, kind: &str) {
-    let Some(list) = object.get(&["status", "conditions"]).and_then(Value::as_array) else { return };
-    let mut list = list.clone();
-    list.retain(|entry| entry.get("type").and_then(Value::as_str) != Some(kind));
-    if list.is_empty() {
-        object.remove(&["status", "conditions"]);
-    } else {
-        object.set(&["status", "conditions"], list);
-    }
+    let mut list = condition::LIST.get(object).to_vec();
+    list.retain(|entry| condition::TYPE.get(entry) != kind);
+    condition::LIST.set_or_omit(object, list);
 }
 
 /// Sets a condition unless its status and reason are already as given. The transition time changes
 /// only with the status.
 pub(crate) fn set(object: &mut Object, condition: &Condition<'_>, now: Timestamp) {
     let same = status(object, condition.kind) == Some(condition.status)
-        && text(object, condition.kind, "reason") == condition.reason;
+        && reason(object, condition.kind) == condition.reason;
     if !same {
         replace(object, condition, now);
     }
@@ -49,29 +49,21 @@ pub(crate) fn set(object: &mut Object, condition: &Condition<'_>, now: Timestamp
 /// Sets a condition and updates its `lastUpdateTime`.
 pub(crate) fn replace(object: &mut Object, condition: &Condition<'_>, now: Timestamp) {
     let unchanged = status(object, condition.kind) == Some(condition.status);
-    let mut entry: Map<String, Value> =
-        find(object, condition.kind).and_then(Value::as_object).cloned().unwrap_or_default();
-    let has_update_time = entry.contains_key("lastUpdateTime");
-    for (key, value) in [
-        ("type", condition.kind),
-        ("status", condition.status),
-        ("reason", condition.reason),
-        ("message", &condition.message),
-    ] {
-        entry.insert(key.to_owned(), value.into());
+    let mut entry = find(object, condition.kind).cloned().unwrap_or_default();
+    condition::TYPE.set(&mut entry, condition.kind);
+    condition::STATUS.set(&mut entry, condition.status);
+    condition::REASON.set(&mut entry, condition.reason);
+    condition::MESSAGE.set(&mut entry, &condition.message);
+    if !unchanged || condition::LAST_TRANSITION_TIME.get(&entry).is_none() {
+        condition::LAST_TRANSITION_TIME.set(&mut entry, now);
     }
-    if !unchanged || !entry.contains_key("lastTransitionTime") {
-        entry.insert("lastTransitionTime".to_owned(), rfc3339(now).into());
+    if condition::LAST_UPDATE_TIME.get(&entry).is_some() || object.kind() == "Deployment" {
+        condition::LAST_UPDATE_TIME.set(&mut entry, now);
     }
-    if has_update_time || object.kind() == "Deployment" {
-        entry.insert("lastUpdateTime".to_owned(), rfc3339(now).into());
+    let mut list = condition::LIST.get(object).to_vec();
+    match list.iter_mut().find(|stored| condition::TYPE.get(stored) == condition.kind) {
+        Some(stored) => *stored = entry,
+        None => list.push(entry),
     }
-    let mut list =
-        object.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
-    let of_kind = |entry: &Value| entry.get("type").and_then(Value::as_str) == Some(condition.kind);
-    match list.iter_mut().find(|entry| of_kind(entry)) {
-        Some(slot) => *slot = Value::Object(entry),
-        None => list.push(Value::Object(entry)),
-    }
-    object.set(&["status", "conditions"], list);
+    condition::LIST.set(object, list);
 }

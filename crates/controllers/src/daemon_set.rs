@@ -16,13 +16,14 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{daemon_set, object, pod, workload};
 use crate::namespace::is_namespace_terminating;
 use crate::owner::{candidates, claim};
 use crate::plan::Plan;
 use crate::replica_set::owner_keys;
 use crate::resources::{CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS};
 use crate::view::ClusterView;
-use crate::{counts, pods};
+use crate::{pods, workloads};
 
 use placement::Placement;
 
@@ -87,11 +88,11 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
         let Some(node) = placement::target_node(&pod) else { continue };
         match nodes_by_name.get_mut(&node) {
             Some(node_pods) => node_pods.pods.push(pod),
-            None if pod.text(&["spec", "nodeName"]).is_empty() => pods_of_deleted_nodes.push(pod),
+            None if pod::NODE_NAME.get(&pod).is_empty() => pods_of_deleted_nodes.push(pod),
             None => {}
         }
     }
-    let created = |pod: &Object| pod.text(&["metadata", "creationTimestamp"]).to_owned();
+    let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
     nodes_by_name.values_mut().for_each(|node_pods| node_pods.pods.sort_by_key(created));
     let mut new = set.clone();
     if set.is_terminating() {
@@ -145,8 +146,7 @@ struct RolloutContext<'a> {
 
 impl<'a> RolloutContext<'a> {
     fn new(set: &'a Object, hash: String, now: Timestamp) -> Self {
-        let seconds = counts::number(set, &["spec", "minReadySeconds"]).unwrap_or_default();
-        Self { set, hash, min_ready: Duration::from_secs(u64::try_from(seconds).unwrap_or_default()), now }
+        Self { set, hash, min_ready: workloads::min_ready(set), now }
     }
 
     fn is_current(&self, pod: &Object) -> bool {
@@ -184,7 +184,7 @@ fn create_pods(
 fn delete_surplus_pods(rollout: &RolloutContext<'_>, node: &str, node_pods: &mut NodePods, plan: &mut Plan) {
     let (set, now) = (rollout.set, rollout.now);
     for failed in node_pods.pods.iter().filter(|pod| pods::is_terminal(pod) && !pod.is_terminating()) {
-        let created: Timestamp = failed.text(&["metadata", "creationTimestamp"]).parse().unwrap_or(now);
+        let created = object::CREATION_TIMESTAMP.get(failed).unwrap_or(now);
         let age = Duration::try_from(now.duration_since(created)).unwrap_or_default();
         if age < FAILED_POD_DELAY {
             plan.requeue(FAILED_POD_DELAY.saturating_sub(age));
@@ -247,18 +247,14 @@ fn update_status(
         available += i64::from(wait.is_some_and(|wait| wait.is_zero()));
         wait.filter(|wait| !wait.is_zero()).into_iter().for_each(|wait| plan.requeue(wait));
     }
-    for (field, count) in [
-        ("currentNumberScheduled", current),
-        ("numberMisscheduled", misplaced),
-        ("desiredNumberScheduled", desired),
-        ("numberReady", ready),
-    ] {
-        new.set(&["status", field], count);
-    }
-    counts::set_status(&mut new, "observedGeneration", set.generation());
-    counts::set_status(&mut new, "updatedNumberScheduled", updated);
-    counts::set_status(&mut new, "numberAvailable", available);
-    counts::set_status(&mut new, "numberUnavailable", desired - available);
+    daemon_set::CURRENT_NUMBER_SCHEDULED.set(&mut new, current);
+    daemon_set::NUMBER_MISSCHEDULED.set(&mut new, misplaced);
+    daemon_set::DESIRED_NUMBER_SCHEDULED.set(&mut new, desired);
+    daemon_set::NUMBER_READY.set(&mut new, ready);
+    workload::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
+    daemon_set::UPDATED_NUMBER_SCHEDULED.set_or_omit(&mut new, updated);
+    daemon_set::NUMBER_AVAILABLE.set_or_omit(&mut new, available);
+    daemon_set::NUMBER_UNAVAILABLE.set_or_omit(&mut new, desired - available);
     plan.update_status(set, new);
 }
 

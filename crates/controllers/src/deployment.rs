@@ -21,12 +21,13 @@ use xebec_api::object::Object;
 use xebec_api::well_known;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::counts;
+use crate::fields::{deployment, object};
 use crate::owner::{candidates, claim, controller_named};
 use crate::plan::Plan;
 use crate::replica_set::owner_keys;
 use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
 use crate::view::ClusterView;
+use crate::workloads;
 
 use replica_sets::ReplicaSets;
 
@@ -72,11 +73,11 @@ fn owner_with_recreate(view: &dyn ClusterView, pod: &Object) -> Option<ObjectKey
 }
 
 fn uses_recreate(deployment: &Object) -> bool {
-    deployment.text(&["spec", "strategy", "type"]) == "Recreate"
+    deployment::STRATEGY_TYPE.get(deployment) == "Recreate"
 }
 
 fn is_paused(deployment: &Object) -> bool {
-    deployment.get(&["spec", "paused"]) == Some(&true.into())
+    deployment::PAUSED.get(deployment)
 }
 
 /// The replica limits of a rollout.
@@ -90,16 +91,13 @@ impl RolloutBounds {
     /// A percentage is rounded up for `maxSurge` and down for `maxUnavailable`. If both are zero,
     /// one pod may be unavailable, since the rollout could not progress otherwise.
     fn from_deployment(deployment: &Object) -> Self {
-        let replicas = counts::replicas(deployment);
-        let limit = |field, up| {
-            let value = deployment.get(&["spec", "strategy", "rollingUpdate", field]);
-            counts::int_or_percent(value, "25%", replicas, up)
-        };
+        let replicas = workloads::replicas(deployment);
+        let limit = |value, round_up| workloads::int_or_percent(value, "25%", replicas, round_up);
         if uses_recreate(deployment) {
             return Self { replicas, max_surge: 0, max_unavailable: 0 };
         }
-        let max_surge = limit("maxSurge", true);
-        let mut max_unavailable = limit("maxUnavailable", false).min(replicas);
+        let max_surge = limit(deployment::MAX_SURGE.get(deployment), true);
+        let mut max_unavailable = limit(deployment::MAX_UNAVAILABLE.get(deployment), false).min(replicas);
         if max_surge == 0 && max_unavailable == 0 {
             max_unavailable = 1;
         }
@@ -155,13 +153,13 @@ fn write(deployment: &Object, sets: &ReplicaSets, new: Object, now: Timestamp, p
     if let Some(left) = status::time_until_deadline(&new, now) {
         plan.requeue(left.max(Duration::from_secs(1)));
     }
-    if new.get(&["status"]) != deployment.get(&["status"]) {
+    if object::STATUS.get(&new) != object::STATUS.get(deployment) {
         plan.update_status(deployment, new);
         return;
     }
     if let Some(revision) = sets.revision() {
         let mut annotated = deployment.clone();
-        annotated.set(&["metadata", "annotations", well_known::REVISION], revision);
+        object::ANNOTATIONS.insert(&mut annotated, well_known::REVISION, revision);
         plan.update(deployment, annotated);
     }
 }

@@ -7,15 +7,15 @@ pub(crate) mod mirroring;
 mod slices;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_api::well_known::SERVICE_NAME;
 
-pub(crate) use endpoint::{endpoint_for_pod, ports_for_pod};
+pub(crate) use endpoint::{copy_target, endpoint_for_pod, ports_for_pod};
 use slices::{SliceContents, SliceSet};
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, service};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
 use crate::view::ClusterView;
@@ -58,11 +58,11 @@ impl Controller for EndpointSlice {
 }
 
 fn is_managed_here(slice: &Object) -> bool {
-    slice.text(&["metadata", "labels", MANAGED_BY]) == MANAGER
+    object::LABELS.get(slice, MANAGED_BY) == MANAGER
 }
 
 fn service_key(slice: &Object) -> Option<ObjectKey> {
-    let service = slice.text(&["metadata", "labels", SERVICE_NAME]);
+    let service = object::LABELS.get(slice, SERVICE_NAME);
     (is_managed_here(slice) && !service.is_empty())
         .then(|| ObjectKey::new(SERVICES, slice.namespace(), service))
 }
@@ -83,11 +83,8 @@ fn affected_services(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
 
 /// A Service's selector. `None` for a Service without selector, or of the type `ExternalName`.
 pub(crate) fn selector(service: &Object) -> Option<LabelSelector> {
-    let labels = service.get(&["spec", "selector"])?.as_object().filter(|labels| !labels.is_empty())?;
-    if service.text(&["spec", "type"]) == "ExternalName" {
-        return None;
-    }
-    Some(LabelSelector::from_object(&json!({"matchLabels": labels})))
+    let selector = LabelSelector::from_pairs(service::SELECTOR.iter(service));
+    (!selector.is_empty() && service::TYPE.get(service) != "ExternalName").then_some(selector)
 }
 
 fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan: &mut Plan) {
@@ -105,16 +102,15 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
             contents.insert((family, ports.to_string()), (ports, Vec::new()));
         }
     }
-    let headless = service.text(&["spec", "clusterIP"]) == "None";
+    let headless = service::CLUSTER_IP.get(service) == "None";
     SliceSet { manager: MANAGER, owner: service, service: service.name(), headless }
         .write(view, contents, plan);
 }
 
 fn ip_families(service: &Object) -> Vec<&'static str> {
-    let list = service.get(&["spec", "ipFamilies"]).and_then(Value::as_array).into_iter().flatten();
-    let known = list.filter_map(|family| match family.as_str() {
-        Some("IPv6") => Some("IPv6"),
-        Some("IPv4") => Some("IPv4"),
+    let known = service::IP_FAMILIES.iter(service).filter_map(|family| match family {
+        "IPv6" => Some("IPv6"),
+        "IPv4" => Some("IPv4"),
         _ => None,
     });
     let known: Vec<&str> = known.collect();

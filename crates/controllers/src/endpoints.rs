@@ -8,14 +8,15 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::endpoint_slice::{EndpointSlice, endpoint_for_pod, ports_for_pod, selector};
-use crate::owner::controller_reference;
+use crate::endpoint_slice::{EndpointSlice, copy_target, endpoint_for_pod, ports_for_pod, selector};
+use crate::fields::{endpoint, endpoints, object, port};
+use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, ENDPOINTS, PODS, SERVICES};
 use crate::view::ClusterView;
 
-pub(crate) const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
-pub(crate) const MANAGER: &str = "endpoint-controller";
+const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
+const MANAGER: &str = "endpoint-controller";
 /// The maximum number of addresses per object. An annotation marks truncated objects.
 const MAX_ADDRESSES: usize = 1000;
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
@@ -58,28 +59,22 @@ impl Controller for Endpoints {
     }
 }
 
+/// Whether this controller wrote the object, rather than a user.
+pub(crate) fn is_generated(endpoints: &Object) -> bool {
+    object::LABELS.get(endpoints, MANAGED_BY) == MANAGER
+}
+
 fn build_endpoints(view: &dyn ClusterView, service: &Object, mut endpoints: Object) -> Object {
-    endpoints.set(&["apiVersion"], "v1");
-    endpoints.set(&["kind"], "Endpoints");
-    endpoints.set(&["metadata", "name"], service.name());
-    endpoints.set(&["metadata", "namespace"], service.namespace());
-    endpoints.remove(&["metadata", "labels"]);
-    for (key, value) in service.labels() {
-        endpoints.set(&["metadata", "labels", key], value);
-    }
-    endpoints.set(&["metadata", "labels", MANAGED_BY], MANAGER);
-    endpoints.set(&["metadata", "ownerReferences"], json!([controller_reference(service)]));
+    set_dependent_metadata(&mut endpoints, "v1", "Endpoints", service.name(), service);
+    object::LABELS.copy(service, &mut endpoints);
+    object::LABELS.insert(&mut endpoints, MANAGED_BY, MANAGER);
     let (subsets, truncated) = subsets(view, service);
     if truncated {
-        endpoints.set(&["metadata", "annotations", OVER_CAPACITY], "truncated");
+        object::ANNOTATIONS.insert(&mut endpoints, OVER_CAPACITY, "truncated");
     } else {
-        endpoints.remove(&["metadata", "annotations", OVER_CAPACITY]);
+        object::ANNOTATIONS.remove_key(&mut endpoints, OVER_CAPACITY);
     }
-    if subsets.is_empty() {
-        endpoints.remove(&["subsets"]);
-    } else {
-        endpoints.set(&["subsets"], subsets);
-    }
+    endpoints::SUBSETS.set_or_omit(&mut endpoints, subsets);
     endpoints
 }
 
@@ -96,41 +91,33 @@ fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<Value>, bool) {
     for (endpoint, ports) in known.iter().take(MAX_ADDRESSES) {
         let subset =
             subsets.entry(ports.to_string()).or_insert_with(|| json!({"ports": without_empty_names(ports)}));
-        let ready = endpoint["conditions"]["ready"] == true;
-        let list = &mut subset[if ready { "addresses" } else { "notReadyAddresses" }];
-        if list.is_null() {
-            *list = json!([]);
-        }
-        list.as_array_mut().expect("it was made one").push(address(endpoint));
+        let ready = endpoint::READY.get(endpoint);
+        let field = if ready { endpoints::SUBSET_ADDRESSES } else { endpoints::SUBSET_NOT_READY_ADDRESSES };
+        field.push(subset, address(endpoint));
     }
     (subsets.into_values().collect(), known.len() > MAX_ADDRESSES)
 }
 
 /// Terminating pods are listed only if they count as ready.
 fn is_listed(endpoint: &Value) -> bool {
-    let conditions = &endpoint["conditions"];
-    conditions["terminating"] != true || conditions["ready"] == true
+    !endpoint::TERMINATING.get(endpoint) || endpoint::READY.get(endpoint)
 }
 
 /// Endpoints omit the name of an unnamed port, while EndpointSlices have an empty name.
 fn without_empty_names(ports: &Value) -> Value {
     let list = ports.as_array().into_iter().flatten().map(|port| {
-        let mut port = port.as_object().cloned().unwrap_or_default();
-        if port.get("name").is_some_and(|name| name == "") {
-            port.remove("name");
+        let mut port = port.clone();
+        if port::NAME.get(&port).is_empty() {
+            port::NAME.remove(&mut port);
         }
-        Value::Object(port)
+        port
     });
     list.collect()
 }
 
 fn address(endpoint: &Value) -> Value {
-    let mut address = json!({"ip": endpoint["addresses"][0]});
-    for field in ["hostname", "nodeName", "targetRef"] {
-        if let Some(value) = endpoint.get(field) {
-            address[field] = value.clone();
-        }
-    }
+    let mut address = json!({"ip": endpoint::ADDRESSES.first(endpoint)});
+    copy_target(endpoint, &mut address);
     address
 }
 

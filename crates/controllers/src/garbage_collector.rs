@@ -19,6 +19,7 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, owner_reference};
 use crate::owner::{owner_references, without_owner};
 use crate::plan::Plan;
 use crate::view::ClusterView;
@@ -87,27 +88,21 @@ fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
     let keys = owners.iter().filter_map(|reference| {
         let (resource, namespaced) = resource_of_reference(reference)?;
         let namespace = if namespaced { object.namespace() } else { "" };
-        let owner = view.get(&resource, namespace, reference.get("name")?.as_str()?)?;
+        let owner = view.get(&resource, namespace, owner_reference::NAME.find(reference)?)?;
         has_finalizer(&owner, FOREGROUND).then(|| ObjectKey::from_object(&resource, &owner))
     });
     keys.collect()
 }
 
 fn has_finalizer(object: &Object, finalizer: &str) -> bool {
-    let list = object.get(&["metadata", "finalizers"]).and_then(Value::as_array);
-    list.is_some_and(|list| list.iter().any(|entry| entry.as_str() == Some(finalizer)))
+    object::FINALIZERS.contains(object, finalizer)
 }
 
-fn without_finalizer(mut object: Object, finalizer: &str) -> Object {
-    let list = object.get(&["metadata", "finalizers"]).and_then(Value::as_array).cloned();
-    let mut list = list.unwrap_or_default();
-    list.retain(|entry| entry.as_str() != Some(finalizer));
-    if list.is_empty() {
-        object.remove(&["metadata", "finalizers"]);
-    } else {
-        object.set(&["metadata", "finalizers"], list);
-    }
-    object
+fn without_finalizer(object: &Object, finalizer: &str) -> Object {
+    let others = object::FINALIZERS.iter(object).filter(|other| *other != finalizer).collect();
+    let mut updated = object.clone();
+    object::FINALIZERS.set_or_omit(&mut updated, others);
+    updated
 }
 
 /// Deletes an object if none of its owners exists. Otherwise removes the references to owners that
@@ -129,7 +124,7 @@ fn delete_if_unowned(view: &dyn ClusterView, resource: &str, object: &Object, pl
         let mut kept = object.clone();
         for (reference, state) in references.iter().zip(&states) {
             if !stays(state) {
-                kept = without_owner(kept, reference.get("uid").and_then(Value::as_str).unwrap_or_default());
+                kept = without_owner(kept, owner_reference::UID.get(reference));
             }
         }
         plan.update(object, kept);
@@ -164,13 +159,12 @@ fn warn_of_reference(
         ),
         OwnerState::Exists | OwnerState::WaitsForDependents | OwnerState::Gone => return,
     };
-    let text = |key| reference.get(key).and_then(Value::as_str).unwrap_or_default();
     let message = format!(
         "ownerRef [{}/{}, name: {}, uid: {}] {why}",
-        text("apiVersion"),
-        text("kind"),
-        text("name"),
-        text("uid")
+        owner_reference::API_VERSION.get(reference),
+        owner_reference::KIND.get(reference),
+        owner_reference::NAME.get(reference),
+        owner_reference::UID.get(reference)
     );
     plan.warn_once(view, COMPONENT, object, reason, message);
 }
@@ -185,14 +179,14 @@ fn blocks(dependent: &Object, owner: &Object) -> bool {
     let within_reach = owner.namespace().is_empty() || owner.namespace() == dependent.namespace();
     within_reach
         && owner_references(dependent).iter().any(|reference| {
-            let ours = reference.get("uid").and_then(Value::as_str) == Some(owner.uid());
+            let ours = owner_reference::UID.find(reference) == Some(owner.uid());
             ours && blocks_owner_deletion(reference)
         })
 }
 
 /// Whether the reference has `blockOwnerDeletion`.
 fn blocks_owner_deletion(reference: &Value) -> bool {
-    reference.get("blockOwnerDeletion") == Some(&Value::Bool(true))
+    owner_reference::BLOCK_OWNER_DELETION.get(reference)
 }
 
 /// Whether an object is terminating and waits for its dependents.
@@ -202,9 +196,9 @@ fn waits_for_dependents(object: &Object) -> bool {
 
 /// The object with `blockOwnerDeletion` removed from all its references.
 fn without_blocking(mut object: Object) -> Object {
-    let mut owners = owner_references(&object);
-    owners.iter_mut().for_each(|reference| reference["blockOwnerDeletion"] = Value::Bool(false));
-    object.set(&["metadata", "ownerReferences"], owners);
+    let mut owners = owner_references(&object).to_vec();
+    owners.iter_mut().for_each(|reference| owner_reference::BLOCK_OWNER_DELETION.set(reference, false));
+    object::OWNER_REFERENCES.set(&mut object, owners);
     object
 }
 
@@ -216,11 +210,11 @@ fn finish_deletion(view: &dyn ClusterView, object: &Object, plan: &mut Plan) {
         for dependent in &dependents {
             plan.update(dependent, without_owner(dependent.clone(), object.uid()));
         }
-        plan.update(object, without_finalizer(object.clone(), ORPHAN));
+        plan.update(object, without_finalizer(object, ORPHAN));
     } else if has_finalizer(object, FOREGROUND)
         && !dependents.iter().any(|dependent| blocks(dependent, object))
     {
-        plan.update(object, without_finalizer(object.clone(), FOREGROUND));
+        plan.update(object, without_finalizer(object, FOREGROUND));
     }
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn suffix(mut hash: u64, length: usize) -> String {
     let base = ALPHABET.len() as u64;
     let mut letters = String::with_capacity(length);
     for _ in 0..length {
-        let digit = usize::try_from(hash % base).expect("less than 27");
+        let digit = usize::try_from(hash % base).expect("the remainder is less than 27");
         letters.push(char::from(ALPHABET[digit]));
         hash /= base;
     }

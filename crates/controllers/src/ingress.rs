@@ -13,6 +13,7 @@ use xebec_api::tls_secret;
 use xebec_dataplane::ingress::{IngressProblem, IngressSources, build_ingress_table, is_served};
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{ingress, node, secret};
 use crate::node_health;
 use crate::plan::Plan;
 use crate::resources::{INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
@@ -33,7 +34,7 @@ impl Controller for Ingress {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             INGRESSES | INGRESS_CLASSES | NODES | SERVICES => self.initial_keys(view),
-            SECRETS if object.text(&["type"]) == TLS_SECRET => self.initial_keys(view),
+            SECRETS if is_tls_secret(object) => self.initial_keys(view),
             _ => Vec::new(),
         }
     }
@@ -48,7 +49,7 @@ impl Controller for Ingress {
         let status = load_balancer_status(view);
         for ingress in ingresses.iter().filter(|ingress| is_served(ingress, &classes)) {
             let mut new = ingress.clone();
-            new.set(&["status", "loadBalancer"], status.clone());
+            ingress::LOAD_BALANCER.set(&mut new, status.clone());
             plan.update_status(ingress, new);
         }
         for problem in problems(view, &ingresses, &classes) {
@@ -78,12 +79,9 @@ fn load_balancer_status(view: &dyn ClusterView) -> Value {
 }
 
 fn internal_address(node: &Object) -> Option<String> {
-    let found = list(node, &["status", "addresses"]).find(|address| address["type"] == "InternalIP")?;
-    found.get("address")?.as_str().map(str::to_owned)
-}
-
-fn list<'a>(object: &'a Object, path: &[&str]) -> impl Iterator<Item = &'a Value> + use<'a> {
-    object.get(path).and_then(Value::as_array).into_iter().flatten()
+    let entry =
+        node::ADDRESSES.get(node).iter().find(|entry| node::ADDRESS_TYPE.get(entry) == "InternalIP")?;
+    node::ADDRESS.find(entry).map(str::to_owned)
 }
 
 fn problems(view: &dyn ClusterView, ingresses: &[Object], classes: &[Object]) -> Vec<IngressProblem> {
@@ -102,13 +100,13 @@ fn problems(view: &dyn ClusterView, ingresses: &[Object], classes: &[Object]) ->
 }
 
 fn is_tls_secret(secret: &Object) -> bool {
-    secret.text(&["type"]) == TLS_SECRET
+    secret::TYPE.get(secret) == TLS_SECRET
 }
 
 /// Problems of the Secrets that an Ingress refers to, one per Secret. The ingress pods skip such
 /// Secrets without reporting them.
 fn certificate_problems(view: &dyn ClusterView, ingress: &Object) -> Vec<IngressProblem> {
-    let named = list(ingress, &["spec", "tls"]).filter_map(|tls| tls.get("secretName")?.as_str());
+    let named = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
     let named: BTreeSet<&str> = named.collect();
     let problem = |name: &str| {
         let secret = view.get(SECRETS, ingress.namespace(), name).filter(is_tls_secret)?;

@@ -9,16 +9,19 @@
 //! - It is idempotent: once its plans are executed, there is nothing left to write.
 //! - A status update preserves the fields of other writers.
 
+// Product code accesses fields through `fields`. Tests spell out paths, as an independent check.
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod account_secrets;
 mod conditions;
 mod controller;
-mod counts;
 mod daemon_set;
 mod deployment;
 mod disruption_budget;
 mod endpoint_slice;
 mod endpoints;
 mod ensure;
+mod fields;
 mod garbage_collector;
 mod hash;
 mod ingress;
@@ -40,6 +43,7 @@ mod taint_eviction;
 #[cfg(test)]
 mod tests;
 mod view;
+mod workloads;
 
 pub use controller::{Controller, ObjectKey};
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, Plan};

@@ -4,13 +4,13 @@
 mod remaining_content;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_api::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::plan::Plan;
+use crate::fields::{namespace, object};
+use crate::plan::{Action, Plan};
 use crate::resources::{NAMESPACES, PODS};
 use crate::view::ClusterView;
 
@@ -59,14 +59,11 @@ pub(crate) fn is_namespace_terminating(view: &dyn ClusterView, namespace: &str) 
 /// Writes the namespace once: either the conditions, or the removal of the finalizer.
 fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut Plan) {
     let remaining = delete_content(view, namespace, plan);
-    let finalizers = namespace.get(&["spec", "finalizers"]).and_then(Value::as_array);
-    let ours = |finalizer: &Value| finalizer.as_str() == Some(FINALIZER);
-    if let Some(finalizers) = finalizers.filter(|list| remaining.objects.is_empty() && list.iter().any(ours))
-    {
-        let others: Vec<Value> = finalizers.iter().filter(|finalizer| !ours(finalizer)).cloned().collect();
-        let mut free = namespace.clone();
-        free.set(&["spec", "finalizers"], json!(others));
-        plan.actions.push(crate::plan::Action::UpdateSubresource("finalize", free));
+    if remaining.objects.is_empty() && namespace::FINALIZERS.contains(namespace, FINALIZER) {
+        let others = namespace::FINALIZERS.iter(namespace).filter(|other| *other != FINALIZER).collect();
+        let mut finalized = namespace.clone();
+        namespace::FINALIZERS.set(&mut finalized, others);
+        plan.actions.push(Action::UpdateSubresource("finalize", finalized));
     } else {
         let mut updated = namespace.clone();
         remaining.write_conditions(&mut updated, now);
@@ -101,16 +98,11 @@ fn delete_content_of_kind(
 ) {
     let resource = row.storage_name();
     for object in view.list(&resource, Some(namespace.name())) {
-        if object.is_terminating() || !finalizers(&object).is_empty() || resource == PODS {
+        if object.is_terminating() || object::FINALIZERS.first(&object).is_some() || resource == PODS {
             remaining.count(row, &object);
         }
         plan.delete(&resource, &object);
     }
-}
-
-fn finalizers(object: &Object) -> Vec<&str> {
-    let list = object.get(&["metadata", "finalizers"]).and_then(Value::as_array);
-    list.into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 #[cfg(test)]

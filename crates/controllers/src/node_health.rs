@@ -8,12 +8,13 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 
 use crate::conditions;
+use crate::fields::object;
 use crate::view::ClusterView;
 
 /// The time since the last heartbeat of a node, limited by the time since this master became the
 /// leader and by the age of the node.
 pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Duration {
-    let created: Option<Timestamp> = node.text(&["metadata", "creationTimestamp"]).parse().ok();
+    let created = object::CREATION_TIMESTAMP.get(node);
     let moments = [Some(view.leading_since()), view.last_seen(node.name()), created];
     let heard = moments.into_iter().flatten().max().unwrap_or(now);
     Duration::try_from(now.duration_since(heard)).unwrap_or_default()

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use ipnet::Ipv4Net;
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::node;
 use crate::plan::Plan;
 use crate::resources::NODES;
 use crate::view::ClusterView;
@@ -50,8 +50,8 @@ impl Controller for NodeIpam {
                 continue;
             };
             let mut new = node.clone();
-            new.set(&["spec", "podCIDR"], slice.to_string());
-            new.set(&["spec", "podCIDRs"], json!([slice.to_string()]));
+            node::POD_CIDR.set(&mut new, slice.to_string());
+            node::POD_CIDRS.set(&mut new, vec![&slice.to_string()]);
             plan.update(node, new);
             taken.insert(slice);
         }
@@ -63,12 +63,9 @@ impl Controller for NodeIpam {
     }
 }
 
-fn pod_cidrs(node: &Object) -> Vec<String> {
-    let list = node.get(&["spec", "podCIDRs"]).and_then(Value::as_array).into_iter().flatten();
-    let list = list.filter_map(Value::as_str);
-    let all = list.chain(Some(node.text(&["spec", "podCIDR"])).filter(|slice| !slice.is_empty()));
-    let all: BTreeSet<String> = all.map(str::to_owned).collect();
-    all.into_iter().collect()
+fn pod_cidrs(node: &Object) -> BTreeSet<&str> {
+    let primary = node::POD_CIDR.find(node).filter(|cidr| !cidr.is_empty());
+    node::POD_CIDRS.iter(node).chain(primary).collect()
 }
 
 #[cfg(test)]

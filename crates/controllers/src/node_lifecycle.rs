@@ -7,12 +7,14 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::taint::{NOT_READY, Taint, UNREACHABLE, taints};
+use xebec_api::time::rfc3339;
 
-use crate::conditions::{self, Condition, rfc3339};
+use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{node, object};
 use crate::plan::Plan;
 use crate::resources::NODES;
 use crate::view::ClusterView;
@@ -92,7 +94,7 @@ fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, silent: boo
         let condition = Condition { kind: "Ready", status: "Unknown", reason: HEARTBEAT_LOST, message };
         conditions::set(node, &condition, now);
     }
-    let marked = unknown && conditions::text(node, "Ready", "reason") == HEARTBEAT_LOST;
+    let marked = unknown && conditions::reason(node, "Ready") == HEARTBEAT_LOST;
     if !silent && marked && view.last_seen(node.name()).is_some() {
         let message = "the node's agent is heard of again".to_owned();
         let condition = Condition { kind: "Ready", status: "True", reason: "KubeletReady", message };
@@ -103,8 +105,8 @@ fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, silent: boo
 /// Copies label values to the legacy names.
 fn copy_legacy_labels(node: &mut Object) {
     for (name, older) in LEGACY_LABELS {
-        if let Some(value) = node.get(&["metadata", "labels", name]).cloned() {
-            node.set(&["metadata", "labels", older], value);
+        if let Some(value) = object::LABELS.find(node, name).map(str::to_owned) {
+            object::LABELS.insert(node, older, value);
         }
     }
 }
@@ -118,7 +120,7 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
         keys.chain([UNREACHABLE, NOT_READY, UNSCHEDULABLE]).any(|key| key == taint.key)
     };
     let same = |a: &Taint, b: &Taint| a.key == b.key && a.effect == b.effect;
-    let mut list = node.get(&["spec", "taints"]).and_then(Value::as_array).cloned().unwrap_or_default();
+    let mut list = node::TAINTS.get(node).to_vec();
     let mut stored = taints(node).into_iter();
     list.retain(|_| {
         stored.next().is_none_or(|taint| !ours(&taint) || desired.iter().any(|other| same(other, &taint)))
@@ -129,11 +131,7 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
     }
     let mut new = node.clone();
     copy_legacy_labels(&mut new);
-    if list.is_empty() {
-        new.remove(&["spec", "taints"]);
-    } else {
-        new.set(&["spec", "taints"], list);
-    }
+    node::TAINTS.set_or_omit(&mut new, list);
     plan.update(node, new);
 }
 
@@ -153,7 +151,7 @@ fn expected_taints(node: &Object) -> Vec<Taint> {
             desired.push(Taint::new(key, "NoSchedule"));
         }
     }
-    if node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)) {
+    if node::UNSCHEDULABLE.get(node) {
         desired.push(Taint::new(UNSCHEDULABLE, "NoSchedule"));
     }
     desired

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
+use crate::fields::{object, owner_reference, replication_controller, workload};
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -15,36 +16,42 @@ pub(crate) fn controller_reference(owner: &Object) -> Value {
     })
 }
 
+/// Sets the type and name of an object, puts it in the namespace of `owner`, and makes `owner` its
+/// controller and only owner.
+pub(crate) fn set_dependent_metadata(
+    dependent: &mut Object,
+    api_version: &str,
+    kind: &str,
+    name: &str,
+    owner: &Object,
+) {
+    object::API_VERSION.set(dependent, api_version);
+    object::KIND.set(dependent, kind);
+    object::NAME.set(dependent, name);
+    object::NAMESPACE.set(dependent, owner.namespace());
+    object::OWNER_REFERENCES.set(dependent, vec![controller_reference(owner)]);
+}
+
 /// The owner reference of an object's controller.
 pub(crate) fn controller_of(object: &Object) -> Option<&Value> {
-    let owners = object.get(&["metadata", "ownerReferences"])?.as_array()?;
-    owners.iter().find(|owner| owner.get("controller") == Some(&Value::Bool(true)))
+    owner_references(object).iter().find(|reference| owner_reference::CONTROLLER.get(reference))
 }
 
 /// The name of an object's controller, if it has this kind.
 pub(crate) fn controller_named<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
     let reference = controller_of(object)?;
-    if reference.get("kind")?.as_str()? == kind { reference.get("name")?.as_str() } else { None }
+    if owner_reference::KIND.get(reference) == kind { owner_reference::NAME.find(reference) } else { None }
 }
 
 /// The selector at `spec.selector`. `None` if it is missing, invalid or empty, since an empty
 /// selector would match the whole namespace.
 pub(crate) fn selector_of(owner: &Object) -> Option<LabelSelector> {
-    let selector = owner.get(&["spec", "selector"])?;
-    if owner.kind() == "ReplicationController" {
-        // The legacy form: a map of labels.
-        let labels = LabelSelector::from_pairs(owner.text_map(&["spec", "selector"]));
-        return Some(labels).filter(|labels| !labels.is_empty());
-    }
-    let empty = |key| match selector.get(key) {
-        Some(Value::Object(map)) => map.is_empty(),
-        Some(Value::Array(list)) => list.is_empty(),
-        _ => true,
+    let selector = if owner.kind() == "ReplicationController" {
+        LabelSelector::from_pairs(replication_controller::SELECTOR.iter(owner))
+    } else {
+        LabelSelector::from_object(workload::SELECTOR.get(owner)?)
     };
-    if empty("matchLabels") && empty("matchExpressions") {
-        return None;
-    }
-    Some(LabelSelector::from_object(selector))
+    (!selector.is_empty()).then_some(selector)
 }
 
 /// Objects that `owner` may own: those that refer to it, and those that its selector matches.
@@ -81,26 +88,22 @@ pub(crate) fn claim(owner: &Object, candidates: Vec<Object>, plan: &mut Plan) ->
 }
 
 fn with_owner(mut object: Object, owner: &Object) -> Object {
-    let mut owners = owner_references(&object);
-    owners.retain(|reference| reference.get("uid").and_then(Value::as_str) != Some(owner.uid()));
+    let mut owners = owner_references(&object).to_vec();
+    owners.retain(|reference| owner_reference::UID.find(reference) != Some(owner.uid()));
     owners.push(controller_reference(owner));
-    object.set(&["metadata", "ownerReferences"], owners);
+    object::OWNER_REFERENCES.set(&mut object, owners);
     object
 }
 
 /// The object without its reference to this owner.
 pub(crate) fn without_owner(mut object: Object, owner_uid: &str) -> Object {
-    let mut owners = owner_references(&object);
-    owners.retain(|reference| reference.get("uid").and_then(Value::as_str) != Some(owner_uid));
-    if owners.is_empty() {
-        object.remove(&["metadata", "ownerReferences"]);
-    } else {
-        object.set(&["metadata", "ownerReferences"], owners);
-    }
+    let mut owners = owner_references(&object).to_vec();
+    owners.retain(|reference| owner_reference::UID.find(reference) != Some(owner_uid));
+    object::OWNER_REFERENCES.set_or_omit(&mut object, owners);
     object
 }
 
 /// All owner references of an object.
-pub(crate) fn owner_references(object: &Object) -> Vec<Value> {
-    object.get(&["metadata", "ownerReferences"]).and_then(Value::as_array).cloned().unwrap_or_default()
+pub(crate) fn owner_references(object: &Object) -> &[Value] {
+    object::OWNER_REFERENCES.get(object)
 }

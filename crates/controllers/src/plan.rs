@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use xebec_api::object::Object;
 
+use crate::fields::{event, object};
 use crate::resources::EVENTS;
 use crate::view::ClusterView;
 
@@ -135,7 +136,7 @@ impl Plan {
 
     /// Updates the status of an object, unless it is unchanged.
     pub(crate) fn update_status(&mut self, old: &Object, new: Object) {
-        if new.get(&["status"]) != old.get(&["status"]) {
+        if object::STATUS.get(&new) != object::STATUS.get(old) {
             self.actions.push(Action::UpdateSubresource("status", new));
         }
     }
@@ -191,9 +192,9 @@ impl Plan {
         let namespace =
             Some(about.namespace()).filter(|namespace| !namespace.is_empty()).unwrap_or("default");
         let is_recorded = view.list(EVENTS, Some(namespace)).iter().any(|event| {
-            event.text(&["involvedObject", "uid"]) == about.uid()
-                && event.text(&["reason"]) == reason
-                && event.text(&["message"]) == message
+            event::INVOLVED_UID.get(event) == about.uid()
+                && event::REASON.get(event) == reason
+                && event::MESSAGE.get(event) == message
         });
         if !is_recorded {
             self.warn(component, about, reason, message);

@@ -12,6 +12,7 @@ use xebec_api::object::Object;
 use xebec_api::taint::taints;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, pod};
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -38,7 +39,7 @@ impl Controller for PodGc {
             PODS if pods::is_terminal(object) && has_too_many_terminated(view) => {
                 return vec![terminated_pods_key()];
             }
-            PODS => object.text(&["spec", "nodeName"]),
+            PODS => pod::NODE_NAME.get(object),
             _ => "",
         };
         let is_unavailable = !node.is_empty() && node_presence(view, node) != NodePresence::Present;
@@ -66,7 +67,7 @@ impl Controller for PodGc {
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let pods = view.list(PODS, None);
-        let nodes: BTreeSet<&str> = pods.iter().map(|pod| pod.text(&["spec", "nodeName"])).collect();
+        let nodes: BTreeSet<&str> = pods.iter().map(|pod| pod::NODE_NAME.get(pod)).collect();
         let gone = nodes
             .into_iter()
             .filter(|node| !node.is_empty() && node_presence(view, node) != NodePresence::Present);
@@ -90,7 +91,7 @@ fn delete_oldest_terminated(view: &dyn ClusterView, plan: &mut Plan) {
         return;
     }
     let mut ended = view.terminated_pods();
-    ended.sort_by_cached_key(|pod| Reverse(pod.text(&["metadata", "creationTimestamp"]).to_owned()));
+    ended.sort_by_cached_key(|pod| Reverse(object::CREATION_TIMESTAMP.get(pod)));
     ended.iter().skip(MAX_TERMINATED_PODS).for_each(|pod| plan.delete(PODS, pod));
 }
 

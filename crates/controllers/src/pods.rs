@@ -4,20 +4,21 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::Value;
 use xebec_api::object::Object;
 pub(crate) use xebec_api::pod::{is_active, is_ready, is_terminal, restart_count as restarts};
 
 use crate::conditions;
+use crate::fields::{object, pod_template, workload};
 use crate::hash::{Fnv, suffix};
-use crate::owner::controller_reference;
+use crate::owner::set_dependent_metadata;
 
 /// The time since which a pod is ready.
 pub(crate) fn ready_since(pod: &Object) -> Option<Timestamp> {
     if !is_ready(pod) {
         return None;
     }
-    conditions::find(pod, "Ready")?.get("lastTransitionTime")?.as_str()?.parse().ok()
+    conditions::transition_time(pod, "Ready")
 }
 
 /// The time until a ready pod is available, which is after `min_ready`. Zero if it is available,
@@ -42,23 +43,19 @@ pub(crate) fn from_template(owner: &Object, now: Timestamp, salt: usize) -> Obje
     hash.write(&now.as_nanosecond().to_be_bytes());
     hash.write(&salt.to_be_bytes());
     let stem: String = owner.name().chars().take(57).collect();
-    pod.set(&["metadata", "name"], format!("{stem}-{}", suffix(hash.finish(), 5)));
-    pod.set(&["metadata", "namespace"], owner.namespace());
-    pod.set(&["metadata", "generateName"], format!("{stem}-"));
-    pod.set(&["metadata", "ownerReferences"], json!([controller_reference(owner)]));
+    let name = format!("{stem}-{}", suffix(hash.finish(), 5));
+    set_dependent_metadata(&mut pod, "v1", "Pod", &name, owner);
+    object::GENERATE_NAME.set(&mut pod, format!("{stem}-"));
     pod
 }
 
-/// The template at `spec.template` as a pod object.
+/// The metadata and spec of the owner's template as an object, without a type or name.
 pub(crate) fn template_object(owner: &Object) -> Object {
     let mut pod = Object::default();
-    pod.set(&["apiVersion"], "v1");
-    pod.set(&["kind"], "Pod");
-    for field in ["labels", "annotations", "finalizers"] {
-        if let Some(value) = owner.get(&["spec", "template", "metadata", field]) {
-            pod.set(&["metadata", field], value.clone());
-        }
-    }
-    pod.set(&["spec"], owner.get(&["spec", "template", "spec"]).cloned().unwrap_or_else(|| json!({})));
+    let template = workload::TEMPLATE.get(owner).unwrap_or(&Value::Null);
+    pod_template::LABELS.copy_to(template, &object::LABELS, &mut pod);
+    pod_template::ANNOTATIONS.copy_to(template, &object::ANNOTATIONS, &mut pod);
+    pod_template::FINALIZERS.copy_to(template, &object::FINALIZERS, &mut pod);
+    object::SPEC.set(&mut pod, pod_template::SPEC.cloned_or_empty(template));
     pod
 }

@@ -13,12 +13,13 @@ use xebec_api::object::Object;
 
 use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, pod_template, workload};
 use crate::namespace::is_namespace_terminating;
 use crate::owner::{candidates, claim, controller_named, selector_of};
 use crate::plan::Plan;
 use crate::resources::{PODS, REPLICA_SETS};
 use crate::view::ClusterView;
-use crate::{counts, pods};
+use crate::{pods, workloads};
 
 const COMPONENT: &str = "replicaset-controller";
 
@@ -82,7 +83,7 @@ pub(crate) fn sync(
     let mut candidates = candidates(view, PODS, set);
     candidates.retain(pods::is_active);
     let mut active = claim(set, candidates, plan);
-    let desired = usize::try_from(counts::replicas(set)).unwrap_or_default();
+    let desired = usize::try_from(workloads::replicas(set)).unwrap_or_default();
     if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
         let missing = (desired - active.len()).min(MAX_PODS_PER_PLAN);
         if let Some(why) = view.refusal(key) {
@@ -110,8 +111,7 @@ pub(crate) fn sync(
 }
 
 fn report(set: &Object, active: &[Object], refusal: Option<String>, now: Timestamp, plan: &mut Plan) {
-    let min_ready = counts::number(set, &["spec", "minReadySeconds"]).unwrap_or_default();
-    let min_ready = Duration::from_secs(u64::try_from(min_ready).unwrap_or_default());
+    let min_ready = workloads::min_ready(set);
     let waits: Vec<Duration> =
         active.iter().filter_map(|pod| pods::until_available(pod, min_ready, now)).collect();
     let available = waits.iter().filter(|wait| wait.is_zero()).count();
@@ -121,11 +121,11 @@ fn report(set: &Object, active: &[Object], refusal: Option<String>, now: Timesta
     let labelled = active.iter().filter(|pod| has_template_labels(set, pod)).count();
     let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
     let mut new = set.clone();
-    new.set(&["status", "replicas"], active.len());
-    counts::set_status(&mut new, "fullyLabeledReplicas", count(labelled));
-    counts::set_status(&mut new, "readyReplicas", count(waits.len()));
-    counts::set_status(&mut new, "availableReplicas", count(available));
-    counts::set_status(&mut new, "observedGeneration", set.generation());
+    workload::STATUS_REPLICAS.set(&mut new, count(active.len()));
+    workload::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labelled));
+    workload::READY_REPLICAS.set_or_omit(&mut new, count(waits.len()));
+    workload::AVAILABLE_REPLICAS.set_or_omit(&mut new, count(available));
+    workload::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
     match refusal {
         Some(message) => {
             let failure = Condition { kind: FAILURE, status: "True", reason: "FailedCreate", message };
@@ -137,8 +137,8 @@ fn report(set: &Object, active: &[Object], refusal: Option<String>, now: Timesta
 }
 
 fn has_template_labels(set: &Object, pod: &Object) -> bool {
-    let mut labels = set.text_map(&["spec", "template", "metadata", "labels"]);
-    labels.all(|(key, value)| pod.text(&["metadata", "labels", key]) == value)
+    let Some(template) = workload::TEMPLATE.get(set) else { return true };
+    pod_template::LABELS.iter(template).all(|(key, value)| object::LABELS.get(pod, key) == value)
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ use xebec_api::well_known::SERVICE_NAME;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::ensure;
+use crate::fields::object;
 use crate::plan::Plan;
 use crate::resources::{
     CONFIG_MAPS, DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, NAMESPACES, SERVICE_ACCOUNTS, SERVICES,
@@ -77,7 +78,7 @@ impl Controller for SystemComponents {
 }
 
 fn is_kubernetes(object: &Object) -> bool {
-    let service = object.text(&["metadata", "labels", SERVICE_NAME]);
+    let service = object::LABELS.get(object, SERVICE_NAME);
     object.name() == manifests::KUBERNETES || service == manifests::KUBERNETES
 }
 

@@ -11,12 +11,12 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
 
-use crate::conditions::{self, rfc3339};
+use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::{node, object, owner_reference, pod};
 use crate::node_health::{DisruptionState, time_since_heartbeat};
 use crate::owner::controller_of;
 use crate::plan::Plan;
@@ -40,7 +40,7 @@ impl Controller for TaintEviction {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let node = match resource {
             NODES => object.name(),
-            PODS => object.text(&["spec", "nodeName"]),
+            PODS => pod::NODE_NAME.get(object),
             _ => return Vec::new(),
         };
         let node = view.get(NODES, "", node).filter(|node| !evicting_taints(node).is_empty());
@@ -104,14 +104,13 @@ fn needs_taint_time(pod: &Object, taints: &[Taint]) -> bool {
 /// Sets `timeAdded` on taints without it. Taints that are added by hand lack it, and the time limit
 /// of a toleration would start again with each reconcile.
 fn with_taint_times(mut node: Object, now: Timestamp) -> Object {
-    let mut list = node.get(&["spec", "taints"]).and_then(Value::as_array).cloned().unwrap_or_default();
+    let mut list = node::TAINTS.get(&node).to_vec();
     for taint in &mut list {
-        let is_timed = taint.get("timeAdded").is_some_and(Value::is_string);
-        if taint.get("effect").and_then(Value::as_str) == Some("NoExecute") && !is_timed {
-            taint["timeAdded"] = rfc3339(now).into();
+        if node::TAINT_EFFECT.get(taint) == "NoExecute" && node::TAINT_TIME_ADDED.get(taint).is_none() {
+            node::TAINT_TIME_ADDED.set(taint, now);
         }
     }
-    node.set(&["spec", "taints"], list);
+    node::TAINTS.set(&mut node, list);
     node
 }
 
@@ -180,11 +179,10 @@ fn untolerated_eviction(
 
 /// The time at which a pod was bound to its node.
 fn bound_at(pod: &Object) -> Option<Timestamp> {
-    let scheduled = match conditions::status(pod, "PodScheduled") {
-        Some("True") => conditions::text(pod, "PodScheduled", "lastTransitionTime"),
-        _ => pod.text(&["metadata", "creationTimestamp"]),
-    };
-    scheduled.parse().ok()
+    match conditions::status(pod, "PodScheduled") {
+        Some("True") => conditions::transition_time(pod, "PodScheduled"),
+        _ => object::CREATION_TIMESTAMP.get(pod),
+    }
 }
 
 fn after(start: Timestamp, delay: Duration) -> EvictionTime {
@@ -193,7 +191,7 @@ fn after(start: Timestamp, delay: Duration) -> EvictionTime {
 
 /// Whether a replacement may start while this pod may still be running.
 fn allows_overlap(pod: &Object) -> bool {
-    let kind = controller_of(pod).and_then(|owner| owner.get("kind")?.as_str());
+    let kind = controller_of(pod).map(|reference| owner_reference::KIND.get(reference));
     matches!(kind, Some("ReplicaSet" | "ReplicationController" | "Job"))
 }
 

@@ -3,4 +3,13 @@
 mod all_controllers;
 mod cluster;
 
+use serde_json::Value;
+use xebec_api::object::Object;
+
 pub(crate) use cluster::TestCluster;
+
+/// A count in the status, 0 if absent. Tests spell out field names so that they do not depend on
+/// the declarations in `fields`.
+pub(crate) fn status_count(object: &Object, field: &str) -> i64 {
+    object.get(&["status", field]).and_then(Value::as_i64).unwrap_or_default()
+}

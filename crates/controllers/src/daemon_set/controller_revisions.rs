@@ -8,11 +8,12 @@ use xebec_api::object::Object;
 use xebec_api::well_known::CHANGE_CAUSE;
 
 use super::rolling_update::{HASH_LABEL, hash_label, template_hash};
-use crate::counts;
-use crate::owner::{candidates, claim, controller_reference};
+use crate::fields::{controller_revision, object, pod_template, workload};
+use crate::owner::{candidates, claim, set_dependent_metadata};
 use crate::plan::Plan;
 use crate::resources::CONTROLLER_REVISIONS;
 use crate::view::ClusterView;
+use crate::workloads;
 
 /// Ensures that the current template has the newest revision, and deletes unused revisions beyond
 /// `revisionHistoryLimit`. Returns the hash of the template.
@@ -29,13 +30,13 @@ pub(super) fn sync(
     revisions.sort_by_key(revision_number);
     let newest = revisions.last().map(revision_number).unwrap_or_default();
     let data = template_patch(new);
-    let current = revisions.iter().rposition(|revision| revision.get(&["data"]) == Some(&data));
+    let current =
+        revisions.iter().rposition(|revision| controller_revision::DATA.get(revision) == Some(&data));
     let Some(current) = current.map(|index| revisions.remove(index)) else {
         let hash = template_hash(new);
         let revision = new_revision(new, &hash, data, newest + 1);
         if view.get(CONTROLLER_REVISIONS, new.namespace(), revision.name()).is_some() {
-            let count = counts::status(new, "collisionCount");
-            new.set(&["status", "collisionCount"], count + 1);
+            workloads::increase_collision_count(new);
             return None;
         }
         plan.create(revision);
@@ -48,54 +49,52 @@ pub(super) fn sync(
 }
 
 fn revision_number(revision: &Object) -> i64 {
-    counts::number(revision, &["revision"]).unwrap_or_default()
+    controller_revision::REVISION.get(revision)
 }
 
 /// The patch that restores this template.
 fn template_patch(set: &Object) -> Value {
-    let mut template = set.get(&["spec", "template"]).cloned().unwrap_or_else(|| json!({}));
-    template["$patch"] = "replace".into();
+    let mut template = workload::TEMPLATE.cloned_or_empty(set);
+    if let Value::Object(template) = &mut template {
+        template.insert("$patch".to_owned(), "replace".into());
+    }
     json!({"spec": {"template": template}})
 }
 
 fn new_revision(set: &Object, hash: &str, data: Value, number: i64) -> Object {
     let stem: String = set.name().chars().take(253 - 1 - hash.len()).collect();
-    let labels = set.get(&["spec", "template", "metadata", "labels"]).cloned();
     let mut revision = Object::default();
-    revision.set(&["apiVersion"], "apps/v1");
-    revision.set(&["kind"], "ControllerRevision");
-    revision.set(&["metadata", "name"], format!("{stem}-{hash}"));
-    revision.set(&["metadata", "namespace"], set.namespace());
-    revision.set(&["metadata", "labels"], labels.unwrap_or_else(|| json!({})));
-    revision.set(&["metadata", "labels", HASH_LABEL], hash);
-    revision.set(&["metadata", "ownerReferences"], json!([controller_reference(set)]));
-    revision.set(&["data"], data);
-    revision.set(&["revision"], number);
+    set_dependent_metadata(&mut revision, "apps/v1", "ControllerRevision", &format!("{stem}-{hash}"), set);
+    if let Some(template) = workload::TEMPLATE.get(set) {
+        pod_template::LABELS.copy_to(template, &object::LABELS, &mut revision);
+    }
+    object::LABELS.insert(&mut revision, HASH_LABEL, hash);
+    controller_revision::DATA.set(&mut revision, data);
+    controller_revision::REVISION.set(&mut revision, number);
     with_change_cause(set, revision)
 }
 
 /// Gives the revision the newest number and the set's current change cause.
 fn with_newest_number(set: &Object, mut revision: Object, newest: i64) -> Object {
     if revision_number(&revision) < newest {
-        revision.set(&["revision"], newest + 1);
+        controller_revision::REVISION.set(&mut revision, newest + 1);
     }
     with_change_cause(set, revision)
 }
 
 fn with_change_cause(set: &Object, mut revision: Object) -> Object {
     if let Some(cause) = set.annotation(CHANGE_CAUSE) {
-        revision.set(&["metadata", "annotations", CHANGE_CAUSE], cause);
+        object::ANNOTATIONS.insert(&mut revision, CHANGE_CAUSE, cause);
     }
     revision
 }
 
 /// Deletes the oldest revisions that no pod uses.
 fn delete_old_revisions(set: &Object, old: &[Object], in_use: &BTreeSet<String>, plan: &mut Plan) {
-    let limit = counts::number(set, &["spec", "revisionHistoryLimit"]).unwrap_or(10);
     let unused: Vec<&Object> =
         old.iter().filter(|revision| !in_use.contains(&hash_label(revision))).collect();
-    let surplus = unused.len().saturating_sub(usize::try_from(limit).unwrap_or_default());
-    for revision in &unused[..surplus] {
+    let surplus = unused.len().saturating_sub(workloads::revision_history_limit(set));
+    for revision in unused.into_iter().take(surplus) {
         plan.delete(CONTROLLER_REVISIONS, revision);
     }
 }

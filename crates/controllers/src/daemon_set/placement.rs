@@ -1,11 +1,13 @@
 //! On which nodes a DaemonSet runs pods, and the pod for a node.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
+use xebec_api::pod::is_host_network;
 use xebec_api::taint::{taints, tolerations};
 
 use super::{RolloutContext, rolling_update};
+use crate::fields::{node_selector, object, pod};
 use crate::pods;
 
 /// Whether a DaemonSet runs a pod on a node.
@@ -34,7 +36,7 @@ const DEFAULT_TOLERATIONS: [(&str, &str); 6] = [
 pub(super) fn for_node(set: &Object, node: &Object) -> Placement {
     let mut pod = pods::template_object(set);
     add_default_tolerations(&mut pod);
-    let named = pod.text(&["spec", "nodeName"]);
+    let named = pod::NODE_NAME.get(&pod);
     if !(named.is_empty() || named == node.name()) || !NodeAffinity::from_pod(&pod).matches_node(node) {
         return Placement::Evict;
     }
@@ -58,8 +60,8 @@ fn is_about_readiness(key: &str) -> bool {
 }
 
 fn add_default_tolerations(pod: &mut Object) {
-    let mut list = pod.get(&["spec", "tolerations"]).and_then(Value::as_array).cloned().unwrap_or_default();
-    let host_network = pod.get(&["spec", "hostNetwork"]) == Some(&Value::Bool(true));
+    let mut list = pod::TOLERATIONS.get(pod).to_vec();
+    let host_network = is_host_network(pod);
     let network = ("node.kubernetes.io/network-unavailable", "NoSchedule");
     for (key, effect) in DEFAULT_TOLERATIONS.into_iter().chain(host_network.then_some(network)) {
         let toleration = json!({"key": key, "operator": "Exists", "effect": effect});
@@ -67,26 +69,19 @@ fn add_default_tolerations(pod: &mut Object) {
             list.push(toleration);
         }
     }
-    pod.set(&["spec", "tolerations"], list);
+    pod::TOLERATIONS.set(pod, list);
 }
 
 /// The node that a daemon pod runs on or is assigned to by its affinity.
 pub(super) fn target_node(pod: &Object) -> Option<String> {
-    let bound = pod.text(&["spec", "nodeName"]);
+    let bound = pod::NODE_NAME.get(pod);
     if !bound.is_empty() {
         return Some(bound.to_owned());
     }
-    let terms = pod.get(&[
-        "spec",
-        "affinity",
-        "nodeAffinity",
-        "requiredDuringSchedulingIgnoredDuringExecution",
-        "nodeSelectorTerms",
-    ])?;
-    let fields = terms.as_array()?.iter().filter_map(|term| term.get("matchFields")?.as_array()).flatten();
-    let named = |field: &&Value| field.get("key").and_then(Value::as_str) == Some("metadata.name");
-    let field = fields.into_iter().find(named)?;
-    Some(field.pointer("/values/0")?.as_str()?.to_owned())
+    let terms = node_selector::TERMS.get(pod::REQUIRED_NODE_AFFINITY.get(pod)?);
+    let mut requirements = terms.iter().flat_map(|term| node_selector::MATCH_FIELDS.get(term));
+    let by_name = requirements.find(|requirement| node_selector::KEY.get(requirement) == "metadata.name")?;
+    node_selector::VALUES.first(by_name).map(str::to_owned)
 }
 
 /// Builds the pod for a node. Its node affinity replaces that of the template, which was checked
@@ -95,13 +90,10 @@ pub(super) fn new_daemon_pod(rollout: &RolloutContext<'_>, node: &str, salt: usi
     let set = rollout.set;
     let mut pod = pods::from_template(set, rollout.now, salt);
     add_default_tolerations(&mut pod);
-    pod.set(&["metadata", "labels", rolling_update::HASH_LABEL], rollout.hash.as_str());
-    pod.set(&["metadata", "labels", "pod-template-generation"], set.generation().to_string());
+    object::LABELS.insert(&mut pod, rolling_update::HASH_LABEL, rollout.hash.as_str());
+    object::LABELS.insert(&mut pod, "pod-template-generation", set.generation().to_string());
     let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
     let required = json!({"nodeSelectorTerms": [{"matchFields": [field]}]});
-    pod.set(
-        &["spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution"],
-        required,
-    );
+    pod::REQUIRED_NODE_AFFINITY.set(&mut pod, required);
     pod
 }

@@ -10,9 +10,10 @@ use xebec_api::object::Object;
 
 use super::placement::Placement;
 use super::{NodePods, RolloutContext, delete_pod};
+use crate::fields::{daemon_set, object, workload};
 use crate::hash::{Fnv, suffix};
 use crate::plan::Plan;
-use crate::{counts, pods};
+use crate::{pods, workloads};
 
 /// The label with the hash of the template that a pod was created from.
 pub(super) const HASH_LABEL: &str = "controller-revision-hash";
@@ -20,9 +21,9 @@ pub(super) const HASH_LABEL: &str = "controller-revision-hash";
 /// The hash of the set's template. It includes the collision count.
 pub(super) fn template_hash(set: &Object) -> String {
     let mut hash = Fnv::default();
-    let template = set.get(&["spec", "template"]).map(ToString::to_string).unwrap_or_default();
+    let template = workload::TEMPLATE.get(set).map(ToString::to_string).unwrap_or_default();
     hash.write(template.as_bytes());
-    if let Some(count) = counts::number(set, &["status", "collisionCount"]) {
+    if let Some(count) = workload::COLLISION_COUNT.find(set) {
         hash.write(&count.to_be_bytes());
     }
     suffix(hash.finish(), 10)
@@ -30,17 +31,17 @@ pub(super) fn template_hash(set: &Object) -> String {
 
 /// The template hash of a pod or revision.
 pub(super) fn hash_label(object: &Object) -> String {
-    object.text(&["metadata", "labels", HASH_LABEL]).to_owned()
+    object::LABELS.get(object, HASH_LABEL).to_owned()
 }
 
 fn is_rolling(set: &Object) -> bool {
-    set.text(&["spec", "updateStrategy", "type"]) != "OnDelete"
+    daemon_set::STRATEGY_TYPE.get(set) != "OnDelete"
 }
 
 /// The number of nodes that may run an old and a new pod at the same time.
 fn max_surge(set: &Object, nodes: i64) -> i64 {
-    let limit = set.get(&["spec", "updateStrategy", "rollingUpdate", "maxSurge"]);
-    counts::int_or_percent(limit, "0", nodes, true)
+    let limit = daemon_set::MAX_SURGE.get(set);
+    workloads::int_or_percent(limit, "0", nodes, true)
 }
 
 /// Whether the new pod is created before the old one is deleted.
@@ -81,12 +82,12 @@ fn delete_then_create(
     plan: &mut Plan,
 ) {
     let nodes_by_name = eligible_nodes(nodes_by_name);
-    let limit = rollout.set.get(&["spec", "updateStrategy", "rollingUpdate", "maxUnavailable"]);
+    let limit = daemon_set::MAX_UNAVAILABLE.get(rollout.set);
     let missing = nodes_by_name
         .iter()
         .filter(|(_, node_pods)| !node_pods.pod().is_some_and(|pod| rollout.is_available(pod)));
-    let mut allowed =
-        counts::int_or_percent(limit, "1", count(nodes_by_name.len()), true).max(1) - count(missing.count());
+    let mut allowed = workloads::int_or_percent(limit, "1", count(nodes_by_name.len()), true).max(1)
+        - count(missing.count());
     for (_, node_pods) in nodes_by_name {
         let Some(pod) = node_pods.pod().filter(|pod| !rollout.is_current(pod)).cloned() else { continue };
         if rollout.is_available(&pod) {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::tests::TestCluster;
+use crate::tests::{TestCluster, status_count};
 
 fn set(image: &str) -> Value {
     json!({
@@ -110,8 +110,8 @@ fn rolling_update_replaces_one_pod_at_a_time() {
     });
     cluster.reconcile_until_stable(&[&DaemonSet]);
     let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-    assert_eq!(counts::status(&stored, "updatedNumberScheduled"), 3);
-    assert_eq!(counts::status(&stored, "numberAvailable"), 3);
+    assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
+    assert_eq!(status_count(&stored, "numberAvailable"), 3);
 }
 
 #[test]
@@ -154,11 +154,11 @@ fn rejected_pod_is_reported() {
     "#]]
     .assert_eq(&cluster.take_log());
     let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-    assert_eq!(counts::status(&stored, "currentNumberScheduled"), 2);
+    assert_eq!(status_count(&stored, "currentNumberScheduled"), 2);
     cluster.create_error = None;
     cluster.reconcile_until_stable(&[&DaemonSet]);
     let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-    assert_eq!(counts::status(&stored, "currentNumberScheduled"), 3);
+    assert_eq!(status_count(&stored, "currentNumberScheduled"), 3);
 }
 
 fn set_image(cluster: &mut TestCluster, image: &str) {
@@ -176,7 +176,7 @@ fn revisions(cluster: &TestCluster) -> Vec<String> {
             let template = ["data", "spec", "template", "spec", "containers"];
             let image = revision.get(&template).expect("containers")[0]["image"].clone();
             let cause = revision.annotation("kubernetes.io/change-cause").unwrap_or("no cause");
-            format!("{} {image} {cause}", counts::number(revision, &["revision"]).expect("a number"))
+            format!("{} {image} {cause}", revision.get(&["revision"]).expect("the revision has a number"))
         })
         .collect();
     lines.sort();
@@ -218,8 +218,8 @@ fn revision_name_collision_increases_the_collision_count() {
         "metadata": {"namespace": "default", "name": name}}));
     cluster.reconcile_until_stable(&[&DaemonSet]);
     let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-    assert_eq!(counts::status(&stored, "collisionCount"), 1);
-    assert_eq!(counts::status(&stored, "updatedNumberScheduled"), 3);
+    assert_eq!(status_count(&stored, "collisionCount"), 1);
+    assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn on_delete_strategy_keeps_old_pods() {
     cluster.reconcile_until_stable(&[&DaemonSet]);
     let updated = |cluster: &TestCluster| {
         let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-        counts::status(&stored, "updatedNumberScheduled")
+        status_count(&stored, "updatedNumberScheduled")
     };
     assert_eq!(updated(&cluster), 0);
     let name = cluster.pods_on("n2")[0].name().to_owned();
@@ -272,7 +272,7 @@ fn surge_creates_the_new_pod_before_deleting_the_old_one() {
     "#]]
     .assert_eq(&cluster.pods());
     let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-    assert_eq!(counts::status(&stored, "updatedNumberScheduled"), 3);
+    assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
 }
 
 proptest! {
@@ -297,7 +297,7 @@ proptest! {
         }
         cluster.reconcile_until_stable(&[&DaemonSet]);
         let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
-        prop_assert_eq!(counts::status(&stored, "updatedNumberScheduled"), 3);
-        prop_assert_eq!(counts::status(&stored, "numberAvailable"), 3);
+        prop_assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
+        prop_assert_eq!(status_count(&stored, "numberAvailable"), 3);
     }
 }

@@ -6,10 +6,11 @@ use xebec_api::object::Object;
 use xebec_api::well_known;
 
 use super::{COMPONENT, RolloutBounds, status, template};
-use crate::counts;
+use crate::fields::{object, workload};
 use crate::plan::Plan;
 use crate::resources::REPLICA_SETS;
 use crate::view::ClusterView;
+use crate::workloads;
 
 /// One ReplicaSet and its planned changes.
 pub(super) struct ReplicaSetState {
@@ -28,17 +29,17 @@ impl ReplicaSetState {
 
     /// The desired number of replicas.
     pub(super) fn replicas(&self) -> i64 {
-        counts::replicas(&self.object)
+        workloads::replicas(&self.object)
     }
 
     /// The number of available replicas, at most the desired number.
     pub(super) fn available(&self) -> i64 {
-        counts::status(&self.object, "availableReplicas").min(self.replicas())
+        workload::AVAILABLE_REPLICAS.get(&self.object).min(self.replicas())
     }
 
     /// Changes the desired number of replicas.
     pub(super) fn scale(&mut self, replicas: i64) {
-        self.object.set(&["spec", "replicas"], replicas.max(0));
+        workload::SPEC_REPLICAS.set(&mut self.object, replicas.max(0));
         self.was_scaled = true;
     }
 
@@ -47,8 +48,8 @@ impl ReplicaSetState {
         self.object.annotation(key)?.parse().ok()
     }
 
-    fn created(&self) -> (&str, &str) {
-        (self.object.text(&["metadata", "creationTimestamp"]), self.object.name())
+    fn created(&self) -> (Option<Timestamp>, &str) {
+        (object::CREATION_TIMESTAMP.get(&self.object), self.object.name())
     }
 }
 
@@ -69,7 +70,7 @@ impl ReplicaSets {
         old.sort_by(|a, b| a.created().cmp(&b.created()));
         let hash = template::hash(deployment);
         let same = old.iter().position(|set| template::matches(deployment, &set.object));
-        let made = || old.iter().position(|set| set.object.text(&template::HASH_LABEL) == hash);
+        let made = || old.iter().position(|set| object::LABELS.get(&set.object, template::HASH) == hash);
         let current = same.or_else(made);
         let current = current.map(|index| old.remove(index));
         Self { current, old }
@@ -116,8 +117,7 @@ impl ReplicaSets {
         }
         let hash = template::hash(new);
         if view.get(REPLICA_SETS, new.namespace(), &template::name(new, &hash)).is_some() {
-            let count = counts::status(new, "collisionCount");
-            new.set(&["status", "collisionCount"], count + 1);
+            workloads::increase_collision_count(new);
             return false;
         }
         let object = template::new_replica_set(new, &hash, newest);
@@ -129,14 +129,16 @@ impl ReplicaSets {
     /// Plans the writes of all changes, the current ReplicaSet first.
     pub(super) fn write(&mut self, deployment: &Object, bounds: &RolloutBounds, plan: &mut Plan) {
         for set in self.current.iter_mut().chain(&mut self.old) {
-            let was = set.stored.as_ref().map_or(0, counts::replicas);
+            let was = set.stored.as_ref().map_or(0, workloads::replicas);
             if set.was_scaled || set.replicas() > 0 {
-                set.object.set(
-                    &["metadata", "annotations", template::DESIRED_REPLICAS],
+                object::ANNOTATIONS.insert(
+                    &mut set.object,
+                    template::DESIRED_REPLICAS,
                     bounds.replicas.to_string(),
                 );
-                set.object.set(
-                    &["metadata", "annotations", template::MAX_REPLICAS],
+                object::ANNOTATIONS.insert(
+                    &mut set.object,
+                    template::MAX_REPLICAS,
                     bounds.max_total().to_string(),
                 );
             }

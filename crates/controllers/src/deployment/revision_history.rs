@@ -4,28 +4,28 @@ use xebec_api::object::Object;
 
 use super::replica_sets::ReplicaSets;
 use super::{is_paused, status, template};
-use crate::counts;
+use crate::fields::workload;
 use crate::plan::Plan;
 use crate::resources::REPLICA_SETS;
+use crate::workloads;
 
 /// Deletes the oldest ReplicaSets beyond the limit, once the rollout is complete.
 pub(super) fn delete_old(deployment: &Object, new: &Object, sets: &ReplicaSets, plan: &mut Plan) {
     if !status::is_complete(new) && !is_paused(deployment) {
         return;
     }
-    let limit = counts::number(deployment, &["spec", "revisionHistoryLimit"]).unwrap_or(10);
-    let limit = usize::try_from(limit).unwrap_or_default();
+    let limit = workloads::revision_history_limit(deployment);
     let mut empty: Vec<&Object> = sets.old.iter().map(|set| &set.object).collect();
     empty.retain(|set| {
-        let settled = counts::status(set, "observedGeneration") >= set.generation();
-        let unused = counts::replicas(set) == 0 && counts::status(set, "replicas") == 0;
+        let settled = workload::OBSERVED_GENERATION.get(set) >= set.generation();
+        let unused = workloads::replicas(set) == 0 && workload::STATUS_REPLICAS.get(set) == 0;
         settled && unused && !set.is_terminating()
     });
     empty.sort_by_key(|set| template::revision(set));
     // ReplicaSets that are already terminating do not count.
     let kept = sets.old.iter().filter(|set| !set.object.is_terminating()).count();
     let surplus = kept.saturating_sub(limit).min(empty.len());
-    for set in &empty[..surplus] {
+    for set in empty.into_iter().take(surplus) {
         plan.delete(REPLICA_SETS, set);
     }
 }

@@ -6,11 +6,11 @@ use xebec_api::object::Object;
 use super::RolloutBounds;
 use super::replica_sets::{ReplicaSetState, ReplicaSets};
 use super::template::{DESIRED_REPLICAS, MAX_REPLICAS};
-use crate::counts;
+use crate::workloads;
 
 /// Whether an active ReplicaSet was last scaled for another number of replicas.
 pub(super) fn is_needed(deployment: &Object, sets: &ReplicaSets) -> bool {
-    let replicas = counts::replicas(deployment);
+    let replicas = workloads::replicas(deployment);
     let mut active = sets.all().filter(|set| set.replicas() > 0);
     active.any(|set| set.number_annotation(DESIRED_REPLICAS).is_some_and(|desired| desired != replicas))
 }

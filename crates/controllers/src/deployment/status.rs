@@ -9,8 +9,9 @@ use xebec_api::object::Object;
 use super::replica_sets::ReplicaSets;
 use super::{RolloutBounds, is_paused};
 use crate::conditions::{self, Condition};
-use crate::counts;
+use crate::fields::{Field, Integer, condition, deployment, workload};
 use crate::replica_set::FAILURE;
+use crate::workloads;
 
 const PROGRESSING: &str = "Progressing";
 /// The reason of `Progressing` after a complete rollout. It stays until the next rollout.
@@ -35,20 +36,20 @@ pub(super) fn update(new: &mut Object, sets: &ReplicaSets, now: Timestamp) {
 }
 
 fn set_counts(new: &mut Object, sets: &ReplicaSets) {
-    let sum = |field: &str| sets.all().map(|set| counts::status(&set.object, field)).sum::<i64>();
-    let updated = sets.current.as_ref().map_or(0, |set| counts::status(&set.object, "replicas"));
-    let available = sum("availableReplicas");
-    new.set(&["status", "observedGeneration"], new.generation());
-    counts::set_status(new, "replicas", sum("replicas"));
-    counts::set_status(new, "updatedReplicas", updated);
-    counts::set_status(new, "readyReplicas", sum("readyReplicas"));
-    counts::set_status(new, "availableReplicas", available);
-    counts::set_status(new, "unavailableReplicas", (sets.replicas() - available).max(0));
+    let sum = |field: Field<Object, Integer>| sets.all().map(|set| field.get(&set.object)).sum::<i64>();
+    let updated = sets.current.as_ref().map_or(0, |set| workload::STATUS_REPLICAS.get(&set.object));
+    let available = sum(workload::AVAILABLE_REPLICAS);
+    let generation = new.generation();
+    workload::OBSERVED_GENERATION.set(new, generation);
+    workload::STATUS_REPLICAS.set_or_omit(new, sum(workload::STATUS_REPLICAS));
+    deployment::UPDATED_REPLICAS.set_or_omit(new, updated);
+    workload::READY_REPLICAS.set_or_omit(new, sum(workload::READY_REPLICAS));
+    workload::AVAILABLE_REPLICAS.set_or_omit(new, available);
+    deployment::UNAVAILABLE_REPLICAS.set_or_omit(new, (sets.replicas() - available).max(0));
 }
 
 fn set_available(new: &mut Object, now: Timestamp) {
-    let enough =
-        counts::status(new, "availableReplicas") >= RolloutBounds::from_deployment(new).min_available();
+    let enough = workload::AVAILABLE_REPLICAS.get(new) >= RolloutBounds::from_deployment(new).min_available();
     let (status, reason, message) = if enough {
         ("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
     } else {
@@ -60,17 +61,17 @@ fn set_available(new: &mut Object, now: Timestamp) {
 
 /// Copies the `ReplicaFailure` condition of the newest ReplicaSet that has one.
 fn set_replica_failure(new: &mut Object, sets: &ReplicaSets, now: Timestamp) {
-    let newest_first = sets.current.iter().chain(sets.old.iter().rev());
-    let mut failed = newest_first.filter(|set| conditions::find(&set.object, FAILURE).is_some());
-    let Some(set) = failed.next() else { return conditions::remove(new, FAILURE) };
-    let text = |field| conditions::text(&set.object, FAILURE, field);
-    let (reason, message) = (text("reason").to_owned(), text("message").to_owned());
-    conditions::set(new, &Condition { kind: FAILURE, status: "True", reason: &reason, message }, now);
+    let mut newest_first = sets.current.iter().chain(sets.old.iter().rev());
+    let Some(failure) = newest_first.find_map(|set| conditions::find(&set.object, FAILURE)) else {
+        return conditions::remove(new, FAILURE);
+    };
+    let (reason, message) = (condition::REASON.get(failure), condition::MESSAGE.get(failure).to_owned());
+    conditions::set(new, &Condition { kind: FAILURE, status: "True", reason, message }, now);
 }
 
 fn set_progress(new: &mut Object, old: &Object, sets: &ReplicaSets, now: Timestamp) {
-    let reason = conditions::text(new, PROGRESSING, "reason");
-    let all_updated = counts::status(new, "replicas") == counts::status(new, "updatedReplicas");
+    let reason = conditions::reason(new, PROGRESSING);
+    let all_updated = workload::STATUS_REPLICAS.get(new) == deployment::UPDATED_REPLICAS.get(new);
     if reason == COMPLETE && all_updated {
         return;
     }
@@ -91,33 +92,33 @@ fn set_progress(new: &mut Object, old: &Object, sets: &ReplicaSets, now: Timesta
 
 /// Whether all replicas use the current template and are available, and no old replicas are left.
 pub(super) fn is_complete(deployment: &Object) -> bool {
-    let desired = counts::replicas(deployment);
-    ["updatedReplicas", "replicas", "availableReplicas"]
+    let desired = workloads::replicas(deployment);
+    [deployment::UPDATED_REPLICAS, workload::STATUS_REPLICAS, workload::AVAILABLE_REPLICAS]
         .into_iter()
-        .all(|field| counts::status(deployment, field) == desired)
+        .all(|field| field.get(deployment) == desired)
 }
 
 /// Whether there are more new replicas or fewer old ones than before.
 fn has_progressed(old: &Object, new: &Object) -> bool {
-    let grew = |field| counts::status(new, field) > counts::status(old, field);
-    let leftover = |object| counts::status(object, "replicas") - counts::status(object, "updatedReplicas");
-    let more = ["updatedReplicas", "readyReplicas", "availableReplicas"].into_iter().any(grew);
-    more || leftover(new) < leftover(old)
+    let counts_to_grow =
+        [deployment::UPDATED_REPLICAS, workload::READY_REPLICAS, workload::AVAILABLE_REPLICAS];
+    let outdated = |object| workload::STATUS_REPLICAS.get(object) - deployment::UPDATED_REPLICAS.get(object);
+    counts_to_grow.iter().any(|field| field.get(new) > field.get(old)) || outdated(new) < outdated(old)
 }
 
 fn deadline(deployment: &Object) -> Option<Duration> {
-    let seconds = counts::number(deployment, &["spec", "progressDeadlineSeconds"]).unwrap_or(600);
+    let seconds = deployment::PROGRESS_DEADLINE_SECONDS.find(deployment).unwrap_or(600);
     let seconds = u64::try_from(seconds).ok().filter(|_| seconds != NO_DEADLINE)?;
     Some(Duration::from_secs(seconds))
 }
 
 /// The time that is left for a rollout in progress. `None` if there is none.
 pub(super) fn time_until_deadline(deployment: &Object, now: Timestamp) -> Option<Duration> {
-    let reason = conditions::text(deployment, PROGRESSING, "reason");
+    let reason = conditions::reason(deployment, PROGRESSING);
     if matches!(reason, "" | COMPLETE | TIMED_OUT | PAUSED) {
         return None;
     }
-    let since: Timestamp = conditions::text(deployment, PROGRESSING, "lastUpdateTime").parse().ok()?;
+    let since = condition::LAST_UPDATE_TIME.get(conditions::find(deployment, PROGRESSING)?)?;
     let spent = Duration::try_from(now.duration_since(since)).unwrap_or_default();
     Some(deadline(deployment)?.saturating_sub(spent))
 }
@@ -148,7 +149,7 @@ pub(super) fn set_found(new: &mut Object, set: &str, now: Timestamp) {
 
 /// Records that the Deployment was paused or resumed. The deadline does not run while it is paused.
 pub(super) fn set_paused(new: &mut Object, now: Timestamp) {
-    let reason = conditions::text(new, PROGRESSING, "reason").to_owned();
+    let reason = conditions::reason(new, PROGRESSING).to_owned();
     if deadline(new).is_none() || reason == TIMED_OUT {
         return;
     }

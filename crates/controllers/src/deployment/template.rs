@@ -1,18 +1,18 @@
 //! Builds the ReplicaSet of a pod template: its name, labels, selector and annotations.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::well_known::REVISION;
 
+use crate::fields::{object, pod_template, workload};
 use crate::hash::{Fnv, suffix};
-use crate::owner::controller_reference;
+use crate::owner::set_dependent_metadata;
 
 pub(super) const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 pub(super) const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
 pub(super) const MAX_REPLICAS: &str = "deployment.kubernetes.io/max-replicas";
 /// The label that distinguishes the pods of different templates.
 pub(super) const HASH: &str = "pod-template-hash";
-pub(super) const HASH_LABEL: [&str; 3] = ["metadata", "labels", HASH];
 
 /// Annotations that are not copied from a Deployment to its ReplicaSets.
 const NOT_COPIED: [&str; 6] = [
@@ -26,10 +26,8 @@ const NOT_COPIED: [&str; 6] = [
 
 /// The pod template without the hash label, for comparison.
 fn template_without_hash(owner: &Object) -> Value {
-    let mut template = owner.get(&["spec", "template"]).cloned().unwrap_or_default();
-    if let Some(labels) = template.pointer_mut("/metadata/labels").and_then(Value::as_object_mut) {
-        labels.remove(HASH);
-    }
+    let mut template = workload::TEMPLATE.get(owner).cloned().unwrap_or_default();
+    pod_template::LABELS.remove_key(&mut template, HASH);
     remove_empty(&mut template);
     template
 }
@@ -55,7 +53,7 @@ pub(super) fn matches(deployment: &Object, set: &Object) -> bool {
 pub(super) fn hash(deployment: &Object) -> String {
     let mut hash = Fnv::default();
     hash.write(template_without_hash(deployment).to_string().as_bytes());
-    if let Some(count) = deployment.get(&["status", "collisionCount"]).and_then(Value::as_i64) {
+    if let Some(count) = workload::COLLISION_COUNT.find(deployment) {
         hash.write(&count.to_be_bytes());
     }
     suffix(hash.finish(), 10)
@@ -63,22 +61,17 @@ pub(super) fn hash(deployment: &Object) -> String {
 
 /// Builds the ReplicaSet of the current template with zero replicas.
 pub(super) fn new_replica_set(deployment: &Object, hash: &str, revision: i64) -> Object {
-    let mut template = deployment.get(&["spec", "template"]).cloned().unwrap_or_else(|| json!({}));
-    let mut labels = template.pointer("/metadata/labels").cloned().unwrap_or_else(|| json!({}));
-    labels[HASH] = hash.into();
-    let mut selector = deployment.get(&["spec", "selector"]).cloned().unwrap_or_else(|| json!({}));
-    selector["matchLabels"][HASH] = hash.into();
-    template["metadata"]["labels"] = labels.clone();
+    let mut template = workload::TEMPLATE.cloned_or_empty(deployment);
+    pod_template::LABELS.insert(&mut template, HASH, hash);
     let mut set = Object::default();
-    set.set(&["apiVersion"], "apps/v1");
-    set.set(&["kind"], "ReplicaSet");
-    set.set(&["metadata", "name"], name(deployment, hash));
-    set.set(&["metadata", "namespace"], deployment.namespace());
-    set.set(&["metadata", "labels"], labels);
-    set.set(&["metadata", "ownerReferences"], json!([controller_reference(deployment)]));
-    set.set(&["spec"], json!({"replicas": 0, "selector": selector, "template": template}));
+    set_dependent_metadata(&mut set, "apps/v1", "ReplicaSet", &name(deployment, hash), deployment);
+    pod_template::LABELS.copy_to(&template, &object::LABELS, &mut set);
+    workload::SPEC_REPLICAS.set(&mut set, 0);
+    workload::SELECTOR.copy(deployment, &mut set);
+    workload::MATCH_LABELS.insert(&mut set, HASH, hash);
+    workload::TEMPLATE.set(&mut set, template);
     copy_settings(deployment, &mut set);
-    set.set(&["metadata", "annotations", REVISION], revision.to_string());
+    object::ANNOTATIONS.insert(&mut set, REVISION, revision.to_string());
     set
 }
 
@@ -90,12 +83,9 @@ pub(super) fn name(deployment: &Object, hash: &str) -> String {
 
 /// Copies settings that may change without a new template: `minReadySeconds` and annotations.
 pub(super) fn copy_settings(deployment: &Object, set: &mut Object) {
-    match deployment.get(&["spec", "minReadySeconds"]) {
-        Some(seconds) => set.set(&["spec", "minReadySeconds"], seconds.clone()),
-        None => drop(set.remove(&["spec", "minReadySeconds"])),
-    }
+    workload::MIN_READY_SECONDS.copy(deployment, set);
     for (key, value) in deployment.annotations().filter(|(key, _)| !NOT_COPIED.contains(key)) {
-        set.set(&["metadata", "annotations", key], value);
+        object::ANNOTATIONS.insert(set, key, value);
     }
 }
 
@@ -113,7 +103,7 @@ pub(super) fn raise_revision(set: &mut Object, revision: i64) {
             None | Some("") => old,
             Some(history) => format!("{history},{old}"),
         };
-        set.set(&["metadata", "annotations", REVISION_HISTORY], history);
+        object::ANNOTATIONS.insert(set, REVISION_HISTORY, history);
     }
-    set.set(&["metadata", "annotations", REVISION], revision.to_string());
+    object::ANNOTATIONS.insert(set, REVISION, revision.to_string());
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::replica_set::ReplicaSet;
-use crate::tests::TestCluster;
+use crate::tests::{TestCluster, status_count};
 
 const BOTH: [&dyn Controller; 2] = [&Deployment, &ReplicaSet];
 
@@ -47,7 +47,7 @@ fn sets(cluster: &TestCluster) -> String {
         .map(|set| {
             let image = set.get(&["spec", "template", "spec", "containers"]).expect("containers");
             let revision = set.annotation(well_known::REVISION).unwrap_or_default();
-            format!("{} {} revision {revision}\n", image[0]["image"], counts::replicas(set))
+            format!("{} {} revision {revision}\n", image[0]["image"], workloads::replicas(set))
         })
         .collect();
     lines.sort();
@@ -56,8 +56,8 @@ fn sets(cluster: &TestCluster) -> String {
 
 fn condition(cluster: &TestCluster, kind: &str) -> String {
     let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("it exists");
-    let text = |field| crate::conditions::text(&stored, kind, field).to_owned();
-    format!("{} {}", text("status"), text("reason"))
+    let status = crate::conditions::status(&stored, kind).unwrap_or_default();
+    format!("{status} {}", crate::conditions::reason(&stored, kind))
 }
 
 #[test]
@@ -244,7 +244,7 @@ fn status_fields_of_other_writers_are_kept() {
     cluster.reconcile_until_stable(&BOTH);
     let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("it exists");
     assert_eq!(crate::conditions::status(&stored, "Mine"), Some("True"));
-    assert_eq!(counts::status(&stored, "mine"), 7);
+    assert_eq!(status_count(&stored, "mine"), 7);
 }
 
 #[test]
@@ -321,7 +321,7 @@ proptest! {
                 _ => set_image(&mut cluster, ["v1", "v2", "v3"][pick % 3]),
             }
             let (_, ready) = active(&cluster);
-            let asked: i64 = cluster.list(REPLICA_SETS, None).iter().map(counts::replicas).sum();
+            let asked: i64 = cluster.list(REPLICA_SETS, None).iter().map(workloads::replicas).sum();
             prop_assert!(ready >= bounds.min_available(), "{ready} ready of {}", bounds.min_available());
             prop_assert!(asked <= bounds.max_total(), "{asked} of at most {}", bounds.max_total());
         }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
+use crate::fields::{IntOrString, container, endpoint, pod, port, service};
 use crate::pods;
 
 /// Returns the endpoint. `None` if the pod is terminated or has no address of the IP family.
@@ -13,7 +14,7 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: &str) -> 
         return None;
     }
     let address = address(pod, family)?;
-    let unready_too = service.get(&["spec", "publishNotReadyAddresses"]) == Some(&Value::Bool(true));
+    let unready_too = service::PUBLISH_NOT_READY_ADDRESSES.get(service);
     let (serving, terminating) = (pods::is_ready(pod), pod.is_terminating());
     let ready = unready_too || (serving && !terminating);
     let mut endpoint = json!({
@@ -21,21 +22,27 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: &str) -> 
         "conditions": {"ready": ready, "serving": serving, "terminating": terminating},
         "targetRef": {"kind": "Pod", "namespace": pod.namespace(), "name": pod.name(), "uid": pod.uid()},
     });
-    let node = pod.text(&["spec", "nodeName"]);
+    let node = pod::NODE_NAME.get(pod);
     if !node.is_empty() {
-        endpoint["nodeName"] = node.into();
+        endpoint::NODE_NAME.set(&mut endpoint, node);
     }
-    let hostname = pod.text(&["spec", "hostname"]);
-    if !hostname.is_empty() && pod.text(&["spec", "subdomain"]) == service.name() {
-        endpoint["hostname"] = hostname.into();
+    let hostname = pod::HOSTNAME.get(pod);
+    if !hostname.is_empty() && pod::SUBDOMAIN.get(pod) == service.name() {
+        endpoint::HOSTNAME.set(&mut endpoint, hostname);
     }
     Some(endpoint)
 }
 
+/// Copies the fields that identify the pod behind an address. EndpointSlices and Endpoints share them.
+pub(crate) fn copy_target(from: &Value, to: &mut Value) {
+    endpoint::HOSTNAME.copy(from, to);
+    endpoint::NODE_NAME.copy(from, to);
+    endpoint::TARGET_REF.copy(from, to);
+}
+
 fn address(pod: &Object, family: &str) -> Option<String> {
-    let list = pod.get(&["status", "podIPs"]).and_then(Value::as_array).into_iter().flatten();
-    let list = list.filter_map(|entry| entry.get("ip")?.as_str());
-    let mut all = list.chain(std::iter::once(pod.text(&["status", "podIP"])));
+    let listed = pod::IPS.get(pod).iter().map(|entry| pod::IP.get(entry));
+    let mut all = listed.chain([pod::PRIMARY_IP.get(pod)]);
     let of_family =
         |text: &&str| text.parse::<IpAddr>().is_ok_and(|address| address.is_ipv4() == (family == "IPv4"));
     all.find(of_family).map(str::to_owned)
@@ -43,31 +50,25 @@ fn address(pod: &Object, family: &str) -> Option<String> {
 
 /// The Service's ports with the target port numbers of this pod.
 pub(crate) fn ports_for_pod(service: &Object, pod: &Object) -> Value {
-    let ports = service.get(&["spec", "ports"]).and_then(Value::as_array).into_iter().flatten();
-    let resolved = ports.filter_map(|port| {
-        let protocol = port.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
-        let number = match port.get("targetPort") {
-            Some(Value::String(name)) => named_port(pod, name, protocol)?,
-            Some(target) if target.as_u64().is_some_and(|number| number > 0) => target.as_u64()?,
-            _ => port.get("port")?.as_u64()?,
+    let resolved = service::PORTS.get(service).iter().filter_map(|port| {
+        let protocol = port::PROTOCOL.find(port).unwrap_or("TCP");
+        let number = match port::TARGET_PORT.get(port) {
+            Some(IntOrString::String(name)) => named_port(pod, name, protocol)?,
+            Some(IntOrString::Int(number)) if number > 0 => number,
+            _ => port::NUMBER.find(port)?,
         };
-        let name = port.get("name").and_then(Value::as_str).unwrap_or_default();
-        let mut entry = json!({"name": name, "port": number, "protocol": protocol});
-        if let Some(protocol) = port.get("appProtocol") {
-            entry["appProtocol"] = protocol.clone();
-        }
+        let mut entry = json!({"name": port::NAME.get(port), "port": number, "protocol": protocol});
+        port::APP_PROTOCOL.copy(port, &mut entry);
         Some(entry)
     });
     resolved.collect()
 }
 
-fn named_port(pod: &Object, name: &str, protocol: &str) -> Option<u64> {
-    let list = |key| pod.get(&["spec", key]).and_then(Value::as_array).into_iter().flatten();
-    let containers = list("containers").chain(list("initContainers"));
-    let mut ports = containers.filter_map(|container| container.get("ports")?.as_array()).flatten();
-    let port = ports.find(|port| {
-        let text = |key| port.get(key).and_then(Value::as_str);
-        text("name") == Some(name) && text("protocol").unwrap_or("TCP") == protocol
+fn named_port(pod: &Object, name: &str, protocol: &str) -> Option<i64> {
+    let containers = pod::CONTAINERS.get(pod).iter().chain(pod::INIT_CONTAINERS.get(pod));
+    let port = containers.flat_map(|container| container::PORTS.get(container)).find(|port| {
+        container::PORT_NAME.find(port) == Some(name)
+            && container::PORT_PROTOCOL.find(port).unwrap_or("TCP") == protocol
     })?;
-    port.get("containerPort")?.as_u64()
+    container::PORT_NUMBER.find(port)
 }

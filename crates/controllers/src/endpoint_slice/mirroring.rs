@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
 
-use super::MANAGED_BY;
 use super::slices::{SliceContents, SliceSet};
+use super::{MANAGED_BY, copy_target};
 use crate::controller::{Controller, ObjectKey};
-use crate::endpoints;
+use crate::endpoints::is_generated;
+use crate::fields::{endpoint, endpoints, object, port, service};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, ENDPOINTS, SERVICES};
 use crate::view::ClusterView;
@@ -34,8 +35,8 @@ impl Controller for EndpointSliceMirroring {
             // Generated from slices by the Endpoints controller.
             ENDPOINTS if is_generated(object) => Vec::new(),
             ENDPOINTS | SERVICES => key(object.name()),
-            ENDPOINT_SLICES if object.text(&["metadata", "labels", MANAGED_BY]) == MANAGER => {
-                key(object.text(&["metadata", "labels", SERVICE_NAME]))
+            ENDPOINT_SLICES if object::LABELS.get(object, MANAGED_BY) == MANAGER => {
+                key(object::LABELS.get(object, SERVICE_NAME))
             }
             _ => Vec::new(),
         }
@@ -46,7 +47,7 @@ impl Controller for EndpointSliceMirroring {
         let get = |resource| view.get(resource, &key.namespace, &key.name);
         if let Some(endpoints) = get(ENDPOINTS).filter(|endpoints| !endpoints.is_terminating()) {
             let service = get(SERVICES).filter(|service| is_mirrored(service, &endpoints));
-            let headless = service.as_ref().is_some_and(|s| s.text(&["spec", "clusterIP"]) == "None");
+            let headless = service.as_ref().is_some_and(|service| service::CLUSTER_IP.get(service) == "None");
             let contents = service.map(|_| slice_contents(&endpoints)).unwrap_or_default();
             let slices = SliceSet { manager: MANAGER, owner: &endpoints, service: &key.name, headless };
             slices.write(view, contents, &mut plan);
@@ -62,23 +63,19 @@ impl Controller for EndpointSliceMirroring {
     }
 }
 
-fn is_generated(endpoints: &Object) -> bool {
-    endpoints.text(&["metadata", "labels", endpoints::MANAGED_BY]) == endpoints::MANAGER
-}
-
 fn is_mirrored(service: &Object, endpoints: &Object) -> bool {
-    let selects =
-        service.get(&["spec", "selector"]).and_then(Value::as_object).is_some_and(|map| !map.is_empty());
-    !selects && !service.is_terminating() && endpoints.text(&["metadata", "labels", SKIP_LABEL]) != "true"
+    let selects = service::SELECTOR.iter(service).next().is_some();
+    !selects && !service.is_terminating() && object::LABELS.get(endpoints, SKIP_LABEL) != "true"
 }
 
 fn slice_contents(endpoints: &Object) -> SliceContents {
     let mut contents = SliceContents::new();
-    for subset in endpoints.get(&["subsets"]).and_then(Value::as_array).into_iter().flatten() {
-        let list = |field: &str| subset.get(field).and_then(Value::as_array).into_iter().flatten();
-        let ports: Value = list("ports").map(port).collect();
-        for (field, ready) in [("addresses", true), ("notReadyAddresses", false)] {
-            for address in list(field) {
+    for subset in endpoints::SUBSETS.get(endpoints) {
+        let ports: Value = endpoints::SUBSET_PORTS.get(subset).iter().map(port).collect();
+        for (field, ready) in
+            [(endpoints::SUBSET_ADDRESSES, true), (endpoints::SUBSET_NOT_READY_ADDRESSES, false)]
+        {
+            for address in field.get(subset) {
                 let Some(family) = family(address) else { continue };
                 let entry = contents.entry((family, ports.to_string()));
                 entry.or_insert_with(|| (ports.clone(), Vec::new())).1.push(endpoint(address, ready));
@@ -89,30 +86,23 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
 }
 
 fn family(address: &Value) -> Option<&'static str> {
-    match address.get("ip")?.as_str()?.parse().ok()? {
+    match endpoint::IP.get(address).parse().ok()? {
         IpAddr::V4(_) => Some("IPv4"),
         IpAddr::V6(_) => Some("IPv6"),
     }
 }
 
 fn port(port: &Value) -> Value {
-    let text =
-        |key: &str, otherwise: &str| port.get(key).and_then(Value::as_str).unwrap_or(otherwise).to_owned();
+    let protocol = port::PROTOCOL.find(port).unwrap_or("TCP");
     let mut entry =
-        json!({"name": text("name", ""), "port": port.get("port"), "protocol": text("protocol", "TCP")});
-    if let Some(protocol) = port.get("appProtocol") {
-        entry["appProtocol"] = protocol.clone();
-    }
+        json!({"name": port::NAME.get(port), "port": port::NUMBER.find(port), "protocol": protocol});
+    port::APP_PROTOCOL.copy(port, &mut entry);
     entry
 }
 
 fn endpoint(address: &Value, ready: bool) -> Value {
-    let mut endpoint = json!({"addresses": [address.get("ip")], "conditions": {"ready": ready}});
-    for field in ["hostname", "nodeName", "targetRef"] {
-        if let Some(value) = address.get(field) {
-            endpoint[field] = value.clone();
-        }
-    }
+    let mut endpoint = json!({"addresses": [endpoint::IP.get(address)], "conditions": {"ready": ready}});
+    copy_target(address, &mut endpoint);
     endpoint
 }
 

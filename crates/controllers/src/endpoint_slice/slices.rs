@@ -6,13 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
 
 use super::MANAGED_BY;
+use crate::fields::{endpoint, endpoint_slice, object};
 use crate::hash::{Fnv, suffix};
-use crate::owner::controller_reference;
+use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resources::ENDPOINT_SLICES;
 use crate::view::ClusterView;
@@ -45,7 +46,7 @@ impl SliceSet<'_> {
         // Selected by label, as clients do. This includes slices of a deleted Service with the same
         // name.
         let all = view.slices_for_service(self.owner.namespace(), self.service).into_iter();
-        let ours = all.filter(|slice| slice.text(&["metadata", "labels", MANAGED_BY]) == self.manager);
+        let ours = all.filter(|slice| object::LABELS.get(slice, MANAGED_BY) == self.manager);
         let mut stored: BTreeMap<String, Object> =
             ours.map(|slice| (slice.name().to_owned(), slice)).collect();
         for ((family, text), (ports, endpoints)) in contents {
@@ -58,9 +59,9 @@ impl SliceSet<'_> {
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
-                new.set(&["addressType"], family);
-                new.set(&["ports"], ports.clone());
-                new.set(&["endpoints"], endpoints);
+                endpoint_slice::ADDRESS_TYPE.set(&mut new, family);
+                endpoint_slice::PORTS.set(&mut new, ports.as_array().cloned().unwrap_or_default());
+                endpoint_slice::ENDPOINTS.set(&mut new, endpoints);
                 match old {
                     Some(old) if !old.is_terminating() => plan.update(&old, new),
                     Some(_) => {}
@@ -84,33 +85,25 @@ impl SliceSet<'_> {
     /// The slice without its address type, ports and endpoints.
     fn slice_metadata(&self, old: Option<&Object>, name: &str) -> Object {
         let mut slice = old.cloned().unwrap_or_default();
-        slice.set(&["apiVersion"], "discovery.k8s.io/v1");
-        slice.set(&["kind"], "EndpointSlice");
-        slice.set(&["metadata", "name"], name);
-        slice.set(&["metadata", "namespace"], self.owner.namespace());
+        set_dependent_metadata(&mut slice, "discovery.k8s.io/v1", "EndpointSlice", name, self.owner);
         // Replaces all labels with those of the owner, which also removes outdated ones.
-        slice.remove(&["metadata", "labels"]);
-        for (key, value) in self.owner.labels() {
-            slice.set(&["metadata", "labels", key], value);
-        }
+        object::LABELS.copy(self.owner, &mut slice);
         if self.headless {
-            slice.set(&["metadata", "labels", "service.kubernetes.io/headless"], "");
+            object::LABELS.insert(&mut slice, "service.kubernetes.io/headless", "");
         }
-        slice.set(&["metadata", "labels", SERVICE_NAME], self.service);
-        slice.set(&["metadata", "labels", MANAGED_BY], self.manager);
-        slice.set(&["metadata", "ownerReferences"], json!([controller_reference(self.owner)]));
+        object::LABELS.insert(&mut slice, SERVICE_NAME, self.service);
+        object::LABELS.insert(&mut slice, MANAGED_BY, self.manager);
         slice
     }
 }
 
 fn identity(endpoint: &Value) -> EndpointIdentity {
-    let text = |pointer| endpoint.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
-    (text("/addresses/0"), text("/targetRef/uid"))
+    let address = endpoint::ADDRESSES.first(endpoint).unwrap_or_default();
+    (address.to_owned(), endpoint::TARGET_UID.get(endpoint).to_owned())
 }
 
 fn identities(slice: &Object) -> BTreeSet<EndpointIdentity> {
-    let list = slice.get(&["endpoints"]).and_then(Value::as_array).into_iter().flatten();
-    list.map(identity).collect()
+    endpoint_slice::ENDPOINTS.get(slice).iter().map(identity).collect()
 }
 
 /// Distributes endpoints over slices and returns them by slice index. An endpoint stays in its
@@ -157,6 +150,8 @@ fn sort_endpoints(mut part: Vec<(EndpointIdentity, Value)>) -> Vec<Value> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn endpoints(numbers: impl IntoIterator<Item = usize>) -> Vec<Value> {

@@ -5,6 +5,7 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 
 use super::waits_for_dependents;
+use crate::fields::owner_reference;
 use crate::view::ClusterView;
 
 /// The state of an owner.
@@ -26,8 +27,8 @@ pub(super) enum OwnerState {
 
 /// Returns the state of the owner that `reference` in `dependent` names.
 pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference: &Value) -> OwnerState {
-    let text = |key| reference.get(key).and_then(Value::as_str).unwrap_or_default();
-    if text("name").is_empty() || text("uid").is_empty() {
+    let (name, uid) = (owner_reference::NAME.get(reference), owner_reference::UID.get(reference));
+    if name.is_empty() || uid.is_empty() {
         return OwnerState::Incomplete;
     }
     let Some((resource, namespaced)) = resource_of_reference(reference) else { return OwnerState::Exists };
@@ -35,8 +36,8 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
         return OwnerState::InvalidNamespace;
     }
     let namespace = if namespaced { dependent.namespace() } else { "" };
-    match view.get(&resource, namespace, text("name")) {
-        Some(owner) if owner.uid() != text("uid") => OwnerState::Gone,
+    match view.get(&resource, namespace, name) {
+        Some(owner) if owner.uid() != uid => OwnerState::Gone,
         Some(owner) if waits_for_dependents(&owner) => OwnerState::WaitsForDependents,
         Some(_) => OwnerState::Exists,
         None => OwnerState::Gone,
@@ -45,8 +46,7 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
 
 /// The storage name of the referenced kind, and whether it is namespaced.
 pub(super) fn resource_of_reference(reference: &Value) -> Option<(String, bool)> {
-    let text = |key| reference.get(key).and_then(Value::as_str).unwrap_or_default();
-    resource_of_kind(text("apiVersion"), text("kind"))
+    resource_of_kind(owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
 }
 
 /// The storage name of an object's kind.

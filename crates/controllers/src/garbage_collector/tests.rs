@@ -98,7 +98,7 @@ fn reference_without_uid_keeps_the_dependent() {
         let mut reference = crate::owner::controller_reference(&owner);
         reference.as_object_mut().expect("a map").remove(field);
         cluster.edit_unchecked(PODS, "default", pod, |pod| {
-            let owners = owner_references(pod).into_iter().chain([reference]).collect::<Vec<Value>>();
+            let owners = owner_references(pod).iter().cloned().chain([reference]).collect::<Vec<Value>>();
             pod.set(&["metadata", "ownerReferences"], owners);
         });
     }

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 
-use super::finalizers;
 use crate::conditions::{self, Condition};
+use crate::fields::object;
 
 /// Conditions that never report a problem: all kinds are known, and failed deletions are retried.
 const SUCCESS_CONDITIONS: [(&str, &str, &str); 3] = [
@@ -36,7 +36,7 @@ impl RemainingContent {
     /// Counts a remaining object.
     pub(super) fn count(&mut self, row: &Resource, object: &Object) {
         *self.objects.entry(format!("{}.{}", row.plural, row.group)).or_default() += 1;
-        for finalizer in finalizers(object) {
+        for finalizer in object::FINALIZERS.iter(object) {
             *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
         }
     }

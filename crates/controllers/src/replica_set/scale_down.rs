@@ -4,9 +4,9 @@
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
 use xebec_api::object::Object;
 
+use crate::fields::{object, pod};
 use crate::pods;
 use crate::view::ClusterView;
 
@@ -30,7 +30,7 @@ fn pods_per_node(view: &dyn ClusterView, set: &Object, active: &[Object]) -> BTr
     let others = others.iter().filter(|object| object.kind() == "Pod" && pods::is_active(object));
     let mut pods_per_node = BTreeMap::new();
     for pod in active.iter().chain(others) {
-        *pods_per_node.entry(pod.text(&["spec", "nodeName"]).to_owned()).or_default() += 1;
+        *pods_per_node.entry(pod::NODE_NAME.get(pod).to_owned()).or_default() += 1;
     }
     pods_per_node
 }
@@ -38,11 +38,11 @@ fn pods_per_node(view: &dyn ClusterView, set: &Object, active: &[Object]) -> BTr
 /// Pods that compare as less are deleted first.
 fn deletion_order(a: &Object, b: &Object, pods_per_node: &BTreeMap<String, usize>) -> Ordering {
     let key = |pod: &Object| {
-        let node = pod.text(&["spec", "nodeName"]);
+        let node = pod::NODE_NAME.get(pod);
         let neighbours = pods_per_node.get(node).copied().unwrap_or_default();
         (!node.is_empty(), phase(pod), pods::is_ready(pod), deletion_cost(pod), Reverse(neighbours))
     };
-    let created = |pod: &Object| time(pod.text(&["metadata", "creationTimestamp"]));
+    let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
     let ready = |pod: &Object| Reverse(pods::ready_since(pod));
     key(a)
         .cmp(&key(b))
@@ -53,7 +53,7 @@ fn deletion_order(a: &Object, b: &Object, pods_per_node: &BTreeMap<String, usize
 }
 
 fn phase(pod: &Object) -> u8 {
-    match pod.text(&["status", "phase"]) {
+    match pod::PHASE.get(pod) {
         "" | "Pending" => 0,
         "Unknown" => 1,
         _ => 2,
@@ -64,8 +64,4 @@ fn deletion_cost(pod: &Object) -> i32 {
     pod.annotation("controller.kubernetes.io/pod-deletion-cost")
         .and_then(|cost| cost.parse().ok())
         .unwrap_or_default()
-}
-
-fn time(text: &str) -> Option<Timestamp> {
-    text.parse().ok()
 }

@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::tests::TestCluster;
+use crate::tests::{TestCluster, status_count};
 
 fn set(replicas: i64) -> Value {
     json!({
@@ -124,7 +124,7 @@ fn pods_become_available_after_min_ready_seconds() {
     cluster.heartbeat_all_except(&[]);
     assert_eq!(cluster.reconcile(&ReplicaSet, &key).requeue_after, None);
     let stored = cluster.get(REPLICA_SETS, "default", "web").expect("it exists");
-    assert_eq!(counts::status(&stored, "availableReplicas"), 1);
+    assert_eq!(status_count(&stored, "availableReplicas"), 1);
 }
 
 #[test]
@@ -159,5 +159,5 @@ fn rejected_pods_set_replica_failure_until_they_are_created() {
     cluster.create_error = None;
     cluster.reconcile_until_stable(&[&ReplicaSet]);
     let stored = cluster.get(REPLICA_SETS, "default", "web").expect("it exists");
-    assert_eq!((counts::status(&stored, "readyReplicas"), conditions::find(&stored, FAILURE)), (2, None));
+    assert_eq!((status_count(&stored, "readyReplicas"), conditions::find(&stored, FAILURE)), (2, None));
 }

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::manifests::SYSTEM;
+use crate::fields::{node, object, pod};
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -44,25 +45,22 @@ pub(super) fn separate_pods(
 }
 
 fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
-    let ours = |pod: &Object| pod.text(&["metadata", "labels", APP]) == app && pods::is_active(pod);
+    let ours = |pod: &Object| object::LABELS.get(pod, APP) == app && pods::is_active(pod);
     let all: Vec<Object> = view.list(PODS, Some(SYSTEM)).into_iter().filter(ours).collect();
     let settled = |pod: &Object| pods::until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
-    let place = |pod: &Object| pod.text(&["spec", "nodeName"]).to_owned();
+    let place = |pod: &Object| pod::NODE_NAME.get(pod).to_owned();
     let node = place(all.first()?);
     let complete = usize::try_from(replicas).ok() == Some(all.len()) && all.iter().all(settled);
     if !complete || all.iter().any(|pod| place(pod) != node) {
         return None;
     }
-    let made = |pod: &Object| pod.text(&["metadata", "creationTimestamp"]).parse::<Timestamp>().ok();
+    let made = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
     let pod = all.into_iter().max_by_key(made)?;
     let made = made(&pod)?;
-    let came_later = |other: &Object| {
-        let since = conditions::text(other, "Ready", "lastTransitionTime").parse::<Timestamp>();
-        since.is_ok_and(|since| since > made)
-    };
+    let came_later =
+        |other: &Object| conditions::transition_time(other, "Ready").is_some_and(|since| since > made);
     let free = |other: &Object| {
-        let taints = other.get(&["spec", "taints"]).and_then(Value::as_array);
-        other.name() != node && node_health::is_ready(other) && taints.is_none_or(Vec::is_empty)
+        other.name() != node && node_health::is_ready(other) && node::TAINTS.get(other).is_empty()
     };
     view.list(NODES, None).iter().any(|other| free(other) && came_later(other)).then_some(pod)
 }

@@ -132,7 +132,7 @@ fn pods_of_a_dead_node_are_replaced_and_removed_when_it_returns() {
     "#]]
     .assert_eq(&state(&cluster, "book"));
     let proxy = cluster.get(DAEMON_SETS, "kube-system", "kube-proxy").expect("it stays");
-    assert_eq!(crate::counts::status(&proxy, "numberReady"), 3);
+    assert_eq!(super::status_count(&proxy, "numberReady"), 3);
     assert_eq!(cluster.get(NODES, "", "n1").expect("it is back").get(&["spec", "taints"]), None);
 }
 

@@ -3,9 +3,9 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
+use xebec_api::time::rfc3339;
 
 use super::{ObjectId, TestCluster, generate_name_or_name, resource_of};
-use crate::conditions::rfc3339;
 use crate::plan::{Action, Plan};
 use crate::pods;
 use crate::view::ClusterView;

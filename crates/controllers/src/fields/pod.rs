@@ -1,0 +1,21 @@
+//! Fields of Pods.
+
+fields! {
+    Object ["core.v1.Pod"] {
+        NODE_NAME: Text = spec.nodeName;
+        HOSTNAME: Text = spec.hostname;
+        SUBDOMAIN: Text = spec.subdomain;
+        CONTAINERS: List = spec.containers;
+        INIT_CONTAINERS: List = spec.initContainers;
+        TOLERATIONS: List = spec.tolerations;
+        REQUIRED_NODE_AFFINITY: Struct =
+            spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution;
+        PHASE: Text = status.phase;
+        PRIMARY_IP: Text = status.podIP;
+        IPS: List = status.podIPs;
+    }
+
+    Value ["core.v1.PodIP"] {
+        IP: Text = ip;
+    }
+}

@@ -1,0 +1,12 @@
+//! Fields of Services.
+
+fields! {
+    Object ["core.v1.Service"] {
+        TYPE: Text = spec.type;
+        CLUSTER_IP: Text = spec.clusterIP;
+        IP_FAMILIES: TextList = spec.ipFamilies;
+        PORTS: List = spec.ports;
+        PUBLISH_NOT_READY_ADDRESSES: Boolean = spec.publishNotReadyAddresses;
+        SELECTOR: TextMap = spec.selector;
+    }
+}

@@ -1,0 +1,47 @@
+//! The settings that workloads share, with their defaults.
+
+use std::time::Duration;
+
+use xebec_api::object::Object;
+
+use crate::fields::{IntOrString, workload};
+
+/// `spec.replicas`. 1 if absent.
+pub(crate) fn replicas(workload: &Object) -> i64 {
+    workload::SPEC_REPLICAS.find(workload).unwrap_or(1)
+}
+
+/// How long a pod must be ready to count as available.
+pub(crate) fn min_ready(workload: &Object) -> Duration {
+    Duration::from_secs(u64::try_from(workload::MIN_READY_SECONDS.get(workload)).unwrap_or_default())
+}
+
+/// The number of old revisions to keep. 10 if absent.
+pub(crate) fn revision_history_limit(workload: &Object) -> usize {
+    usize::try_from(workload::REVISION_HISTORY_LIMIT.find(workload).unwrap_or(10)).unwrap_or_default()
+}
+
+/// Counts a name collision, which changes the hash of the template.
+pub(crate) fn increase_collision_count(workload: &mut Object) {
+    let count = workload::COLLISION_COUNT.get(workload);
+    workload::COLLISION_COUNT.set(workload, count + 1);
+}
+
+/// Resolves an int-or-percent value. A percentage refers to `total` and is rounded up or down.
+pub(crate) fn int_or_percent(
+    value: Option<IntOrString<'_>>,
+    default: &str,
+    total: i64,
+    round_up: bool,
+) -> i64 {
+    let percent = |text: &str| -> Option<i64> {
+        let parts = text.strip_suffix('%')?.parse::<i64>().ok()?.saturating_mul(total);
+        Some(if round_up { (parts + 99).div_euclid(100) } else { parts.div_euclid(100) })
+    };
+    let read = |value| match value {
+        IntOrString::String(text) => percent(text).or_else(|| text.parse().ok()),
+        IntOrString::Int(number) => Some(number),
+    };
+    let fallback = || percent(default).or_else(|| default.parse().ok());
+    value.and_then(read).or_else(fallback).unwrap_or_default().max(0)
+}
