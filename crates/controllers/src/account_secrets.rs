@@ -3,7 +3,7 @@
 //! has the key.
 //!
 //! A new Secret may be created before its ServiceAccount. If the account does not appear within
-//! some seconds, the Secret is deleted.
+//! ten seconds, the Secret is deleted.
 
 use std::time::Duration;
 
@@ -111,7 +111,7 @@ fn delete_without_account(secret: &Object, now: Timestamp, plan: &mut Plan) {
     }
     plan.delete(SECRETS, secret);
     let name = secret.annotation(ACCOUNT_NAME).unwrap_or_default();
-    let message = format!("Deleted, as its ServiceAccount {name:?} is not there: create that first");
+    let message = format!("Deleted because ServiceAccount {name:?} does not exist: create it first");
     plan.warn(COMPONENT, secret, "ServiceAccountNotFound", message);
 }
 

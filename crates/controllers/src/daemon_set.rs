@@ -71,7 +71,7 @@ struct NodePods {
 
 impl NodePods {
     /// The oldest pod that is active.
-    fn pod(&self) -> Option<&Object> {
+    fn active_pod(&self) -> Option<&Object> {
         self.pods.iter().find(|pod| pods::is_active(pod))
     }
 }
@@ -117,17 +117,17 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     for (node, node_pods) in &mut nodes_by_name {
         delete_surplus_pods(&rollout, node, node_pods, plan);
     }
-    let is_empty = |node_pods: &NodePods| node_pods.placement == Placement::Run && node_pods.pods.is_empty();
-    let empty =
-        nodes_by_name.iter().filter(|(_, node_pods)| is_empty(node_pods)).map(|(node, _)| node.clone());
-    let mut nodes: Vec<String> = empty.collect();
+    let needs_pod = |node_pods: &NodePods| node_pods.placement == Placement::Run && node_pods.pods.is_empty();
+    let without_pod =
+        nodes_by_name.iter().filter(|(_, node_pods)| needs_pod(node_pods)).map(|(node, _)| node.clone());
+    let mut nodes: Vec<String> = without_pod.collect();
     nodes.extend(rolling_update::advance(&rollout, &mut nodes_by_name, plan));
     if is_namespace_terminating(view, set.namespace()) {
         nodes.clear();
     }
-    if let Some(why) = view.refusal(key).filter(|_| !nodes.is_empty()) {
+    if let Some(error) = view.refusal(key).filter(|_| !nodes.is_empty()) {
         // The event comes first, since the driver stops at the first create that fails.
-        plan.warn(COMPONENT, set, "FailedCreate", format!("Error creating: {why}"));
+        plan.warn(COMPONENT, set, "FailedCreate", format!("Error creating: {error}"));
         update_status(&rollout, new, &nodes_by_name, plan);
         return create_pods(&rollout, &nodes, &mut nodes_by_name, plan);
     }
@@ -154,7 +154,7 @@ impl<'a> RolloutContext<'a> {
     }
 
     fn is_available(&self, pod: &Object) -> bool {
-        pods::until_available(pod, self.min_ready, self.now).is_some_and(|wait| wait.is_zero())
+        pods::time_until_available(pod, self.min_ready, self.now).is_some_and(|wait| wait.is_zero())
     }
 }
 
@@ -165,15 +165,16 @@ fn create_pods(
     nodes_by_name: &mut BTreeMap<String, NodePods>,
     plan: &mut Plan,
 ) {
-    let made = nodes.iter().enumerate().map(|(salt, node)| placement::new_daemon_pod(rollout, node, salt));
-    let made: Vec<Object> = made.collect();
+    let new_pods =
+        nodes.iter().enumerate().map(|(salt, node)| placement::new_daemon_pod(rollout, node, salt));
+    let new_pods: Vec<Object> = new_pods.collect();
     // Consecutive creates are committed together.
-    made.iter().for_each(|pod| plan.create(pod.clone()));
-    for pod in &made {
+    new_pods.iter().for_each(|pod| plan.create(pod.clone()));
+    for pod in &new_pods {
         let message = format!("Created pod: {}", pod.name());
         plan.record(COMPONENT, rollout.set, "SuccessfulCreate", message);
     }
-    for (node, pod) in nodes.iter().zip(made) {
+    for (node, pod) in nodes.iter().zip(new_pods) {
         if let Some(node_pods) = nodes_by_name.get_mut(node) {
             node_pods.pods.push(pod);
         }
@@ -231,24 +232,25 @@ fn update_status(
     plan: &mut Plan,
 ) {
     let set = rollout.set;
-    let (mut desired, mut current, mut misplaced, mut ready, mut available, mut updated) = (0, 0, 0, 0, 0, 0);
+    let (mut desired, mut current, mut misscheduled, mut ready, mut available, mut updated) =
+        (0, 0, 0, 0, 0, 0);
     for node_pods in nodes_by_name.values() {
-        let pod = node_pods.pod();
+        let pod = node_pods.active_pod();
         if node_pods.placement != Placement::Run {
-            misplaced += i64::from(pod.is_some());
+            misscheduled += i64::from(pod.is_some());
             continue;
         }
         desired += 1;
         let Some(pod) = pod else { continue };
         current += 1;
         updated += i64::from(rollout.is_current(pod));
-        let wait = pods::until_available(pod, rollout.min_ready, rollout.now);
+        let wait = pods::time_until_available(pod, rollout.min_ready, rollout.now);
         ready += i64::from(wait.is_some());
         available += i64::from(wait.is_some_and(|wait| wait.is_zero()));
         wait.filter(|wait| !wait.is_zero()).into_iter().for_each(|wait| plan.requeue(wait));
     }
     daemon_set::CURRENT_NUMBER_SCHEDULED.set(&mut new, current);
-    daemon_set::NUMBER_MISSCHEDULED.set(&mut new, misplaced);
+    daemon_set::NUMBER_MISSCHEDULED.set(&mut new, misscheduled);
     daemon_set::DESIRED_NUMBER_SCHEDULED.set(&mut new, desired);
     daemon_set::NUMBER_READY.set(&mut new, ready);
     workload::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());

@@ -22,7 +22,7 @@ use xebec_api::well_known;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{deployment, object};
-use crate::owner::{candidates, claim, controller_named};
+use crate::owner::{candidates, claim, controller_name};
 use crate::plan::Plan;
 use crate::replica_set::owner_keys;
 use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
@@ -67,8 +67,8 @@ impl Controller for Deployment {
 /// The Deployment of a pod, if it uses the strategy `Recreate`, which waits for old pods to
 /// terminate. Other Deployments follow their pods through the status of their ReplicaSets.
 fn owner_with_recreate(view: &dyn ClusterView, pod: &Object) -> Option<ObjectKey> {
-    let set = view.get(REPLICA_SETS, pod.namespace(), controller_named(pod, "ReplicaSet")?)?;
-    let deployment = view.get(DEPLOYMENTS, pod.namespace(), controller_named(&set, "Deployment")?)?;
+    let set = view.get(REPLICA_SETS, pod.namespace(), controller_name(pod, "ReplicaSet")?)?;
+    let deployment = view.get(DEPLOYMENTS, pod.namespace(), controller_name(&set, "Deployment")?)?;
     uses_recreate(&deployment).then(|| ObjectKey::from_object(DEPLOYMENTS, &deployment))
 }
 
@@ -136,22 +136,22 @@ fn sync(view: &dyn ClusterView, deployment: &Object, now: Timestamp, plan: &mut 
     if is_paused(deployment) {
         // A paused Deployment is only scaled, which happened above.
     } else if uses_recreate(deployment) {
-        recreate::step(view, &bounds, &mut sets);
+        recreate::advance(view, &bounds, &mut sets);
     } else {
-        rolling::step(&bounds, &mut sets);
+        rolling::advance(&bounds, &mut sets);
     }
     status::update(&mut new, &sets, now);
     sets.write(deployment, &bounds, plan);
     revision_history::delete_old(deployment, &new, &sets, plan);
-    write(deployment, &sets, new, now, plan);
+    write_deployment(deployment, &sets, new, now, plan);
 }
 
 /// Writes the status. If it is unchanged, writes the revision annotation. Each write needs the
 /// current resourceVersion, so there is one per reconcile. Requeues the key for the progress
 /// deadline.
-fn write(deployment: &Object, sets: &ReplicaSets, new: Object, now: Timestamp, plan: &mut Plan) {
-    if let Some(left) = status::time_until_deadline(&new, now) {
-        plan.requeue(left.max(Duration::from_secs(1)));
+fn write_deployment(deployment: &Object, sets: &ReplicaSets, new: Object, now: Timestamp, plan: &mut Plan) {
+    if let Some(remaining) = status::time_until_deadline(&new, now) {
+        plan.requeue(remaining.max(Duration::from_secs(1)));
     }
     if object::STATUS.get(&new) != object::STATUS.get(deployment) {
         plan.update_status(deployment, new);

@@ -53,14 +53,14 @@ fn with_current_status(view: &dyn ClusterView, budget: &Object, now: Timestamp) 
     let mut pods = view.list(PODS, Some(budget.namespace()));
     pods.retain(|pod| disruption::covers(budget, pod));
     let find = |resource: &str, name: &str| view.get(resource, budget.namespace(), name);
-    let counted = disruption::compute_status(budget, &pods, find);
-    let (status, reason, message) = match &counted {
-        Ok(counted) if counted.allowed() > 0 => ("True", "SufficientPods", String::new()),
+    let counts = disruption::compute_status(budget, &pods, find);
+    let (status, reason, message) = match &counts {
+        Ok(counts) if counts.allowed() > 0 => ("True", "SufficientPods", String::new()),
         Ok(_) => ("False", "InsufficientPods", String::new()),
-        Err(why) => ("False", "SyncFailed", why.clone()),
+        Err(error) => ("False", "SyncFailed", error.clone()),
     };
     let mut updated = budget.clone();
-    counted.unwrap_or_default().write_to(&mut updated);
+    counts.unwrap_or_default().write_to(&mut updated);
     conditions::set(&mut updated, &Condition { kind: "DisruptionAllowed", status, reason, message }, now);
     updated
 }

@@ -57,14 +57,13 @@ impl Controller for EndpointSlice {
     }
 }
 
-fn is_managed_here(slice: &Object) -> bool {
+fn is_managed(slice: &Object) -> bool {
     object::LABELS.get(slice, MANAGED_BY) == MANAGER
 }
 
 fn service_key(slice: &Object) -> Option<ObjectKey> {
     let service = object::LABELS.get(slice, SERVICE_NAME);
-    (is_managed_here(slice) && !service.is_empty())
-        .then(|| ObjectKey::new(SERVICES, slice.namespace(), service))
+    (is_managed(slice) && !service.is_empty()).then(|| ObjectKey::new(SERVICES, slice.namespace(), service))
 }
 
 /// The Services that select the pod now, and those whose slices still contain it.
@@ -74,8 +73,8 @@ fn affected_services(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
     let mut keys: Vec<ObjectKey> =
         services.iter().filter(selects).map(|service| ObjectKey::from_object(SERVICES, service)).collect();
     let slices = view.slices_with_pod(pod.uid());
-    let here = slices.iter().filter(|slice| slice.namespace() == pod.namespace());
-    keys.extend(here.filter_map(service_key));
+    let in_namespace = slices.iter().filter(|slice| slice.namespace() == pod.namespace());
+    keys.extend(in_namespace.filter_map(service_key));
     keys.sort();
     keys.dedup();
     keys
@@ -97,7 +96,7 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
             let entry = contents.entry((family, ports.to_string()));
             entry.or_insert_with(|| (ports, Vec::new())).1.push(endpoint);
         }
-        if !contents.keys().any(|(kind, _)| *kind == family) {
+        if !contents.keys().any(|(slice_family, _)| *slice_family == family) {
             let ports = endpoint::ports_for_pod(service, &Object::default());
             contents.insert((family, ports.to_string()), (ports, Vec::new()));
         }

@@ -83,19 +83,19 @@ fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<Value>, bool) {
     let Some(selector) = selector(service) else { return (Vec::new(), false) };
     let mut pods = view.candidate_pods(service.namespace(), &selector);
     pods.retain(|pod| selector.matches(pod));
-    let known = pods
+    let listed = pods
         .iter()
         .filter_map(|pod| Some((endpoint_for_pod(service, pod, "IPv4")?, ports_for_pod(service, pod))));
-    let known: Vec<(Value, Value)> = known.filter(|(endpoint, _)| is_listed(endpoint)).collect();
+    let listed: Vec<(Value, Value)> = listed.filter(|(endpoint, _)| is_listed(endpoint)).collect();
     let mut subsets: BTreeMap<String, Value> = BTreeMap::new();
-    for (endpoint, ports) in known.iter().take(MAX_ADDRESSES) {
+    for (endpoint, ports) in listed.iter().take(MAX_ADDRESSES) {
         let subset =
             subsets.entry(ports.to_string()).or_insert_with(|| json!({"ports": without_empty_names(ports)}));
         let ready = endpoint::READY.get(endpoint);
         let field = if ready { endpoints::SUBSET_ADDRESSES } else { endpoints::SUBSET_NOT_READY_ADDRESSES };
-        field.push(subset, address(endpoint));
+        field.push(subset, to_address(endpoint));
     }
-    (subsets.into_values().collect(), known.len() > MAX_ADDRESSES)
+    (subsets.into_values().collect(), listed.len() > MAX_ADDRESSES)
 }
 
 /// Terminating pods are listed only if they count as ready.
@@ -115,7 +115,7 @@ fn without_empty_names(ports: &Value) -> Value {
     list.collect()
 }
 
-fn address(endpoint: &Value) -> Value {
+fn to_address(endpoint: &Value) -> Value {
     let mut address = json!({"ip": endpoint::ADDRESSES.first(endpoint)});
     copy_target(endpoint, &mut address);
     address

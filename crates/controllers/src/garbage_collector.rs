@@ -24,7 +24,7 @@ use crate::owner::{owner_references, without_owner};
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
-use owners::{OwnerState, resource_of, resource_of_reference};
+use owners::{OwnerState, referenced_resource, storage_name};
 
 const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";
@@ -80,13 +80,13 @@ impl Controller for GarbageCollector {
 }
 
 fn object_key(object: &Object) -> Option<ObjectKey> {
-    Some(ObjectKey::from_object(&resource_of(object)?, object))
+    Some(ObjectKey::from_object(&storage_name(object)?, object))
 }
 
 fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
     let owners = owner_references(object);
     let keys = owners.iter().filter_map(|reference| {
-        let (resource, namespaced) = resource_of_reference(reference)?;
+        let (resource, namespaced) = referenced_resource(reference)?;
         let namespace = if namespaced { object.namespace() } else { "" };
         let owner = view.get(&resource, namespace, owner_reference::NAME.find(reference)?)?;
         has_finalizer(&owner, FOREGROUND).then(|| ObjectKey::from_object(&resource, &owner))
@@ -115,20 +115,20 @@ fn delete_if_unowned(view: &dyn ClusterView, resource: &str, object: &Object, pl
     let states: Vec<OwnerState> =
         references.iter().map(|reference| owners::owner_state(view, object, reference)).collect();
     for (reference, state) in references.iter().zip(&states) {
-        warn_of_reference(view, object, reference, *state, plan);
+        warn_if_invalid(view, object, reference, *state, plan);
     }
-    let stays = |state: &OwnerState| {
+    let keeps_dependent = |state: &OwnerState| {
         matches!(state, OwnerState::Exists | OwnerState::InvalidNamespace | OwnerState::Incomplete)
     };
-    if states.iter().any(stays) {
+    if states.iter().any(keeps_dependent) {
         let mut kept = object.clone();
         for (reference, state) in references.iter().zip(&states) {
-            if !stays(state) {
+            if !keeps_dependent(state) {
                 kept = without_owner(kept, owner_reference::UID.get(reference));
             }
         }
         plan.update(object, kept);
-    } else if states.contains(&OwnerState::WaitsForDependents) && has_dependents(view, object) {
+    } else if states.contains(&OwnerState::WaitsForDependents) && has_blocking_dependents(view, object) {
         // The owner is deleted in the foreground, so this object waits for its own dependents, too.
         if view.owned_by(object.uid()).iter().any(waits_for_dependents) {
             plan.update(object, without_blocking(object.clone()));
@@ -140,17 +140,17 @@ fn delete_if_unowned(view: &dyn ClusterView, resource: &str, object: &Object, pl
 }
 
 /// Records one warning event for an invalid reference.
-fn warn_of_reference(
+fn warn_if_invalid(
     view: &dyn ClusterView,
     object: &Object,
     reference: &Value,
     state: OwnerState,
     plan: &mut Plan,
 ) {
-    let (reason, why) = match state {
+    let (reason, problem) = match state {
         OwnerState::InvalidNamespace => (
             "OwnerRefInvalidNamespace",
-            "names an owner that has a namespace, which this object has not: it owns nothing here",
+            "has no effect: a cluster-scoped object cannot have a namespaced owner",
         ),
         OwnerState::Incomplete => (
             "OwnerRefIncomplete",
@@ -160,7 +160,7 @@ fn warn_of_reference(
         OwnerState::Exists | OwnerState::WaitsForDependents | OwnerState::Gone => return,
     };
     let message = format!(
-        "ownerRef [{}/{}, name: {}, uid: {}] {why}",
+        "ownerRef [{}/{}, name: {}, uid: {}] {problem}",
         owner_reference::API_VERSION.get(reference),
         owner_reference::KIND.get(reference),
         owner_reference::NAME.get(reference),
@@ -169,18 +169,18 @@ fn warn_of_reference(
     plan.warn_once(view, COMPONENT, object, reason, message);
 }
 
-fn has_dependents(view: &dyn ClusterView, object: &Object) -> bool {
+fn has_blocking_dependents(view: &dyn ClusterView, object: &Object) -> bool {
     let dependents = view.owned_by(object.uid());
     dependents.iter().any(|dependent| blocks(dependent, object))
 }
 
 /// Whether a dependent blocks the deletion of its owner. It does not if it is in another namespace.
 fn blocks(dependent: &Object, owner: &Object) -> bool {
-    let within_reach = owner.namespace().is_empty() || owner.namespace() == dependent.namespace();
-    within_reach
+    let in_scope = owner.namespace().is_empty() || owner.namespace() == dependent.namespace();
+    in_scope
         && owner_references(dependent).iter().any(|reference| {
-            let ours = owner_reference::UID.find(reference) == Some(owner.uid());
-            ours && blocks_owner_deletion(reference)
+            let names_owner = owner_reference::UID.find(reference) == Some(owner.uid());
+            names_owner && blocks_owner_deletion(reference)
         })
 }
 
@@ -194,7 +194,7 @@ fn waits_for_dependents(object: &Object) -> bool {
     object.is_terminating() && has_finalizer(object, FOREGROUND)
 }
 
-/// The object with `blockOwnerDeletion` removed from all its references.
+/// The object with `blockOwnerDeletion` turned off in all its references.
 fn without_blocking(mut object: Object) -> Object {
     let mut owners = owner_references(&object).to_vec();
     owners.iter_mut().for_each(|reference| owner_reference::BLOCK_OWNER_DELETION.set(reference, false));

@@ -106,28 +106,29 @@ fn is_tls_secret(secret: &Object) -> bool {
 /// Problems of the Secrets that an Ingress refers to, one per Secret. The ingress pods skip such
 /// Secrets without reporting them.
 fn certificate_problems(view: &dyn ClusterView, ingress: &Object) -> Vec<IngressProblem> {
-    let named = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
-    let named: BTreeSet<&str> = named.collect();
+    let secret_names = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
+    let secret_names: BTreeSet<&str> = secret_names.collect();
     let problem = |name: &str| {
         let secret = view.get(SECRETS, ingress.namespace(), name).filter(is_tls_secret)?;
-        let why = tls_secret::read(&secret).err()?;
+        let error = tls_secret::read(&secret).err()?;
         Some(IngressProblem {
             namespace: ingress.namespace().to_owned(),
             ingress: ingress.name().to_owned(),
             reason: "InvalidCertificate",
             message: format!(
-                "tls: secret {name:?} holds no certificate that can be used: {why}; its hosts get the default certificate: put a chain into tls.crt and its key into tls.key, both as PEM"
+                "tls: secret {name:?} has no usable certificate: {error}; its hosts get the default \
+                 certificate: store a PEM certificate chain in tls.crt and its PEM key in tls.key"
             ),
         })
     };
-    named.into_iter().filter_map(problem).collect()
+    secret_names.into_iter().filter_map(problem).collect()
 }
 
 /// Records an event once per problem, although all problems are found again in each reconcile.
 fn record_problem(view: &dyn ClusterView, ingresses: &[Object], problem: &IngressProblem, plan: &mut Plan) {
-    let is_meant =
+    let is_affected =
         |object: &&Object| object.namespace() == problem.namespace && object.name() == problem.ingress;
-    let Some(ingress) = ingresses.iter().find(is_meant) else { return };
+    let Some(ingress) = ingresses.iter().find(is_affected) else { return };
     plan.warn_once(view, COMPONENT, ingress, problem.reason, problem.message.clone());
 }
 

@@ -15,9 +15,9 @@ use crate::view::ClusterView;
 /// leader and by the age of the node.
 pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Duration {
     let created = object::CREATION_TIMESTAMP.get(node);
-    let moments = [Some(view.leading_since()), view.last_seen(node.name()), created];
-    let heard = moments.into_iter().flatten().max().unwrap_or(now);
-    Duration::try_from(now.duration_since(heard)).unwrap_or_default()
+    let times = [Some(view.leading_since()), view.last_seen(node.name()), created];
+    let latest = times.into_iter().flatten().max().unwrap_or(now);
+    Duration::try_from(now.duration_since(latest)).unwrap_or_default()
 }
 
 /// Whether the node's `Ready` condition is true.
@@ -40,14 +40,14 @@ pub(crate) enum DisruptionState {
 /// The percentage of nodes from which [`DisruptionState::Partial`] applies.
 const PARTIAL_DISRUPTION_PERCENT: usize = 55;
 /// The number of nodes up to which a cluster is small.
-const LARGE_CLUSTER: usize = 50;
+const MAX_SMALL_CLUSTER_NODES: usize = 50;
 
 impl DisruptionState {
     pub(crate) fn from_nodes(nodes: &[Object]) -> Self {
-        let gone = nodes.iter().filter(|node| !is_ready(node)).count();
-        if gone > 0 && gone == nodes.len() {
+        let not_ready = nodes.iter().filter(|node| !is_ready(node)).count();
+        if not_ready > 0 && not_ready == nodes.len() {
             Self::Full
-        } else if gone > 2 && gone * 100 >= PARTIAL_DISRUPTION_PERCENT * nodes.len() {
+        } else if not_ready > 2 && not_ready * 100 >= PARTIAL_DISRUPTION_PERCENT * nodes.len() {
             Self::Partial
         } else {
             Self::Normal
@@ -58,7 +58,7 @@ impl DisruptionState {
     pub(crate) fn eviction_interval(self, nodes: usize) -> Option<Duration> {
         match self {
             Self::Normal => Some(Duration::from_secs(10)),
-            Self::Partial if nodes > LARGE_CLUSTER => Some(Duration::from_secs(100)),
+            Self::Partial if nodes > MAX_SMALL_CLUSTER_NODES => Some(Duration::from_secs(100)),
             Self::Partial | Self::Full => None,
         }
     }

@@ -32,28 +32,29 @@ impl Controller for NodeIpam {
         let settings = view.settings();
         let Ok(network) = settings.pod_cidr.parse::<Ipv4Net>() else { return plan };
         let nodes = view.list(NODES, None);
-        let taken = nodes.iter().flat_map(pod_cidrs).filter_map(|slice| slice.parse::<Ipv4Net>().ok());
+        let taken = nodes.iter().flat_map(pod_cidrs).filter_map(|cidr| cidr.parse::<Ipv4Net>().ok());
         // CIDRs that an administrator assigned may have another prefix length.
         let (taken, other_sizes): (Vec<Ipv4Net>, Vec<Ipv4Net>) =
-            taken.partition(|slice| slice.prefix_len() == settings.node_prefix);
+            taken.partition(|cidr| cidr.prefix_len() == settings.node_prefix);
         let mut taken = BTreeSet::from_iter(taken);
-        let is_free = |taken: &BTreeSet<Ipv4Net>, slice: &Ipv4Net| {
-            !taken.contains(slice)
-                && !other_sizes.iter().any(|other| other.contains(slice) || slice.contains(other))
+        let is_free = |taken: &BTreeSet<Ipv4Net>, cidr: &Ipv4Net| {
+            !taken.contains(cidr)
+                && !other_sizes.iter().any(|other| other.contains(cidr) || cidr.contains(other))
         };
         for node in nodes.iter().filter(|node| pod_cidrs(node).is_empty() && !node.is_terminating()) {
             // There are none if the cluster's pod network is smaller than a node's range.
-            let mut all = network.subnets(settings.node_prefix).into_iter().flatten();
-            let Some(slice) = all.find(|slice| is_free(&taken, slice)) else {
-                let message = format!("Node {} has no slice left in {}", node.name(), settings.pod_cidr);
+            let mut subnets = network.subnets(settings.node_prefix).into_iter().flatten();
+            let Some(cidr) = subnets.find(|cidr| is_free(&taken, cidr)) else {
+                let message =
+                    format!("No pod CIDR is left for node {} in {}", node.name(), settings.pod_cidr);
                 plan.record(COMPONENT, node, "CIDRNotAvailable", message);
                 continue;
             };
             let mut new = node.clone();
-            node::POD_CIDR.set(&mut new, slice.to_string());
-            node::POD_CIDRS.set(&mut new, vec![&slice.to_string()]);
+            node::POD_CIDR.set(&mut new, cidr.to_string());
+            node::POD_CIDRS.set(&mut new, vec![&cidr.to_string()]);
             plan.update(node, new);
-            taken.insert(slice);
+            taken.insert(cidr);
         }
         plan
     }

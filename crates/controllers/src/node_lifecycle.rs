@@ -23,9 +23,10 @@ use crate::{node_health, pods};
 const COMPONENT: &str = "node-controller";
 /// The reason of a `Ready` condition that this controller wrote.
 const HEARTBEAT_LOST: &str = "NodeStatusUnknown";
+const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 
 /// Conditions other than `Ready`, with the taint that each causes while it is true.
-const PRESSURES: [(&str, &str); 4] = [
+const CONDITION_TAINTS: [(&str, &str); 4] = [
     ("MemoryPressure", "node.kubernetes.io/memory-pressure"),
     ("DiskPressure", "node.kubernetes.io/disk-pressure"),
     ("PIDPressure", "node.kubernetes.io/pid-pressure"),
@@ -74,8 +75,8 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
     if updated != *node {
         let ready = node_health::is_ready(&updated);
         plan.update_status(node, updated);
-        let (reason, word) = if ready { ("NodeReady", "Ready") } else { ("NodeNotReady", "NotReady") };
-        let message = format!("Node {} status is now: Node{word}", node.name());
+        let reason = if ready { "NodeReady" } else { "NodeNotReady" };
+        let message = format!("Node {} status is now: {reason}", node.name());
         plan.record(COMPONENT, node, reason, message);
     } else {
         update_taints_and_labels(node, now, plan);
@@ -87,16 +88,16 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
 
 /// Sets `Ready` to `Unknown` after a missed heartbeat, and back to `True` when the heartbeats
 /// resume. The agent then reports its actual status.
-fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, silent: bool, now: Timestamp) {
+fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, timed_out: bool, now: Timestamp) {
     let unknown = conditions::status(node, "Ready") == Some("Unknown");
-    if silent && !unknown {
+    if timed_out && !unknown {
         let message = "Kubelet stopped posting node status.".to_owned();
         let condition = Condition { kind: "Ready", status: "Unknown", reason: HEARTBEAT_LOST, message };
         conditions::set(node, &condition, now);
     }
     let marked = unknown && conditions::reason(node, "Ready") == HEARTBEAT_LOST;
-    if !silent && marked && view.last_seen(node.name()).is_some() {
-        let message = "the node's agent is heard of again".to_owned();
+    if !timed_out && marked && view.last_seen(node.name()).is_some() {
+        let message = "the node's agent resumed its heartbeats".to_owned();
         let condition = Condition { kind: "Ready", status: "True", reason: "KubeletReady", message };
         conditions::set(node, &condition, now);
     }
@@ -104,9 +105,9 @@ fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, silent: boo
 
 /// Copies label values to the legacy names.
 fn copy_legacy_labels(node: &mut Object) {
-    for (name, older) in LEGACY_LABELS {
+    for (name, legacy_name) in LEGACY_LABELS {
         if let Some(value) = object::LABELS.find(node, name).map(str::to_owned) {
-            object::LABELS.insert(node, older, value);
+            object::LABELS.insert(node, legacy_name, value);
         }
     }
 }
@@ -115,15 +116,17 @@ fn copy_legacy_labels(node: &mut Object) {
 /// Other taints are unchanged.
 fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
     let desired = expected_taints(node);
-    let ours = |taint: &Taint| {
-        let keys = PRESSURES.iter().map(|(_, key)| *key);
+    let is_managed = |taint: &Taint| {
+        let keys = CONDITION_TAINTS.iter().map(|(_, key)| *key);
         keys.chain([UNREACHABLE, NOT_READY, UNSCHEDULABLE]).any(|key| key == taint.key)
     };
     let same = |a: &Taint, b: &Taint| a.key == b.key && a.effect == b.effect;
     let mut list = node::TAINTS.get(node).to_vec();
     let mut stored = taints(node).into_iter();
     list.retain(|_| {
-        stored.next().is_none_or(|taint| !ours(&taint) || desired.iter().any(|other| same(other, &taint)))
+        stored
+            .next()
+            .is_none_or(|taint| !is_managed(&taint) || desired.iter().any(|other| same(other, &taint)))
     });
     let stored = taints(node);
     for taint in desired.iter().filter(|taint| !stored.iter().any(|other| same(other, taint))) {
@@ -135,8 +138,6 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
     plan.update(node, new);
 }
 
-const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
-
 /// The taints that follow from the node's status. A node that has not reported its status gets no
 /// new pods. A node that is not ready or not reachable also loses its pods after some time.
 fn expected_taints(node: &Object) -> Vec<Taint> {
@@ -146,7 +147,7 @@ fn expected_taints(node: &Object) -> Vec<Taint> {
         Some(_) => vec![Taint::new(UNREACHABLE, "NoSchedule"), Taint::new(UNREACHABLE, "NoExecute")],
         None => vec![Taint::new(NOT_READY, "NoSchedule")],
     };
-    for (condition, key) in PRESSURES {
+    for (condition, key) in CONDITION_TAINTS {
         if conditions::status(node, condition) == Some("True") {
             desired.push(Taint::new(key, "NoSchedule"));
         }
@@ -161,7 +162,7 @@ fn expected_taints(node: &Object) -> Vec<Taint> {
 fn mark_pods_not_ready(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
     for pod in view.pods_on(node.name()).iter().filter(|pod| pods::is_ready(pod)) {
         let mut marked = pod.clone();
-        let message = "the pod's node is not heard of".to_owned();
+        let message = "the pod's node stopped sending heartbeats".to_owned();
         let condition = Condition { kind: "Ready", status: "False", reason: "NodeNotReady", message };
         conditions::set(&mut marked, &condition, now);
         plan.update_status(pod, marked);

@@ -33,19 +33,19 @@ pub(crate) fn set_dependent_metadata(
 }
 
 /// The owner reference of an object's controller.
-pub(crate) fn controller_of(object: &Object) -> Option<&Value> {
+pub(crate) fn find_controller(object: &Object) -> Option<&Value> {
     owner_references(object).iter().find(|reference| owner_reference::CONTROLLER.get(reference))
 }
 
 /// The name of an object's controller, if it has this kind.
-pub(crate) fn controller_named<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
-    let reference = controller_of(object)?;
+pub(crate) fn controller_name<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
+    let reference = find_controller(object)?;
     if owner_reference::KIND.get(reference) == kind { owner_reference::NAME.find(reference) } else { None }
 }
 
 /// The selector at `spec.selector`. `None` if it is missing, invalid or empty, since an empty
 /// selector would match the whole namespace.
-pub(crate) fn selector_of(owner: &Object) -> Option<LabelSelector> {
+pub(crate) fn owner_selector(owner: &Object) -> Option<LabelSelector> {
     let selector = if owner.kind() == "ReplicationController" {
         LabelSelector::from_pairs(replication_controller::SELECTOR.iter(owner))
     } else {
@@ -56,7 +56,7 @@ pub(crate) fn selector_of(owner: &Object) -> Option<LabelSelector> {
 
 /// Objects that `owner` may own: those that refer to it, and those that its selector matches.
 pub(crate) fn candidates(view: &dyn ClusterView, resource: &str, owner: &Object) -> Vec<Object> {
-    view.candidate_dependents(resource, owner.namespace(), owner.uid(), selector_of(owner).as_ref())
+    view.candidate_dependents(resource, owner.namespace(), owner.uid(), owner_selector(owner).as_ref())
 }
 
 /// Returns the candidates that belong to `owner`.
@@ -67,7 +67,7 @@ pub(crate) fn candidates(view: &dyn ClusterView, resource: &str, owner: &Object)
 ///
 /// A terminating owner neither adopts nor releases.
 pub(crate) fn claim(owner: &Object, candidates: Vec<Object>, plan: &mut Plan) -> Vec<Object> {
-    let selector = selector_of(owner);
+    let selector = owner_selector(owner);
     let selects = |object: &Object| selector.as_ref().is_some_and(|selector| selector.matches(object));
     let mut claimed = Vec::new();
     for candidate in candidates {

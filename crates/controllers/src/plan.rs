@@ -171,12 +171,12 @@ impl Plan {
         });
     }
 
-    pub(crate) fn record(&mut self, component: &'static str, about: &Object, reason: &str, message: String) {
-        self.push_event(EventType::Normal, component, about, reason, message);
+    pub(crate) fn record(&mut self, component: &'static str, object: &Object, reason: &str, message: String) {
+        self.push_event(EventType::Normal, component, object, reason, message);
     }
 
-    pub(crate) fn warn(&mut self, component: &'static str, about: &Object, reason: &str, message: String) {
-        self.push_event(EventType::Warning, component, about, reason, message);
+    pub(crate) fn warn(&mut self, component: &'static str, object: &Object, reason: &str, message: String) {
+        self.push_event(EventType::Warning, component, object, reason, message);
     }
 
     /// Like [`Plan::warn`], unless the same event exists already. For problems that every reconcile
@@ -185,19 +185,19 @@ impl Plan {
         &mut self,
         view: &dyn ClusterView,
         component: &'static str,
-        about: &Object,
+        object: &Object,
         reason: &str,
         message: String,
     ) {
         let namespace =
-            Some(about.namespace()).filter(|namespace| !namespace.is_empty()).unwrap_or("default");
+            Some(object.namespace()).filter(|namespace| !namespace.is_empty()).unwrap_or("default");
         let is_recorded = view.list(EVENTS, Some(namespace)).iter().any(|event| {
-            event::INVOLVED_UID.get(event) == about.uid()
+            event::INVOLVED_UID.get(event) == object.uid()
                 && event::REASON.get(event) == reason
                 && event::MESSAGE.get(event) == message
         });
         if !is_recorded {
-            self.warn(component, about, reason, message);
+            self.warn(component, object, reason, message);
         }
     }
 
@@ -205,11 +205,11 @@ impl Plan {
         &mut self,
         kind: EventType,
         component: &'static str,
-        about: &Object,
+        object: &Object,
         reason: &str,
         message: String,
     ) {
-        let involved = InvolvedObject::from_object(about);
+        let involved = InvolvedObject::from_object(object);
         self.actions.push(Action::Record(EventRecord {
             involved,
             reason: reason.to_owned(),

@@ -90,9 +90,9 @@ fn delete_oldest_terminated(view: &dyn ClusterView, plan: &mut Plan) {
     if !has_too_many_terminated(view) {
         return;
     }
-    let mut ended = view.terminated_pods();
-    ended.sort_by_cached_key(|pod| Reverse(object::CREATION_TIMESTAMP.get(pod)));
-    ended.iter().skip(MAX_TERMINATED_PODS).for_each(|pod| plan.delete(PODS, pod));
+    let mut terminated = view.terminated_pods();
+    terminated.sort_by_cached_key(|pod| Reverse(object::CREATION_TIMESTAMP.get(pod)));
+    terminated.iter().skip(MAX_TERMINATED_PODS).for_each(|pod| plan.delete(PODS, pod));
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-pub(crate) use xebec_api::pod::{is_active, is_ready, is_terminal, restart_count as restarts};
+pub(crate) use xebec_api::pod::{is_active, is_ready, is_terminal, restart_count};
 
 use crate::conditions;
 use crate::fields::{object, pod_template, workload};
@@ -23,7 +23,7 @@ pub(crate) fn ready_since(pod: &Object) -> Option<Timestamp> {
 
 /// The time until a ready pod is available, which is after `min_ready`. Zero if it is available,
 /// `None` if it is not ready.
-pub(crate) fn until_available(pod: &Object, min_ready: Duration, now: Timestamp) -> Option<Duration> {
+pub(crate) fn time_until_available(pod: &Object, min_ready: Duration, now: Timestamp) -> Option<Duration> {
     if !is_ready(pod) {
         return None;
     }

@@ -15,7 +15,7 @@ use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, pod_template, workload};
 use crate::namespace::is_namespace_terminating;
-use crate::owner::{candidates, claim, controller_named, selector_of};
+use crate::owner::{candidates, claim, controller_name, owner_selector};
 use crate::plan::Plan;
 use crate::resources::{PODS, REPLICA_SETS};
 use crate::view::ClusterView;
@@ -24,7 +24,7 @@ use crate::{pods, workloads};
 const COMPONENT: &str = "replicaset-controller";
 
 /// The condition of a ReplicaSet whose pods are rejected.
-pub(crate) const FAILURE: &str = "ReplicaFailure";
+pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
 
 /// The maximum number of pods to create or delete in one plan.
 const MAX_PODS_PER_PLAN: usize = 500;
@@ -60,14 +60,14 @@ impl Controller for ReplicaSet {
 
 /// The owner of a pod, or all owners of a kind that could adopt it.
 pub(crate) fn owner_keys(view: &dyn ClusterView, pod: &Object, kind: &str, resource: &str) -> Vec<ObjectKey> {
-    if let Some(name) = controller_named(pod, kind) {
+    if let Some(name) = controller_name(pod, kind) {
         return vec![ObjectKey::new(resource, pod.namespace(), name)];
     }
     if pod.controller_uid().is_some() {
         return Vec::new();
     }
     let owners = view.list(resource, Some(pod.namespace()));
-    let adopts = |owner: &&Object| selector_of(owner).is_some_and(|selector| selector.matches(pod));
+    let adopts = |owner: &&Object| owner_selector(owner).is_some_and(|selector| selector.matches(pod));
     owners.iter().filter(adopts).map(|owner| ObjectKey::from_object(resource, owner)).collect()
 }
 
@@ -86,10 +86,10 @@ pub(crate) fn sync(
     let desired = usize::try_from(workloads::replicas(set)).unwrap_or_default();
     if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
         let missing = (desired - active.len()).min(MAX_PODS_PER_PLAN);
-        if let Some(why) = view.refusal(key) {
+        if let Some(error) = view.refusal(key) {
             // The event comes first, since the driver stops at the first create that fails.
-            plan.warn(component, set, "FailedCreate", format!("Error creating: {why}"));
-            report(set, &active, Some(why), now, plan);
+            plan.warn(component, set, "FailedCreate", format!("Error creating: {error}"));
+            update_status(set, &active, Some(error), now, plan);
             (0..missing).for_each(|salt| plan.create(pods::from_template(set, now, salt)));
             return;
         }
@@ -107,31 +107,38 @@ pub(crate) fn sync(
             plan.record(component, set, "SuccessfulDelete", format!("Deleted pod: {}", pod.name()));
         }
     }
-    report(set, &active, None, now, plan);
+    update_status(set, &active, None, now, plan);
 }
 
-fn report(set: &Object, active: &[Object], refusal: Option<String>, now: Timestamp, plan: &mut Plan) {
+fn update_status(
+    set: &Object,
+    active: &[Object],
+    create_error: Option<String>,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
     let min_ready = workloads::min_ready(set);
     let waits: Vec<Duration> =
-        active.iter().filter_map(|pod| pods::until_available(pod, min_ready, now)).collect();
+        active.iter().filter_map(|pod| pods::time_until_available(pod, min_ready, now)).collect();
     let available = waits.iter().filter(|wait| wait.is_zero()).count();
     if let Some(soonest) = waits.iter().filter(|wait| !wait.is_zero()).min() {
         plan.requeue(*soonest);
     }
-    let labelled = active.iter().filter(|pod| has_template_labels(set, pod)).count();
+    let labeled = active.iter().filter(|pod| has_template_labels(set, pod)).count();
     let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
     let mut new = set.clone();
     workload::STATUS_REPLICAS.set(&mut new, count(active.len()));
-    workload::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labelled));
+    workload::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labeled));
     workload::READY_REPLICAS.set_or_omit(&mut new, count(waits.len()));
     workload::AVAILABLE_REPLICAS.set_or_omit(&mut new, count(available));
     workload::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
-    match refusal {
+    match create_error {
         Some(message) => {
-            let failure = Condition { kind: FAILURE, status: "True", reason: "FailedCreate", message };
+            let failure =
+                Condition { kind: REPLICA_FAILURE, status: "True", reason: "FailedCreate", message };
             conditions::set(&mut new, &failure, now);
         }
-        None => conditions::remove(&mut new, FAILURE),
+        None => conditions::remove(&mut new, REPLICA_FAILURE),
     }
     plan.update_status(set, new);
 }

@@ -76,7 +76,8 @@ mod tests {
             }
         "#]]
         .assert_eq(&cluster.status(REPLICATION_CONTROLLERS, "default", "web"));
-        cluster.edit(REPLICATION_CONTROLLERS, "default", "web", |it| it.set(&["spec", "replicas"], 0));
+        cluster
+            .edit(REPLICATION_CONTROLLERS, "default", "web", |object| object.set(&["spec", "replicas"], 0));
         cluster.reconcile_until_stable(&[&ReplicationController]);
         assert_eq!(cluster.pods(), "");
     }

@@ -37,16 +37,20 @@ impl Controller for SystemComponents {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let ours = match resource {
+        let is_managed = match resource {
             NAMESPACES => manifests::NAMESPACES.contains(&object.name()),
-            _ if ingress_servers::is_ours(resource, object) => true,
-            CONFIG_MAPS => object.namespace() == manifests::SYSTEM && object.name() == manifests::MASTERS,
+            _ if ingress_servers::is_managed(resource, object) => true,
+            CONFIG_MAPS => {
+                object.namespace() == manifests::KUBE_SYSTEM && object.name() == manifests::MASTERS
+            }
             DAEMON_SETS | SERVICE_ACCOUNTS if object.name() == manifests::PROXY => true,
-            DEPLOYMENTS | SERVICES | SERVICE_ACCOUNTS if dns_servers::is_ours(object) => true,
-            SERVICES | ENDPOINT_SLICES => object.namespace() == "default" && is_kubernetes(object),
+            DEPLOYMENTS | SERVICES | SERVICE_ACCOUNTS if dns_servers::is_managed(object) => true,
+            SERVICES | ENDPOINT_SLICES => {
+                object.namespace() == "default" && belongs_to_kubernetes_service(object)
+            }
             _ => false,
         };
-        if ours { self.initial_keys(view) } else { Vec::new() }
+        if is_managed { self.initial_keys(view) } else { Vec::new() }
     }
 
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
@@ -63,8 +67,8 @@ impl Controller for SystemComponents {
         if let Some(service) = manifests::kubernetes_service(settings, &masters) {
             ensure(view, SERVICES, service, &mut plan);
         }
-        kubernetes_slices(view, &masters, &mut plan);
-        ensure(view, CONFIG_MAPS, manifests::masters(&masters), &mut plan);
+        ensure_kubernetes_slices(view, &masters, &mut plan);
+        ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::proxy_account(), &mut plan);
         ensure(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
         dns_servers::ensure_all(view, now, &mut plan);
@@ -77,13 +81,13 @@ impl Controller for SystemComponents {
     }
 }
 
-fn is_kubernetes(object: &Object) -> bool {
+fn belongs_to_kubernetes_service(object: &Object) -> bool {
     let service = object::LABELS.get(object, SERVICE_NAME);
     object.name() == manifests::KUBERNETES || service == manifests::KUBERNETES
 }
 
 /// Writes one slice for each port that masters listen on.
-fn kubernetes_slices(view: &dyn ClusterView, masters: &[String], plan: &mut Plan) {
+fn ensure_kubernetes_slices(view: &dyn ClusterView, masters: &[String], plan: &mut Plan) {
     let mut stale: BTreeMap<String, Object> = view
         .slices_for_service("default", manifests::KUBERNETES)
         .into_iter()

@@ -18,7 +18,7 @@ use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{node, object, owner_reference, pod};
 use crate::node_health::{DisruptionState, time_since_heartbeat};
-use crate::owner::controller_of;
+use crate::owner::find_controller;
 use crate::plan::Plan;
 use crate::pods;
 use crate::resources::{NODES, PODS};
@@ -72,12 +72,12 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
         return;
     }
     let node_eviction = node_eviction_time(view, node, now);
-    let mut staying = view.pods_on(node.name());
-    staying.retain(pods::is_active);
-    if staying.iter().any(|pod| needs_taint_time(pod, &taints)) {
+    let mut active = view.pods_on(node.name());
+    active.retain(pods::is_active);
+    if active.iter().any(|pod| needs_taint_time(pod, &taints)) {
         plan.update(node, with_taint_times(node.clone(), now));
     }
-    for pod in &staying {
+    for pod in &active {
         match eviction_time(pod, &taints, node_eviction, now) {
             EvictionTime::Never => {}
             EvictionTime::Undecided => plan.requeue(Duration::from_secs(1)),
@@ -95,10 +95,12 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
 
 /// Whether a toleration with a time limit applies to a taint without `timeAdded`.
 fn needs_taint_time(pod: &Object, taints: &[Taint]) -> bool {
-    let timeless = |toleration: &Toleration| {
+    let tolerates_untimed_taint = |toleration: &Toleration| {
         taints.iter().any(|taint| taint.time_added.is_none() && toleration.tolerates(taint))
     };
-    tolerations(pod).iter().any(|toleration| toleration.seconds.is_some() && timeless(toleration))
+    tolerations(pod)
+        .iter()
+        .any(|toleration| toleration.seconds.is_some() && tolerates_untimed_taint(toleration))
 }
 
 /// Sets `timeAdded` on taints without it. Taints that are added by hand lack it, and the time limit
@@ -142,8 +144,8 @@ fn eviction_time(
     now: Timestamp,
 ) -> EvictionTime {
     let tolerations = tolerations(pod);
-    let of = |taint: &Taint| {
-        let answers: Vec<&Toleration> = tolerations
+    let time_for_taint = |taint: &Taint| {
+        let matching: Vec<&Toleration> = tolerations
             .iter()
             .filter(|toleration| toleration.tolerates(taint) && !toleration.is_default())
             .collect();
@@ -151,15 +153,17 @@ fn eviction_time(
         // For a pod that was bound after the taint was added, the time starts with the binding.
         // Otherwise replacements would be evicted immediately.
         let start = bound_at(pod).map_or(added, |bound| bound.max(added));
-        if answers.is_empty() {
+        if matching.is_empty() {
             return untolerated_eviction(pod, taint, start, node_eviction, now);
         }
-        match answers.iter().filter_map(|toleration| toleration.seconds).min() {
-            Some(seconds) => after(start, Duration::from_secs(u64::try_from(seconds).unwrap_or_default())),
+        match matching.iter().filter_map(|toleration| toleration.seconds).min() {
+            Some(seconds) => {
+                evict_after(start, Duration::from_secs(u64::try_from(seconds).unwrap_or_default()))
+            }
             None => EvictionTime::Never,
         }
     };
-    taints.iter().map(of).fold(EvictionTime::Never, EvictionTime::earliest)
+    taints.iter().map(time_for_taint).fold(EvictionTime::Never, EvictionTime::earliest)
 }
 
 fn untolerated_eviction(
@@ -172,7 +176,7 @@ fn untolerated_eviction(
     match taint.key.as_str() {
         UNREACHABLE | NOT_READY if !allows_overlap(pod) => EvictionTime::Never,
         UNREACHABLE => node_eviction.map_or(EvictionTime::Undecided, EvictionTime::At),
-        NOT_READY => after(start, NOT_READY_TOLERATION),
+        NOT_READY => evict_after(start, NOT_READY_TOLERATION),
         _ => EvictionTime::At(now),
     }
 }
@@ -185,13 +189,13 @@ fn bound_at(pod: &Object) -> Option<Timestamp> {
     }
 }
 
-fn after(start: Timestamp, delay: Duration) -> EvictionTime {
+fn evict_after(start: Timestamp, delay: Duration) -> EvictionTime {
     start.checked_add(delay).map_or(EvictionTime::Never, EvictionTime::At)
 }
 
 /// Whether a replacement may start while this pod may still be running.
 fn allows_overlap(pod: &Object) -> bool {
-    let kind = controller_of(pod).map(|reference| owner_reference::KIND.get(reference));
+    let kind = find_controller(pod).map(|reference| owner_reference::KIND.get(reference));
     matches!(kind, Some("ReplicaSet" | "ReplicationController" | "Job"))
 }
 
@@ -202,20 +206,22 @@ fn node_eviction_time(view: &dyn ClusterView, node: &Object, now: Timestamp) -> 
     let settings = view.settings();
     let nodes = view.list(NODES, None);
     let interval = DisruptionState::from_nodes(&nodes).eviction_interval(nodes.len())?;
-    let listen = settings.eviction_timeout.saturating_sub(time_since_heartbeat(view, node, now));
-    let earliest = now.checked_add(listen).ok()?;
+    let timeout_left = settings.eviction_timeout.saturating_sub(time_since_heartbeat(view, node, now));
+    let earliest = now.checked_add(timeout_left).ok()?;
     let wait = settings.eviction_timeout.saturating_sub(settings.node_timeout);
     let mut lost: Vec<(Timestamp, &str)> =
         nodes.iter().filter_map(|node| Some((unreachable_since(node)?, node.name()))).collect();
     lost.sort_unstable();
-    let mut slot: Option<Timestamp> = None;
+    let mut previous: Option<Timestamp> = None;
     for (since, name) in lost {
-        let own = since.checked_add(wait).ok()?;
-        let turn = slot.and_then(|slot| slot.checked_add(interval).ok()).map_or(own, |turn| turn.max(own));
+        let due = since.checked_add(wait).ok()?;
+        let scheduled = previous
+            .and_then(|previous| previous.checked_add(interval).ok())
+            .map_or(due, |next| next.max(due));
         if name == node.name() {
-            return Some(turn.max(earliest));
+            return Some(scheduled.max(earliest));
         }
-        slot = Some(turn);
+        previous = Some(scheduled);
     }
     None
 }

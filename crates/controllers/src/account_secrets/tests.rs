@@ -6,7 +6,7 @@ use serde_json::json;
 use super::*;
 use crate::tests::TestCluster;
 
-fn secret(cluster: &mut TestCluster, name: &str, account: &str) {
+fn put_secret(cluster: &mut TestCluster, name: &str, account: &str) {
     cluster.put(json!({"apiVersion": "v1", "kind": "Secret", "type": ACCOUNT_TOKEN_SECRET,
         "metadata": {"namespace": "x", "name": name, "annotations": {ACCOUNT_NAME: account}}}));
 }
@@ -25,10 +25,10 @@ fn sign(cluster: &mut TestCluster, name: &str) {
 fn secret_is_filled_in_for_its_account() {
     let mut cluster = TestCluster::new();
     let account = put_account(&mut cluster);
-    secret(&mut cluster, "bot-token", "bot");
+    put_secret(&mut cluster, "bot-token", "bot");
     let key = ObjectKey::new(SECRETS, "x", "bot-token");
     cluster.reconcile(&AccountSecrets, &key);
-    let filled = cluster.get(SECRETS, "x", "bot-token").expect("it exists");
+    let filled = cluster.get(SECRETS, "x", "bot-token").expect("the object exists");
     assert_eq!(filled.get(&["data"]), Some(&json!({"ca.crt": "UEVN", "namespace": "eA=="})));
     assert_eq!(filled.annotation(ACCOUNT_UID), Some(account.uid()));
     assert_eq!(
@@ -42,18 +42,18 @@ fn secret_is_filled_in_for_its_account() {
     assert_eq!(
         cluster.run_controllers(&[&AccountSecrets]),
         "update Secret bot-token\n",
-        "another CA is told"
+        "a new CA is written to the Secret"
     );
     cluster
         .put(json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "x", "name": "other"}}));
-    assert_eq!(cluster.run_controllers(&[&AccountSecrets]), "", "other Secrets are nobody's business");
+    assert_eq!(cluster.run_controllers(&[&AccountSecrets]), "", "other Secrets are ignored");
 }
 
 #[test]
 fn secret_is_deleted_with_its_account() {
     let mut cluster = TestCluster::new();
     put_account(&mut cluster);
-    secret(&mut cluster, "bot-token", "bot");
+    put_secret(&mut cluster, "bot-token", "bot");
     cluster.reconcile(&AccountSecrets, &ObjectKey::new(SECRETS, "x", "bot-token"));
     sign(&mut cluster, "bot-token");
     cluster.delete(SERVICE_ACCOUNTS, "x", "bot", None);
@@ -68,8 +68,8 @@ fn secret_is_deleted_with_its_account() {
 #[test]
 fn secret_may_be_created_before_its_account() {
     let mut cluster = TestCluster::new();
-    secret(&mut cluster, "late", "bot");
-    secret(&mut cluster, "never", "nobody");
+    put_secret(&mut cluster, "late", "bot");
+    put_secret(&mut cluster, "never", "nobody");
     assert_eq!(cluster.run_controllers(&[&AccountSecrets]), "");
     cluster.advance(9);
     let account = put_account(&mut cluster);

@@ -36,8 +36,10 @@ const DEFAULT_TOLERATIONS: [(&str, &str); 6] = [
 pub(super) fn for_node(set: &Object, node: &Object) -> Placement {
     let mut pod = pods::template_object(set);
     add_default_tolerations(&mut pod);
-    let named = pod::NODE_NAME.get(&pod);
-    if !(named.is_empty() || named == node.name()) || !NodeAffinity::from_pod(&pod).matches_node(node) {
+    let required_node = pod::NODE_NAME.get(&pod);
+    if !(required_node.is_empty() || required_node == node.name())
+        || !NodeAffinity::from_pod(&pod).matches_node(node)
+    {
         return Placement::Evict;
     }
     let tolerations = tolerations(&pod);
@@ -48,14 +50,14 @@ pub(super) fn for_node(set: &Object, node: &Object) -> Placement {
         }
         match taint.effect.as_str() {
             "NoExecute" => return Placement::Evict,
-            "NoSchedule" if !is_about_readiness(&taint.key) => placement = Placement::Keep,
+            "NoSchedule" if !is_readiness_taint(&taint.key) => placement = Placement::Keep,
             _ => {}
         }
     }
     placement
 }
 
-fn is_about_readiness(key: &str) -> bool {
+fn is_readiness_taint(key: &str) -> bool {
     matches!(key, "node.kubernetes.io/not-ready" | "node.kubernetes.io/unreachable")
 }
 

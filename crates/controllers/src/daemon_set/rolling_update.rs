@@ -70,7 +70,7 @@ fn eligible_nodes(nodes_by_name: &mut BTreeMap<String, NodePods>) -> Vec<(&Strin
     nodes_by_name.iter_mut().filter(|(_, node_pods)| node_pods.placement == Placement::Run).collect()
 }
 
-fn count(count: usize) -> i64 {
+fn to_i64(count: usize) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }
 
@@ -81,15 +81,17 @@ fn delete_then_create(
     nodes_by_name: &mut BTreeMap<String, NodePods>,
     plan: &mut Plan,
 ) {
-    let nodes_by_name = eligible_nodes(nodes_by_name);
+    let nodes = eligible_nodes(nodes_by_name);
     let limit = daemon_set::MAX_UNAVAILABLE.get(rollout.set);
-    let missing = nodes_by_name
+    let unavailable = nodes
         .iter()
-        .filter(|(_, node_pods)| !node_pods.pod().is_some_and(|pod| rollout.is_available(pod)));
-    let mut allowed = workloads::int_or_percent(limit, "1", count(nodes_by_name.len()), true).max(1)
-        - count(missing.count());
-    for (_, node_pods) in nodes_by_name {
-        let Some(pod) = node_pods.pod().filter(|pod| !rollout.is_current(pod)).cloned() else { continue };
+        .filter(|(_, node_pods)| !node_pods.active_pod().is_some_and(|pod| rollout.is_available(pod)));
+    let mut allowed =
+        workloads::int_or_percent(limit, "1", to_i64(nodes.len()), true).max(1) - to_i64(unavailable.count());
+    for (_, node_pods) in nodes {
+        let Some(pod) = node_pods.active_pod().filter(|pod| !rollout.is_current(pod)).cloned() else {
+            continue;
+        };
         if rollout.is_available(&pod) {
             if allowed <= 0 {
                 continue;
@@ -107,10 +109,10 @@ fn create_then_delete(
     nodes_by_name: &mut BTreeMap<String, NodePods>,
     plan: &mut Plan,
 ) -> Vec<String> {
-    let nodes_by_name = eligible_nodes(nodes_by_name);
-    let mut room = max_surge(rollout.set, count(nodes_by_name.len()));
-    let (mut now, mut next) = (Vec::new(), Vec::new());
-    for (node, node_pods) in nodes_by_name {
+    let nodes = eligible_nodes(nodes_by_name);
+    let mut surge_left = max_surge(rollout.set, to_i64(nodes.len()));
+    let (mut to_create, mut waiting) = (Vec::new(), Vec::new());
+    for (node, node_pods) in nodes {
         let active = || node_pods.pods.iter().filter(|pod| pods::is_active(pod));
         let new = active().find(|pod| rollout.is_current(pod)).cloned();
         let Some(old) = active().find(|pod| !rollout.is_current(pod)).cloned() else { continue };
@@ -118,14 +120,14 @@ fn create_then_delete(
             Some(new) if rollout.is_available(&new) || !rollout.is_available(&old) => {
                 delete_old_pod(rollout, node_pods, &old, plan);
             }
-            Some(_) => room -= 1,
-            None if rollout.is_available(&old) => next.push(node.clone()),
-            None => now.push(node.clone()),
+            Some(_) => surge_left -= 1,
+            None if rollout.is_available(&old) => waiting.push(node.clone()),
+            None => to_create.push(node.clone()),
         }
     }
-    next.truncate(usize::try_from(room).unwrap_or_default());
-    now.extend(next);
-    now
+    waiting.truncate(usize::try_from(surge_left).unwrap_or_default());
+    to_create.extend(waiting);
+    to_create
 }
 
 fn delete_old_pod(rollout: &RolloutContext<'_>, node_pods: &mut NodePods, pod: &Object, plan: &mut Plan) {

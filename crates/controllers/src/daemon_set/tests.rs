@@ -109,7 +109,7 @@ fn rolling_update_replaces_one_pod_at_a_time() {
         set.set(&["spec", "template", "spec", "containers"], json!([{"image": "v3"}]));
     });
     cluster.reconcile_until_stable(&[&DaemonSet]);
-    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
     assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
     assert_eq!(status_count(&stored, "numberAvailable"), 3);
 }
@@ -153,11 +153,11 @@ fn rejected_pod_is_reported() {
         status DaemonSet log
     "#]]
     .assert_eq(&cluster.take_log());
-    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
     assert_eq!(status_count(&stored, "currentNumberScheduled"), 2);
     cluster.create_error = None;
     cluster.reconcile_until_stable(&[&DaemonSet]);
-    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
     assert_eq!(status_count(&stored, "currentNumberScheduled"), 3);
 }
 
@@ -174,7 +174,7 @@ fn revisions(cluster: &TestCluster) -> Vec<String> {
         .iter()
         .map(|revision| {
             let template = ["data", "spec", "template", "spec", "containers"];
-            let image = revision.get(&template).expect("containers")[0]["image"].clone();
+            let image = revision.get(&template).expect("the template has containers")[0]["image"].clone();
             let cause = revision.annotation("kubernetes.io/change-cause").unwrap_or("no cause");
             format!("{} {image} {cause}", revision.get(&["revision"]).expect("the revision has a number"))
         })
@@ -199,8 +199,8 @@ fn revisions_are_kept_up_to_the_limit() {
     assert_eq!(revisions(&cluster), ["2 \"v2\" image v2", "3 \"v3\" image v3"]);
     set_image(&mut cluster, "v2");
     cluster.reconcile_until_stable(&[&DaemonSet]);
-    let again = ["3 \"v3\" image v3", "4 \"v2\" image v3"];
-    assert_eq!(revisions(&cluster), again, "a template that comes again has its old revision, renumbered");
+    let expected = ["3 \"v3\" image v3", "4 \"v2\" image v3"];
+    assert_eq!(revisions(&cluster), expected, "a restored template reuses its revision with a new number");
     let revision = &cluster.list(CONTROLLER_REVISIONS, None)[0];
     assert_eq!(revision.get(&["data", "spec", "template", "$patch"]), Some(&json!("replace")));
     for pod in cluster.list(PODS, None) {
@@ -217,7 +217,7 @@ fn revision_name_collision_increases_the_collision_count() {
     cluster.put(json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 7, "data": {},
         "metadata": {"namespace": "default", "name": name}}));
     cluster.reconcile_until_stable(&[&DaemonSet]);
-    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
     assert_eq!(status_count(&stored, "collisionCount"), 1);
     assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
 }
@@ -232,7 +232,7 @@ fn on_delete_strategy_keeps_old_pods() {
     set_image(&mut cluster, "v2");
     cluster.reconcile_until_stable(&[&DaemonSet]);
     let updated = |cluster: &TestCluster| {
-        let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+        let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
         status_count(&stored, "updatedNumberScheduled")
     };
     assert_eq!(updated(&cluster), 0);
@@ -242,7 +242,7 @@ fn on_delete_strategy_keeps_old_pods() {
     assert_eq!(updated(&cluster), 1);
 }
 
-fn surging(image: &str) -> Value {
+fn with_surge(image: &str) -> Value {
     let mut object = set(image);
     let rolling = json!({"maxSurge": 1, "maxUnavailable": 0});
     object["spec"]["updateStrategy"] = json!({"type": "RollingUpdate", "rollingUpdate": rolling});
@@ -252,7 +252,7 @@ fn surging(image: &str) -> Value {
 #[test]
 fn surge_creates_the_new_pod_before_deleting_the_old_one() {
     let mut cluster = cluster();
-    cluster.put(surging("v1"));
+    cluster.put(with_surge("v1"));
     cluster.reconcile_until_stable(&[&DaemonSet]);
     set_image(&mut cluster, "broken");
     cluster.reconcile_until_stable(&[&DaemonSet]);
@@ -271,7 +271,7 @@ fn surge_creates_the_new_pod_before_deleting_the_old_one() {
         log- on n3 ready
     "#]]
     .assert_eq(&cluster.pods());
-    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+    let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
     assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
 }
 
@@ -280,7 +280,7 @@ proptest! {
     #[test]
     fn update_with_surge_always_leaves_an_available_pod(steps in prop::collection::vec((0_u8..3, 0_usize..8), 0..60)) {
         let mut cluster = cluster();
-        cluster.put(surging("v1"));
+        cluster.put(with_surge("v1"));
         cluster.reconcile_until_stable(&[&DaemonSet]);
         let key = ObjectKey::new(DAEMON_SETS, "default", "log");
         for (step, pick) in steps {
@@ -292,11 +292,11 @@ proptest! {
             for node in ["n1", "n2", "n3"] {
                 let pods = cluster.pods_on(node);
                 let available = pods.iter().filter(|pod| pods::is_active(pod) && pods::is_ready(pod)).count();
-                prop_assert!(available >= 1, "{node} has nothing:\n{}", cluster.pods());
+                prop_assert!(available >= 1, "{node} has no available pod:\n{}", cluster.pods());
             }
         }
         cluster.reconcile_until_stable(&[&DaemonSet]);
-        let stored = cluster.get(DAEMON_SETS, "default", "log").expect("it exists");
+        let stored = cluster.get(DAEMON_SETS, "default", "log").expect("the object exists");
         prop_assert_eq!(status_count(&stored, "updatedNumberScheduled"), 3);
         prop_assert_eq!(status_count(&stored, "numberAvailable"), 3);
     }

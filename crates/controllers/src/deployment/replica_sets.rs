@@ -23,7 +23,7 @@ pub(super) struct ReplicaSetState {
 }
 
 impl ReplicaSetState {
-    fn stored(object: Object) -> Self {
+    fn from_stored(object: Object) -> Self {
         Self { stored: Some(object.clone()), object, was_scaled: false }
     }
 
@@ -48,7 +48,7 @@ impl ReplicaSetState {
         self.object.annotation(key)?.parse().ok()
     }
 
-    fn created(&self) -> (Option<Timestamp>, &str) {
+    fn creation_order(&self) -> (Option<Timestamp>, &str) {
         (object::CREATION_TIMESTAMP.get(&self.object), self.object.name())
     }
 }
@@ -66,12 +66,13 @@ impl ReplicaSets {
     /// is current. A ReplicaSet with the template's hash is current even if admission changed its
     /// template. Otherwise the controller would create new ones forever.
     pub(super) fn new(deployment: &Object, owned: Vec<Object>) -> Self {
-        let mut old: Vec<ReplicaSetState> = owned.into_iter().map(ReplicaSetState::stored).collect();
-        old.sort_by(|a, b| a.created().cmp(&b.created()));
+        let mut old: Vec<ReplicaSetState> = owned.into_iter().map(ReplicaSetState::from_stored).collect();
+        old.sort_by(|a, b| a.creation_order().cmp(&b.creation_order()));
         let hash = template::hash(deployment);
-        let same = old.iter().position(|set| template::matches(deployment, &set.object));
-        let made = || old.iter().position(|set| object::LABELS.get(&set.object, template::HASH) == hash);
-        let current = same.or_else(made);
+        let by_template = old.iter().position(|set| template::matches(deployment, &set.object));
+        let by_hash =
+            || old.iter().position(|set| object::LABELS.get(&set.object, template::HASH_LABEL) == hash);
+        let current = by_template.or_else(by_hash);
         let current = current.map(|index| old.remove(index));
         Self { current, old }
     }
@@ -129,7 +130,7 @@ impl ReplicaSets {
     /// Plans the writes of all changes, the current ReplicaSet first.
     pub(super) fn write(&mut self, deployment: &Object, bounds: &RolloutBounds, plan: &mut Plan) {
         for set in self.current.iter_mut().chain(&mut self.old) {
-            let was = set.stored.as_ref().map_or(0, workloads::replicas);
+            let before = set.stored.as_ref().map_or(0, workloads::replicas);
             if set.was_scaled || set.replicas() > 0 {
                 object::ANNOTATIONS.insert(
                     &mut set.object,
@@ -146,11 +147,11 @@ impl ReplicaSets {
                 None => plan.create(set.object.clone()),
                 Some(stored) => plan.update(stored, set.object.clone()),
             }
-            let is = set.replicas();
-            if is != was {
-                let direction = if is > was { "up" } else { "down" };
+            let after = set.replicas();
+            if after != before {
+                let direction = if after > before { "up" } else { "down" };
                 let name = set.object.name();
-                let message = format!("Scaled {direction} replica set {name} from {was} to {is}");
+                let message = format!("Scaled {direction} replica set {name} from {before} to {after}");
                 plan.record(COMPONENT, deployment, "ScalingReplicaSet", message);
             }
         }

@@ -17,9 +17,9 @@ pub(super) fn delete_old(deployment: &Object, new: &Object, sets: &ReplicaSets, 
     let limit = workloads::revision_history_limit(deployment);
     let mut empty: Vec<&Object> = sets.old.iter().map(|set| &set.object).collect();
     empty.retain(|set| {
-        let settled = workload::OBSERVED_GENERATION.get(set) >= set.generation();
+        let observed = workload::OBSERVED_GENERATION.get(set) >= set.generation();
         let unused = workloads::replicas(set) == 0 && workload::STATUS_REPLICAS.get(set) == 0;
-        settled && unused && !set.is_terminating()
+        observed && unused && !set.is_terminating()
     });
     empty.sort_by_key(|set| template::revision(set));
     // ReplicaSets that are already terminating do not count.

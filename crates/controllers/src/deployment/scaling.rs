@@ -21,11 +21,11 @@ pub(super) fn scale(bounds: &RolloutBounds, sets: &mut ReplicaSets) {
     let active = sets.all().filter(|set| set.replicas() > 0).count();
     if active <= 1 {
         let newest = sets.current.as_mut().filter(|current| active == 0 || current.replicas() > 0);
-        let only = match newest {
+        let target = match newest {
             Some(current) => Some(current),
             None => sets.old.iter_mut().rev().find(|set| active == 0 || set.replicas() > 0),
         };
-        if let Some(set) = only.filter(|set| set.replicas() != bounds.replicas) {
+        if let Some(set) = target.filter(|set| set.replicas() != bounds.replicas) {
             set.scale(bounds.replicas);
         }
         return;
@@ -43,24 +43,24 @@ pub(super) fn scale(bounds: &RolloutBounds, sets: &mut ReplicaSets) {
 /// remainder.
 fn scale_proportionally(bounds: &RolloutBounds, sets: &mut ReplicaSets) {
     let allowed = if bounds.replicas > 0 { bounds.max_total() } else { 0 };
-    let mut left = allowed - sets.replicas();
+    let mut remaining = allowed - sets.replicas();
     let mut active: Vec<&mut ReplicaSetState> = sets.all_mut().filter(|set| set.replicas() > 0).collect();
     active.sort_by_key(|set| std::cmp::Reverse(set.replicas()));
     for set in &mut active {
         let fraction = proportional_change(set, allowed);
-        let part = if left >= 0 { fraction.clamp(0, left) } else { fraction.clamp(left, 0) };
-        left -= part;
-        set.scale(set.replicas() + part);
+        let change = if remaining >= 0 { fraction.clamp(0, remaining) } else { fraction.clamp(remaining, 0) };
+        remaining -= change;
+        set.scale(set.replicas() + change);
     }
     if let Some(largest) = active.first_mut() {
-        let sum = largest.replicas() + left;
+        let sum = largest.replicas() + remaining;
         largest.scale(sum);
     }
 }
 
 /// The change that keeps a ReplicaSet's share of `allowed` constant.
 fn proportional_change(set: &ReplicaSetState, allowed: i64) -> i64 {
-    let before = set.number_annotation(MAX_REPLICAS).filter(|most| *most > 0).unwrap_or(allowed).max(1);
+    let before = set.number_annotation(MAX_REPLICAS).filter(|max| *max > 0).unwrap_or(allowed).max(1);
     let scaled = i128::from(set.replicas()) * i128::from(allowed);
     let before = i128::from(before);
     let rounded = (2 * scaled + before).div_euclid(2 * before);

@@ -10,7 +10,7 @@ use super::replica_sets::ReplicaSets;
 use super::{RolloutBounds, is_paused};
 use crate::conditions::{self, Condition};
 use crate::fields::{Field, Integer, condition, deployment, workload};
-use crate::replica_set::FAILURE;
+use crate::replica_set::REPLICA_FAILURE;
 use crate::workloads;
 
 const PROGRESSING: &str = "Progressing";
@@ -62,11 +62,11 @@ fn set_available(new: &mut Object, now: Timestamp) {
 /// Copies the `ReplicaFailure` condition of the newest ReplicaSet that has one.
 fn set_replica_failure(new: &mut Object, sets: &ReplicaSets, now: Timestamp) {
     let mut newest_first = sets.current.iter().chain(sets.old.iter().rev());
-    let Some(failure) = newest_first.find_map(|set| conditions::find(&set.object, FAILURE)) else {
-        return conditions::remove(new, FAILURE);
+    let Some(failure) = newest_first.find_map(|set| conditions::find(&set.object, REPLICA_FAILURE)) else {
+        return conditions::remove(new, REPLICA_FAILURE);
     };
     let (reason, message) = (condition::REASON.get(failure), condition::MESSAGE.get(failure).to_owned());
-    conditions::set(new, &Condition { kind: FAILURE, status: "True", reason, message }, now);
+    conditions::set(new, &Condition { kind: REPLICA_FAILURE, status: "True", reason, message }, now);
 }
 
 fn set_progress(new: &mut Object, old: &Object, sets: &ReplicaSets, now: Timestamp) {
@@ -85,7 +85,7 @@ fn set_progress(new: &mut Object, old: &Object, sets: &ReplicaSets, now: Timesta
         let message = format!("{subject} is progressing.");
         let condition = Condition { kind: PROGRESSING, status: "True", reason: "ReplicaSetUpdated", message };
         conditions::replace(new, &condition, now);
-    } else if time_until_deadline(new, now).is_some_and(|left| left.is_zero()) {
+    } else if time_until_deadline(new, now).is_some_and(|remaining| remaining.is_zero()) {
         set_progressing(new, "False", TIMED_OUT, format!("{subject} has timed out progressing."), now);
     }
 }
@@ -119,8 +119,8 @@ pub(super) fn time_until_deadline(deployment: &Object, now: Timestamp) -> Option
         return None;
     }
     let since = condition::LAST_UPDATE_TIME.get(conditions::find(deployment, PROGRESSING)?)?;
-    let spent = Duration::try_from(now.duration_since(since)).unwrap_or_default();
-    Some(deadline(deployment)?.saturating_sub(spent))
+    let elapsed = Duration::try_from(now.duration_since(since)).unwrap_or_default();
+    Some(deadline(deployment)?.saturating_sub(elapsed))
 }
 
 fn set_progressing(new: &mut Object, status: &str, reason: &str, message: String, now: Timestamp) {

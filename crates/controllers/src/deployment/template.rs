@@ -12,7 +12,7 @@ pub(super) const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-his
 pub(super) const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
 pub(super) const MAX_REPLICAS: &str = "deployment.kubernetes.io/max-replicas";
 /// The label that distinguishes the pods of different templates.
-pub(super) const HASH: &str = "pod-template-hash";
+pub(super) const HASH_LABEL: &str = "pod-template-hash";
 
 /// Annotations that are not copied from a Deployment to its ReplicaSets.
 const NOT_COPIED: [&str; 6] = [
@@ -27,19 +27,19 @@ const NOT_COPIED: [&str; 6] = [
 /// The pod template without the hash label, for comparison.
 fn template_without_hash(owner: &Object) -> Value {
     let mut template = workload::TEMPLATE.get(owner).cloned().unwrap_or_default();
-    pod_template::LABELS.remove_key(&mut template, HASH);
-    remove_empty(&mut template);
+    pod_template::LABELS.remove_key(&mut template, HASH_LABEL);
+    remove_nulls(&mut template);
     template
 }
 
-/// Removes null values, so that an absent field equals an empty one.
-fn remove_empty(value: &mut Value) {
+/// Removes null values and creation timestamps, which do not make two templates differ.
+fn remove_nulls(value: &mut Value) {
     match value {
         Value::Object(map) => {
-            map.values_mut().for_each(remove_empty);
+            map.values_mut().for_each(remove_nulls);
             map.retain(|key, value| !(value.is_null() || key == "creationTimestamp"));
         }
-        Value::Array(list) => list.iter_mut().for_each(remove_empty),
+        Value::Array(list) => list.iter_mut().for_each(remove_nulls),
         _ => {}
     }
 }
@@ -62,13 +62,13 @@ pub(super) fn hash(deployment: &Object) -> String {
 /// Builds the ReplicaSet of the current template with zero replicas.
 pub(super) fn new_replica_set(deployment: &Object, hash: &str, revision: i64) -> Object {
     let mut template = workload::TEMPLATE.cloned_or_empty(deployment);
-    pod_template::LABELS.insert(&mut template, HASH, hash);
+    pod_template::LABELS.insert(&mut template, HASH_LABEL, hash);
     let mut set = Object::default();
     set_dependent_metadata(&mut set, "apps/v1", "ReplicaSet", &name(deployment, hash), deployment);
     pod_template::LABELS.copy_to(&template, &object::LABELS, &mut set);
     workload::SPEC_REPLICAS.set(&mut set, 0);
     workload::SELECTOR.copy(deployment, &mut set);
-    workload::MATCH_LABELS.insert(&mut set, HASH, hash);
+    workload::MATCH_LABELS.insert(&mut set, HASH_LABEL, hash);
     workload::TEMPLATE.set(&mut set, template);
     copy_settings(deployment, &mut set);
     object::ANNOTATIONS.insert(&mut set, REVISION, revision.to_string());

@@ -8,7 +8,7 @@ use super::*;
 use crate::replica_set::ReplicaSet;
 use crate::tests::{TestCluster, status_count};
 
-const BOTH: [&dyn Controller; 2] = [&Deployment, &ReplicaSet];
+const CONTROLLERS: [&dyn Controller; 2] = [&Deployment, &ReplicaSet];
 
 fn deployment(replicas: i64, strategy: Value) -> Value {
     json!({
@@ -45,7 +45,8 @@ fn sets(cluster: &TestCluster) -> String {
         .list(REPLICA_SETS, None)
         .iter()
         .map(|set| {
-            let image = set.get(&["spec", "template", "spec", "containers"]).expect("containers");
+            let image =
+                set.get(&["spec", "template", "spec", "containers"]).expect("the template has containers");
             let revision = set.annotation(well_known::REVISION).unwrap_or_default();
             format!("{} {} revision {revision}\n", image[0]["image"], workloads::replicas(set))
         })
@@ -55,7 +56,7 @@ fn sets(cluster: &TestCluster) -> String {
 }
 
 fn condition(cluster: &TestCluster, kind: &str) -> String {
-    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("it exists");
+    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists");
     let status = crate::conditions::status(&stored, kind).unwrap_or_default();
     format!("{status} {}", crate::conditions::reason(&stored, kind))
 }
@@ -72,7 +73,7 @@ fn new_deployment_creates_one_replica_set_and_becomes_available() {
         update Deployment web
     "#]]
     .assert_eq(&log.replace(&name, "NAME"));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         {
           "availableReplicas": 2,
@@ -97,39 +98,39 @@ fn new_deployment_creates_one_replica_set_and_becomes_available() {
         }
     "#]]
     .assert_eq(&cluster.status(DEPLOYMENTS, "default", "web").replace(&name, "NAME"));
-    let set = cluster.get(REPLICA_SETS, "default", &name).expect("it exists");
+    let set = cluster.get(REPLICA_SETS, "default", &name).expect("the object exists");
     assert_eq!(set.annotation("note"), Some("kept"));
-    assert_eq!(set.text(&["spec", "selector", "matchLabels", template::HASH]), &name["web-".len()..]);
+    assert_eq!(set.text(&["spec", "selector", "matchLabels", template::HASH_LABEL]), &name["web-".len()..]);
 }
 
 #[test]
 fn update_rolls_out_and_undo_reuses_the_old_replica_set() {
     let mut cluster = cluster(deployment(3, rolling(json!(1), json!(0))));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     set_image(&mut cluster, "v2");
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 0 revision 1
         "v2" 3 revision 2
     "#]]
     .assert_eq(&sets(&cluster));
     set_image(&mut cluster, "v1");
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 3 revision 3
         "v2" 0 revision 2
     "#]]
     .assert_eq(&sets(&cluster));
-    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("it exists");
+    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists");
     assert_eq!(stored.annotation(well_known::REVISION), Some("3"));
 }
 
 #[test]
 fn broken_image_stops_the_rollout_within_its_limits() {
     let mut cluster = cluster(deployment(4, rolling(json!("25%"), json!("25%"))));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     set_image(&mut cluster, "broken");
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "broken" 2 revision 2
         "v1" 3 revision 1
@@ -138,25 +139,25 @@ fn broken_image_stops_the_rollout_within_its_limits() {
     assert_eq!(condition(&cluster, "Available"), "True MinimumReplicasAvailable");
     cluster.advance(601);
     cluster.heartbeat_all_except(&[]);
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     assert_eq!(condition(&cluster, "Progressing"), "False ProgressDeadlineExceeded");
     set_image(&mut cluster, "v3");
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     assert_eq!(condition(&cluster, "Progressing"), "True NewReplicaSetAvailable");
 }
 
 #[test]
 fn recreate_waits_until_old_pods_have_terminated() {
     let mut cluster = cluster(deployment(2, json!({"type": "Recreate"})));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     set_image(&mut cluster, "v2");
-    cluster.run_controllers(&BOTH);
+    cluster.run_controllers(&CONTROLLERS);
     expect![[r#"
         "v1" 0 revision 1
         "v2" 0 revision 2
     "#]]
     .assert_eq(&sets(&cluster));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 0 revision 1
         "v2" 2 revision 2
@@ -167,18 +168,18 @@ fn recreate_waits_until_old_pods_have_terminated() {
 #[test]
 fn paused_deployment_scales_without_rollout() {
     let mut cluster = cluster(deployment(2, json!({})));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     edit(&mut cluster, &["spec", "paused"], json!(true));
     set_image(&mut cluster, "v2");
     edit(&mut cluster, &["spec", "replicas"], json!(4));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 4 revision 1
     "#]]
     .assert_eq(&sets(&cluster));
     assert_eq!(condition(&cluster, "Progressing"), "Unknown DeploymentPaused");
     edit(&mut cluster, &["spec", "paused"], json!(false));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 0 revision 1
         "v2" 4 revision 2
@@ -192,7 +193,7 @@ fn old_replica_sets_are_kept_up_to_the_limit() {
     edit(&mut cluster, &["spec", "revisionHistoryLimit"], json!(2));
     for version in 1..=5 {
         set_image(&mut cluster, &format!("v{version}"));
-        cluster.reconcile_until_stable(&BOTH);
+        cluster.reconcile_until_stable(&CONTROLLERS);
     }
     expect![[r#"
         "v3" 0 revision 3
@@ -208,13 +209,13 @@ fn terminating_replica_sets_do_not_count_as_history() {
     edit(&mut cluster, &["spec", "revisionHistoryLimit"], json!(2));
     for version in 1..=3 {
         set_image(&mut cluster, &format!("v{version}"));
-        cluster.reconcile_until_stable(&BOTH);
+        cluster.reconcile_until_stable(&CONTROLLERS);
     }
     let sets_now = cluster.list(REPLICA_SETS, None);
-    let oldest = sets_now.iter().find(|set| template::revision(set) == 1).expect("it is kept");
-    cluster.delete_by(REPLICA_SETS, "default", oldest.name(), None, Some("foregroundDeletion"));
+    let oldest = sets_now.iter().find(|set| template::revision(set) == 1).expect("revision 1 is kept");
+    cluster.delete_with_policy(REPLICA_SETS, "default", oldest.name(), None, Some("foregroundDeletion"));
     set_image(&mut cluster, "v4");
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 0 revision 1
         "v2" 0 revision 2
@@ -227,9 +228,9 @@ fn terminating_replica_sets_do_not_count_as_history() {
 #[test]
 fn no_progressing_condition_without_deadline() {
     let mut cluster = cluster(deployment(1, json!({})));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     edit(&mut cluster, &["spec", "progressDeadlineSeconds"], json!(i32::MAX));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     assert_eq!(condition(&cluster, "Progressing"), " ");
     assert_eq!(condition(&cluster, "Available"), "True MinimumReplicasAvailable");
 }
@@ -241,8 +242,8 @@ fn status_fields_of_other_writers_are_kept() {
         deployment.set(&["status", "conditions"], json!([{"type": "Mine", "status": "True"}]));
         deployment.set(&["status", "mine"], 7);
     });
-    cluster.reconcile_until_stable(&BOTH);
-    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("it exists");
+    cluster.reconcile_until_stable(&CONTROLLERS);
+    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists");
     assert_eq!(crate::conditions::status(&stored, "Mine"), Some("True"));
     assert_eq!(status_count(&stored, "mine"), 7);
 }
@@ -255,7 +256,7 @@ fn template_changed_by_admission_creates_no_second_replica_set() {
     cluster.edit(REPLICA_SETS, "default", &name, |set| {
         set.set(&["spec", "template", "spec", "dnsPolicy"], "Default")
     });
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "v1" 1 revision 1
     "#]]
@@ -265,11 +266,11 @@ fn template_changed_by_admission_creates_no_second_replica_set() {
 #[test]
 fn name_collision_increases_the_collision_count() {
     let mut cluster = cluster(deployment(1, json!({})));
-    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("it exists");
+    let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists");
     let name = template::name(&stored, &template::hash(&stored));
     let spec = json!({"replicas": 0, "selector": {"matchLabels": {"app": "other"}}, "template": {"spec": {"containers": [{"image": "other"}]}}});
     cluster.put(json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"namespace": "default", "name": name}, "spec": spec}));
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     expect![[r#"
         "other" 0 revision 
         "v1" 1 revision 1
@@ -287,7 +288,7 @@ fn replica_failure_is_copied_from_the_replica_set() {
     cluster.run_controllers(&[&Deployment]);
     assert_eq!(condition(&cluster, "ReplicaFailure"), "True FailedCreate");
     cluster.create_error = None;
-    cluster.reconcile_until_stable(&BOTH);
+    cluster.reconcile_until_stable(&CONTROLLERS);
     assert_eq!(condition(&cluster, "ReplicaFailure"), " ");
     assert_eq!(condition(&cluster, "Available"), "True MinimumReplicasAvailable");
 }
@@ -296,7 +297,7 @@ fn active(cluster: &TestCluster) -> (i64, i64) {
     let pods = cluster.list(PODS, None);
     let active: Vec<&Object> = pods.iter().filter(|pod| crate::pods::is_active(pod)).collect();
     let ready = active.iter().filter(|pod| crate::pods::is_ready(pod)).count();
-    (i64::try_from(active.len()).expect("few"), i64::try_from(ready).expect("few"))
+    (i64::try_from(active.len()).expect("the count fits"), i64::try_from(ready).expect("the count fits"))
 }
 
 proptest! {
@@ -307,9 +308,9 @@ proptest! {
         steps in prop::collection::vec((0_u8..4, 0_usize..16), 0..60),
     ) {
         let mut cluster = cluster(deployment(replicas, rolling(json!(surge), json!(unavailable))));
-        cluster.reconcile_until_stable(&BOTH);
+        cluster.reconcile_until_stable(&CONTROLLERS);
         set_image(&mut cluster, "v2");
-        let bounds = RolloutBounds::from_deployment(&cluster.get(DEPLOYMENTS, "default", "web").expect("it exists"));
+        let bounds = RolloutBounds::from_deployment(&cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists"));
         for (step, pick) in steps {
             match step {
                 0 => drop(cluster.reconcile(&Deployment, &ObjectKey::new(DEPLOYMENTS, "default", "web"))),
@@ -321,11 +322,11 @@ proptest! {
                 _ => set_image(&mut cluster, ["v1", "v2", "v3"][pick % 3]),
             }
             let (_, ready) = active(&cluster);
-            let asked: i64 = cluster.list(REPLICA_SETS, None).iter().map(workloads::replicas).sum();
+            let requested: i64 = cluster.list(REPLICA_SETS, None).iter().map(workloads::replicas).sum();
             prop_assert!(ready >= bounds.min_available(), "{ready} ready of {}", bounds.min_available());
-            prop_assert!(asked <= bounds.max_total(), "{asked} of at most {}", bounds.max_total());
+            prop_assert!(requested <= bounds.max_total(), "{requested} of at most {}", bounds.max_total());
         }
-        cluster.reconcile_until_stable(&BOTH);
+        cluster.reconcile_until_stable(&CONTROLLERS);
         prop_assert_eq!(active(&cluster), (replicas, replicas));
         prop_assert_eq!(condition(&cluster, "Progressing"), "True NewReplicaSetAvailable");
     }

@@ -13,10 +13,10 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: &str) -> 
     if pods::is_terminal(pod) {
         return None;
     }
-    let address = address(pod, family)?;
-    let unready_too = service::PUBLISH_NOT_READY_ADDRESSES.get(service);
+    let address = pod_address(pod, family)?;
+    let publishes_not_ready = service::PUBLISH_NOT_READY_ADDRESSES.get(service);
     let (serving, terminating) = (pods::is_ready(pod), pod.is_terminating());
-    let ready = unready_too || (serving && !terminating);
+    let ready = publishes_not_ready || (serving && !terminating);
     let mut endpoint = json!({
         "addresses": [address],
         "conditions": {"ready": ready, "serving": serving, "terminating": terminating},
@@ -40,12 +40,12 @@ pub(crate) fn copy_target(from: &Value, to: &mut Value) {
     endpoint::TARGET_REF.copy(from, to);
 }
 
-fn address(pod: &Object, family: &str) -> Option<String> {
+fn pod_address(pod: &Object, family: &str) -> Option<String> {
     let listed = pod::IPS.get(pod).iter().map(|entry| pod::IP.get(entry));
-    let mut all = listed.chain([pod::PRIMARY_IP.get(pod)]);
-    let of_family =
+    let mut addresses = listed.chain([pod::PRIMARY_IP.get(pod)]);
+    let has_family =
         |text: &&str| text.parse::<IpAddr>().is_ok_and(|address| address.is_ipv4() == (family == "IPv4"));
-    all.find(of_family).map(str::to_owned)
+    addresses.find(has_family).map(str::to_owned)
 }
 
 /// The Service's ports with the target port numbers of this pod.

@@ -64,35 +64,35 @@ impl Controller for EndpointSliceMirroring {
 }
 
 fn is_mirrored(service: &Object, endpoints: &Object) -> bool {
-    let selects = service::SELECTOR.iter(service).next().is_some();
-    !selects && !service.is_terminating() && object::LABELS.get(endpoints, SKIP_LABEL) != "true"
+    let has_selector = service::SELECTOR.iter(service).next().is_some();
+    !has_selector && !service.is_terminating() && object::LABELS.get(endpoints, SKIP_LABEL) != "true"
 }
 
 fn slice_contents(endpoints: &Object) -> SliceContents {
     let mut contents = SliceContents::new();
     for subset in endpoints::SUBSETS.get(endpoints) {
-        let ports: Value = endpoints::SUBSET_PORTS.get(subset).iter().map(port).collect();
+        let ports: Value = endpoints::SUBSET_PORTS.get(subset).iter().map(to_slice_port).collect();
         for (field, ready) in
             [(endpoints::SUBSET_ADDRESSES, true), (endpoints::SUBSET_NOT_READY_ADDRESSES, false)]
         {
             for address in field.get(subset) {
-                let Some(family) = family(address) else { continue };
+                let Some(family) = ip_family(address) else { continue };
                 let entry = contents.entry((family, ports.to_string()));
-                entry.or_insert_with(|| (ports.clone(), Vec::new())).1.push(endpoint(address, ready));
+                entry.or_insert_with(|| (ports.clone(), Vec::new())).1.push(to_endpoint(address, ready));
             }
         }
     }
     contents
 }
 
-fn family(address: &Value) -> Option<&'static str> {
+fn ip_family(address: &Value) -> Option<&'static str> {
     match endpoint::IP.get(address).parse().ok()? {
         IpAddr::V4(_) => Some("IPv4"),
         IpAddr::V6(_) => Some("IPv6"),
     }
 }
 
-fn port(port: &Value) -> Value {
+fn to_slice_port(port: &Value) -> Value {
     let protocol = port::PROTOCOL.find(port).unwrap_or("TCP");
     let mut entry =
         json!({"name": port::NAME.get(port), "port": port::NUMBER.find(port), "protocol": protocol});
@@ -100,7 +100,7 @@ fn port(port: &Value) -> Value {
     entry
 }
 
-fn endpoint(address: &Value, ready: bool) -> Value {
+fn to_endpoint(address: &Value, ready: bool) -> Value {
     let mut endpoint = json!({"addresses": [endpoint::IP.get(address)], "conditions": {"ready": ready}});
     copy_target(address, &mut endpoint);
     endpoint

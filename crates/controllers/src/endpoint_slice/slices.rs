@@ -45,17 +45,17 @@ impl SliceSet<'_> {
     pub(super) fn write(&self, view: &dyn ClusterView, contents: SliceContents, plan: &mut Plan) {
         // Selected by label, as clients do. This includes slices of a deleted Service with the same
         // name.
-        let all = view.slices_for_service(self.owner.namespace(), self.service).into_iter();
-        let ours = all.filter(|slice| object::LABELS.get(slice, MANAGED_BY) == self.manager);
+        let labeled = view.slices_for_service(self.owner.namespace(), self.service).into_iter();
+        let managed = labeled.filter(|slice| object::LABELS.get(slice, MANAGED_BY) == self.manager);
         let mut stored: BTreeMap<String, Object> =
-            ours.map(|slice| (slice.name().to_owned(), slice)).collect();
-        for ((family, text), (ports, endpoints)) in contents {
-            let name = |index: usize| self.name(family, &text, index);
-            let held = |index: usize| Some((index, identities(stored.get(&name(index))?)));
-            let held = (0..=stored.len()).filter_map(held).collect();
+            managed.map(|slice| (slice.name().to_owned(), slice)).collect();
+        for ((family, ports_key), (ports, endpoints)) in contents {
+            let name = |index: usize| self.name(family, &ports_key, index);
+            let members = |index: usize| Some((index, identities(stored.get(&name(index))?)));
+            let members = (0..=stored.len()).filter_map(members).collect();
             // In reverse order, so that an endpoint which moves to another slice is added there
             // before it is removed from the old one.
-            for (index, endpoints) in assign_to_slices(endpoints, &held).into_iter().rev() {
+            for (index, endpoints) in assign_to_slices(endpoints, &members).into_iter().rev() {
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
@@ -112,40 +112,40 @@ fn identities(slice: &Object) -> BTreeSet<EndpointIdentity> {
 /// slice.
 fn assign_to_slices(
     endpoints: Vec<Value>,
-    held: &BTreeMap<usize, BTreeSet<EndpointIdentity>>,
+    members: &BTreeMap<usize, BTreeSet<EndpointIdentity>>,
 ) -> BTreeMap<usize, Vec<Value>> {
-    let mut left: Vec<(EndpointIdentity, Value)> =
+    let mut unassigned: Vec<(EndpointIdentity, Value)> =
         endpoints.into_iter().map(|endpoint| (identity(&endpoint), endpoint)).collect();
-    let needed = left.len().div_ceil(MAX_ENDPOINTS);
-    let mut parts: BTreeMap<usize, Vec<(EndpointIdentity, Value)>> = BTreeMap::new();
-    for (index, held) in held {
-        let (mut stay, others): (Vec<_>, Vec<_>) =
-            left.into_iter().partition(|(identity, _)| held.contains(identity));
-        let over = stay.split_off(stay.len().min(MAX_ENDPOINTS));
-        left = others.into_iter().chain(over).collect();
-        if !stay.is_empty() {
-            parts.insert(*index, stay);
+    let needed = unassigned.len().div_ceil(MAX_ENDPOINTS);
+    let mut slices: BTreeMap<usize, Vec<(EndpointIdentity, Value)>> = BTreeMap::new();
+    for (index, members) in members {
+        let (mut kept, others): (Vec<_>, Vec<_>) =
+            unassigned.into_iter().partition(|(identity, _)| members.contains(identity));
+        let overflow = kept.split_off(kept.len().min(MAX_ENDPOINTS));
+        unassigned = others.into_iter().chain(overflow).collect();
+        if !kept.is_empty() {
+            slices.insert(*index, kept);
         }
     }
-    if parts.len() > 2 * needed {
-        left.extend(std::mem::take(&mut parts).into_values().flatten());
+    if slices.len() > 2 * needed {
+        unassigned.extend(std::mem::take(&mut slices).into_values().flatten());
     }
-    left.sort_by(|(a, _), (b, _)| a.cmp(b));
-    let mut left = left.into_iter();
-    for part in parts.values_mut() {
-        part.extend(left.by_ref().take(MAX_ENDPOINTS - part.len()));
+    unassigned.sort_by(|(a, _), (b, _)| a.cmp(b));
+    let mut unassigned = unassigned.into_iter();
+    for slice in slices.values_mut() {
+        slice.extend(unassigned.by_ref().take(MAX_ENDPOINTS - slice.len()));
     }
     let mut index = 0;
-    while !left.as_slice().is_empty() || parts.is_empty() {
-        parts.entry(index).or_insert_with(|| left.by_ref().take(MAX_ENDPOINTS).collect());
+    while !unassigned.as_slice().is_empty() || slices.is_empty() {
+        slices.entry(index).or_insert_with(|| unassigned.by_ref().take(MAX_ENDPOINTS).collect());
         index += 1;
     }
-    parts.into_iter().map(|(index, part)| (index, sort_endpoints(part))).collect()
+    slices.into_iter().map(|(index, slice)| (index, sort_endpoints(slice))).collect()
 }
 
-fn sort_endpoints(mut part: Vec<(EndpointIdentity, Value)>) -> Vec<Value> {
-    part.sort_by(|(a, _), (b, _)| a.cmp(b));
-    part.into_iter().map(|(_, endpoint)| endpoint).collect()
+fn sort_endpoints(mut endpoints: Vec<(EndpointIdentity, Value)>) -> Vec<Value> {
+    endpoints.sort_by(|(a, _), (b, _)| a.cmp(b));
+    endpoints.into_iter().map(|(_, endpoint)| endpoint).collect()
 }
 
 #[cfg(test)]
@@ -160,36 +160,36 @@ mod tests {
         numbers.into_iter().map(endpoint).collect()
     }
 
-    fn held(parts: &BTreeMap<usize, Vec<Value>>) -> BTreeMap<usize, BTreeSet<EndpointIdentity>> {
-        parts.iter().map(|(index, part)| (*index, part.iter().map(identity).collect())).collect()
+    fn members(slices: &BTreeMap<usize, Vec<Value>>) -> BTreeMap<usize, BTreeSet<EndpointIdentity>> {
+        slices.iter().map(|(index, slice)| (*index, slice.iter().map(identity).collect())).collect()
     }
 
     /// Returns the indices of changed slices and the new sizes of all slices.
-    fn step(parts: &mut BTreeMap<usize, Vec<Value>>, desired: Vec<Value>) -> (Vec<usize>, Vec<usize>) {
+    fn reassign(slices: &mut BTreeMap<usize, Vec<Value>>, desired: Vec<Value>) -> (Vec<usize>, Vec<usize>) {
         let count = desired.len();
-        let new = assign_to_slices(desired, &held(parts));
+        let new = assign_to_slices(desired, &members(slices));
         assert_eq!(new.values().map(Vec::len).sum::<usize>(), count);
-        let indices: BTreeSet<usize> = new.keys().chain(parts.keys()).copied().collect();
-        let changed = indices.into_iter().filter(|index| new.get(index) != parts.get(index)).collect();
-        *parts = new;
-        (changed, parts.values().map(Vec::len).collect())
+        let indices: BTreeSet<usize> = new.keys().chain(slices.keys()).copied().collect();
+        let changed = indices.into_iter().filter(|index| new.get(index) != slices.get(index)).collect();
+        *slices = new;
+        (changed, slices.values().map(Vec::len).collect())
     }
 
     #[test]
     fn endpoint_change_updates_one_slice() {
-        let mut parts = BTreeMap::new();
-        assert_eq!(
-            step(&mut parts, Vec::new()),
-            (vec![0], vec![0]),
-            "an empty slice says that there is none"
-        );
-        assert_eq!(step(&mut parts, endpoints(0..250)), (vec![0, 1, 2], vec![100, 100, 50]));
-        assert_eq!(step(&mut parts, endpoints(1..250)), (vec![0], vec![99, 100, 50]));
-        assert_eq!(step(&mut parts, endpoints(1..251)), (vec![0], vec![100, 100, 50]));
-        assert_eq!(step(&mut parts, endpoints(1..251)), (Vec::new(), vec![100, 100, 50]));
-        assert_eq!(step(&mut parts, endpoints(101..251)), (vec![0, 1], vec![1, 99, 50]));
+        let mut slices = BTreeMap::new();
+        assert_eq!(reassign(&mut slices, Vec::new()), (vec![0], vec![0]), "one empty slice remains");
+        assert_eq!(reassign(&mut slices, endpoints(0..250)), (vec![0, 1, 2], vec![100, 100, 50]));
+        assert_eq!(reassign(&mut slices, endpoints(1..250)), (vec![0], vec![99, 100, 50]));
+        assert_eq!(reassign(&mut slices, endpoints(1..251)), (vec![0], vec![100, 100, 50]));
+        assert_eq!(reassign(&mut slices, endpoints(1..251)), (Vec::new(), vec![100, 100, 50]));
+        assert_eq!(reassign(&mut slices, endpoints(101..251)), (vec![0, 1], vec![1, 99, 50]));
         let few = (101..111).chain([200, 250]);
-        assert_eq!(step(&mut parts, endpoints(few)), (vec![0, 1, 2], vec![12]), "three slices are too many");
-        assert_eq!(step(&mut parts, Vec::new()), (vec![0], vec![0]));
+        assert_eq!(
+            reassign(&mut slices, endpoints(few)),
+            (vec![0, 1, 2], vec![12]),
+            "three slices are too many"
+        );
+        assert_eq!(reassign(&mut slices, Vec::new()), (vec![0], vec![0]));
     }
 }

@@ -35,8 +35,12 @@ fn cluster(target: Value) -> TestCluster {
 fn slices(cluster: &TestCluster) -> String {
     let mut lines = String::new();
     for slice in cluster.list(ENDPOINT_SLICES, None) {
-        lines += &format!("{} {}\n", slice.text(&["addressType"]), slice.get(&["ports"]).expect("ports"));
-        let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("endpoints");
+        lines += &format!(
+            "{} {}\n",
+            slice.text(&["addressType"]),
+            slice.get(&["ports"]).expect("the slice has ports")
+        );
+        let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("the slice has endpoints");
         for endpoint in endpoints {
             let (address, target) = (&endpoint["addresses"][0], &endpoint["targetRef"]["name"]);
             lines += &format!("  {address} {target} {} {}\n", endpoint["nodeName"], endpoint["conditions"]);
@@ -68,8 +72,12 @@ fn slices_contain_the_pods_of_their_service() {
         .edit(SERVICES, "default", "web", |service| service.set(&["metadata", "labels"], json!({"a": "b"})));
     cluster.run_controllers(&[&EndpointSlice]);
     let slice = cluster.list(ENDPOINT_SLICES, None).remove(0);
-    let of_service = |(key, _): &(&str, &str)| !key.contains('/');
-    assert_eq!(slice.labels().filter(of_service).collect::<Vec<_>>(), [("a", "b")], "what it lost goes");
+    let is_from_service = |(key, _): &(&str, &str)| !key.contains('/');
+    assert_eq!(
+        slice.labels().filter(is_from_service).collect::<Vec<_>>(),
+        [("a", "b")],
+        "old labels are removed"
+    );
     cluster.delete(PODS, "default", "a", None);
     cluster.edit_unchecked(PODS, "default", "b", |pod| pod.set(&["status", "conditions"], json!([])));
     cluster.run_controllers(&[&EndpointSlice]);
@@ -130,7 +138,7 @@ fn service_without_pods_has_an_empty_slice_and_without_selector_none() {
 #[test]
 fn pod_affects_services_that_select_it_or_did_before() {
     let mut cluster = cluster(json!(8080));
-    let mut pod = cluster.get(PODS, "default", "a").expect("it exists");
+    let mut pod = cluster.get(PODS, "default", "a").expect("the object exists");
     assert_eq!(EndpointSlice.keys(&cluster, PODS, &pod), [ObjectKey::new(SERVICES, "default", "web")]);
     pod.set(&["metadata", "labels", "app"], "other");
     assert_eq!(EndpointSlice.keys(&cluster, PODS, &pod), [ObjectKey::new(SERVICES, "default", "web")]);
@@ -147,12 +155,12 @@ fn moved_endpoints_are_always_in_a_slice() {
         cluster.put(pod(&format!("p{number}"), 8080));
     }
     cluster.reconcile_until_stable(&[&EndpointSlice]);
-    let held =
+    let endpoints =
         |slice: &Object| slice.get(&["endpoints"]).and_then(Value::as_array).cloned().unwrap_or_default();
     let mut slices = cluster.list(ENDPOINT_SLICES, None);
-    slices.sort_by_key(|slice| held(slice).len());
-    assert_eq!(slices.iter().map(|slice| held(slice).len()).collect::<Vec<_>>(), [52, 100]);
-    let all: Vec<Value> = slices.iter().flat_map(held).collect();
+    slices.sort_by_key(|slice| endpoints(slice).len());
+    assert_eq!(slices.iter().map(|slice| endpoints(slice).len()).collect::<Vec<_>>(), [52, 100]);
+    let all: Vec<Value> = slices.iter().flat_map(endpoints).collect();
     cluster.delete(ENDPOINT_SLICES, "default", slices[0].name(), None);
     cluster
         .edit_unchecked(ENDPOINT_SLICES, "default", slices[1].name(), |slice| slice.set(&["endpoints"], all));

@@ -12,8 +12,8 @@ fn pod(name: &str, port: u16) -> Value {
     })
 }
 
-fn subsets_of(cluster: &TestCluster) -> String {
-    let endpoints = cluster.get(ENDPOINTS, "default", "web").expect("they exist");
+fn format_subsets(cluster: &TestCluster) -> String {
+    let endpoints = cluster.get(ENDPOINTS, "default", "web").expect("the Endpoints exist");
     let subsets = endpoints.get(&["subsets"]).and_then(Value::as_array).cloned().unwrap_or_default();
     let ips = |subset: &Value, field: &str| {
         let list = subset[field].as_array().into_iter().flatten();
@@ -39,7 +39,7 @@ fn pods_are_grouped_by_port_and_readiness() {
         "spec": {"selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": "http"}]},
     }));
     cluster.reconcile_until_stable(&[&Endpoints]);
-    assert_eq!(subsets_of(&cluster), "", "there is no pod yet");
+    assert_eq!(format_subsets(&cluster), "", "there is no pod yet");
     for (name, port) in [("a", 8080), ("b", 8080), ("c", 9090)] {
         cluster.put(pod(name, port));
     }
@@ -50,8 +50,8 @@ fn pods_are_grouped_by_port_and_readiness() {
         [{"port":8080,"protocol":"TCP"}] "10.42.0.2" "a" | not ready: "10.42.0.3" "b"
         [{"port":9090,"protocol":"TCP"}] "10.42.0.4" "c" | not ready:
     "#]]
-    .assert_eq(&subsets_of(&cluster));
-    let endpoints = cluster.get(ENDPOINTS, "default", "web").expect("they exist");
+    .assert_eq(&format_subsets(&cluster));
+    let endpoints = cluster.get(ENDPOINTS, "default", "web").expect("the Endpoints exist");
     let labels: Vec<(&str, &str)> = endpoints.labels().collect();
     assert_eq!(labels, [("a", "b"), (MANAGED_BY, MANAGER)]);
     cluster.delete(PODS, "default", "a", None);
@@ -60,7 +60,7 @@ fn pods_are_grouped_by_port_and_readiness() {
         [{"port":8080,"protocol":"TCP"}] | not ready: "10.42.0.3" "b"
         [{"port":9090,"protocol":"TCP"}] "10.42.0.4" "c" | not ready:
     "#]]
-    .assert_eq(&subsets_of(&cluster));
+    .assert_eq(&format_subsets(&cluster));
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
     if name.is_empty() || uid.is_empty() {
         return OwnerState::Incomplete;
     }
-    let Some((resource, namespaced)) = resource_of_reference(reference) else { return OwnerState::Exists };
+    let Some((resource, namespaced)) = referenced_resource(reference) else { return OwnerState::Exists };
     if namespaced && dependent.namespace().is_empty() {
         return OwnerState::InvalidNamespace;
     }
@@ -45,16 +45,16 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
 }
 
 /// The storage name of the referenced kind, and whether it is namespaced.
-pub(super) fn resource_of_reference(reference: &Value) -> Option<(String, bool)> {
-    resource_of_kind(owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
+pub(super) fn referenced_resource(reference: &Value) -> Option<(String, bool)> {
+    resource_for_kind(owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
 }
 
 /// The storage name of an object's kind.
-pub(super) fn resource_of(object: &Object) -> Option<String> {
-    resource_of_kind(object.api_version(), object.kind()).map(|(resource, _)| resource)
+pub(super) fn storage_name(object: &Object) -> Option<String> {
+    resource_for_kind(object.api_version(), object.kind()).map(|(resource, _)| resource)
 }
 
-fn resource_of_kind(api_version: &str, kind: &str) -> Option<(String, bool)> {
+fn resource_for_kind(api_version: &str, kind: &str) -> Option<(String, bool)> {
     let row = resource_table::by_kind(api_version, kind)?;
     Some((row.storage_name(), row.namespaced))
 }

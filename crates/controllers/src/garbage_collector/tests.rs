@@ -26,7 +26,7 @@ fn cluster() -> TestCluster {
 }
 
 fn delete_with(cluster: &mut TestCluster, finalizer: &str) {
-    cluster.delete_by(DEPLOYMENTS, "default", "d", None, Some(finalizer));
+    cluster.delete_with_policy(DEPLOYMENTS, "default", "d", None, Some(finalizer));
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn orphaned_dependents_are_kept() {
         update Deployment d
     "#]]
     .assert_eq(&cluster.run_controllers(&[&GarbageCollector]));
-    let set = cluster.get(REPLICA_SETS, "default", "s").expect("it stays");
+    let set = cluster.get(REPLICA_SETS, "default", "s").expect("the object is kept");
     assert_eq!(owner_references(&set), Vec::<Value>::new());
 }
 
@@ -82,7 +82,7 @@ fn dependent_is_kept_while_one_owner_exists_with_its_uid() {
         delete Pod one
     "#]]
     .assert_eq(&cluster.run_controllers(&[&GarbageCollector]));
-    let both = cluster.get(PODS, "default", "both").expect("it stays");
+    let both = cluster.get(PODS, "default", "both").expect("the object is kept");
     assert_eq!(owner_references(&both).len(), 1);
 }
 
@@ -96,7 +96,7 @@ fn reference_without_uid_keeps_the_dependent() {
     put(&mut cluster, "v1", "Pod", "nameless", &[]);
     for (pod, field) in [("two", "uid"), ("uidless", "uid"), ("nameless", "name")] {
         let mut reference = crate::owner::controller_reference(&owner);
-        reference.as_object_mut().expect("a map").remove(field);
+        reference.as_object_mut().expect("the value is a map").remove(field);
         cluster.edit_unchecked(PODS, "default", pod, |pod| {
             let owners = owner_references(pod).iter().cloned().chain([reference]).collect::<Vec<Value>>();
             pod.set(&["metadata", "ownerReferences"], owners);
@@ -105,13 +105,13 @@ fn reference_without_uid_keeps_the_dependent() {
     cluster.delete("configmaps", "default", "owner", None);
     cluster.take_log();
     for pod in ["two", "uidless", "nameless"] {
-        let pod = cluster.get(PODS, "default", pod).expect("it is there");
+        let pod = cluster.get(PODS, "default", pod).expect("the object exists");
         cluster.reconcile(&GarbageCollector, &ObjectKey::from_object(PODS, &pod));
     }
     let log = cluster.take_log();
     assert!(!log.contains("delete") && log.matches("OwnerRefIncomplete").count() == 3, "{log}");
     for pod in ["two", "uidless", "nameless"] {
-        let pod = cluster.get(PODS, "default", pod).expect("it stays");
+        let pod = cluster.get(PODS, "default", pod).expect("the object is kept");
         assert_eq!(owner_references(&pod).len(), 1, "{}", pod.name());
     }
 }
@@ -142,21 +142,21 @@ fn cluster_scoped_dependent_of_namespaced_owner_is_kept() {
             "involvedObject": {"uid": event.involved.uid}, "reason": event.reason, "message": event.message}),
         );
     }
-    assert_eq!(cluster.reconcile(&GarbageCollector, &key), Plan::empty(), "told once");
+    assert_eq!(cluster.reconcile(&GarbageCollector, &key), Plan::empty(), "the warning is recorded once");
     assert_eq!(owner_references(&role).len(), 2);
 
-    cluster.delete_by("configmaps", "default", "lives", None, Some(FOREGROUND));
+    cluster.delete_with_policy("configmaps", "default", "lives", None, Some(FOREGROUND));
     assert_eq!(
         cluster.run_controllers(&[&GarbageCollector]),
         "update ConfigMap lives\n",
-        "it does not wait for what it cannot own"
+        "a namespaced owner does not wait for cluster-scoped dependents"
     );
 }
 
 #[test]
 fn deleted_owner_affects_the_keys_of_its_dependents() {
     let mut cluster = cluster();
-    let deployment = cluster.get(DEPLOYMENTS, "default", "d").expect("it exists");
+    let deployment = cluster.get(DEPLOYMENTS, "default", "d").expect("the object exists");
     cluster.delete(DEPLOYMENTS, "default", "d", None);
     let keys = GarbageCollector.keys(&cluster, DEPLOYMENTS, &deployment);
     assert_eq!(keys, [ObjectKey::new(REPLICA_SETS, "default", "s")]);
@@ -175,7 +175,7 @@ fn owner_cycle_is_deleted() {
     }
     let controllers: Vec<Box<dyn Controller>> = vec![Box::new(GarbageCollector)];
     cluster.run_by_events(&controllers);
-    cluster.delete_by("configmaps", "default", "a", None, Some(FOREGROUND));
+    cluster.delete_with_policy("configmaps", "default", "a", None, Some(FOREGROUND));
     cluster.run_by_events(&controllers);
     assert_eq!(cluster.objects.len(), 0);
 }

@@ -59,8 +59,8 @@ fn status_lists_the_addresses_of_ready_nodes() {
         node.set(&["status", "conditions"], json!([{"type": "Ready", "status": "Unknown"}]));
     });
     assert_eq!(cluster.run_controllers(&[&Ingress]), "status Ingress ours\n");
-    let left = cluster.get(INGRESSES, "default", "ours").expect("it is there");
-    assert_eq!(left.get(&["status", "loadBalancer", "ingress"]), Some(&json!([{"ip": "10.99.0.22"}])));
+    let stored = cluster.get(INGRESSES, "default", "ours").expect("the object exists");
+    assert_eq!(stored.get(&["status", "loadBalancer", "ingress"]), Some(&json!([{"ip": "10.99.0.22"}])));
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn each_problem_is_reported_once_for_its_ingress() {
         crate::plan::Action::Record(event) => Some(event.clone()),
         _ => None,
     });
-    let event = recorded.expect("one event");
+    let event = recorded.expect("an event is recorded");
     assert_eq!(
         event.message,
         "host \"broken.com\" path \"/\" (Prefix): service \"gone\" does not exist in namespace \"default\": create it, or name another"
@@ -112,28 +112,28 @@ fn invalid_certificate_is_reported_once_and_rules_still_apply() {
     secret("bad", "dGV4dA==");
     secret("good", KEY);
     let plan = reconcile(&mut cluster);
-    let told = plan.actions.iter().filter_map(|action| match action {
+    let events = plan.actions.iter().filter_map(|action| match action {
         crate::plan::Action::Record(event) => Some(format!("{}: {}\n", event.reason, event.message)),
         _ => None,
     });
     expect![[r#"
         SecretNotFound: tls: there is no Secret "gone" of type kubernetes.io/tls in namespace "default"; its hosts get the default certificate
-        InvalidCertificate: tls: secret "bad" holds no certificate that can be used: tls.key has no PEM block "PRIVATE KEY"; its hosts get the default certificate: put a chain into tls.crt and its key into tls.key, both as PEM
+        InvalidCertificate: tls: secret "bad" has no usable certificate: tls.key has no PEM block "PRIVATE KEY"; its hosts get the default certificate: store a PEM certificate chain in tls.crt and its PEM key in tls.key
     "#]]
-    .assert_eq(&told.collect::<String>());
+    .assert_eq(&events.collect::<String>());
 }
 
 #[test]
 fn only_relevant_changes_trigger_a_reconcile() {
     let cluster = cluster();
-    let woken = |resource: &str, value: Value| {
+    let triggers = |resource: &str, value: Value| {
         !Ingress.keys(&cluster, resource, &crate::ensure::object(value)).is_empty()
     };
     assert!(
-        woken(SERVICES, json!({}))
-            && woken(INGRESS_CLASSES, json!({}))
-            && woken(SECRETS, json!({"type": TLS_SECRET}))
+        triggers(SERVICES, json!({}))
+            && triggers(INGRESS_CLASSES, json!({}))
+            && triggers(SECRETS, json!({"type": TLS_SECRET}))
     );
-    assert!(!woken(SECRETS, json!({"type": "Opaque"})) && !woken("pods", json!({})));
+    assert!(!triggers(SECRETS, json!({"type": "Opaque"})) && !triggers("pods", json!({})));
     assert_eq!(reconcile(&mut TestCluster::new()), Plan::empty());
 }

@@ -48,28 +48,28 @@ impl RemainingContent {
             conditions::replace(namespace, &Condition { kind, status: "False", reason, message }, now);
         }
         let objects = format_counts(&self.objects, "has");
-        let content = if objects.is_empty() {
+        let content_condition = if objects.is_empty() {
             condition_false("NamespaceContentRemaining", "ContentRemoved", "All content successfully removed")
         } else {
             let message = format!("Some resources are remaining: {objects}");
             condition_true("NamespaceContentRemaining", "SomeResourcesRemain", message)
         };
-        conditions::replace(namespace, &content, now);
+        conditions::replace(namespace, &content_condition, now);
         let finalizers = format_counts(&self.finalizers, "in");
-        let kept = if finalizers.is_empty() {
+        let finalizer_condition = if finalizers.is_empty() {
             let message = "All content-preserving finalizers finished";
             condition_false("NamespaceFinalizersRemaining", "ContentHasNoFinalizers", message)
         } else {
             let message = format!("Some content in the namespace has finalizers remaining: {finalizers}");
             condition_true("NamespaceFinalizersRemaining", "SomeFinalizersRemain", message)
         };
-        conditions::replace(namespace, &kept, now);
+        conditions::replace(namespace, &finalizer_condition, now);
     }
 }
 
 fn format_counts(counts: &BTreeMap<String, usize>, word: &str) -> String {
-    let each = counts.iter().map(|(what, count)| format!("{what} {word} {count} resource instances"));
-    each.collect::<Vec<_>>().join(", ")
+    let entries = counts.iter().map(|(name, count)| format!("{name} {word} {count} resource instances"));
+    entries.collect::<Vec<_>>().join(", ")
 }
 
 fn condition_true(kind: &'static str, reason: &'static str, message: String) -> Condition<'static> {

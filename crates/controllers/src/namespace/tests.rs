@@ -19,9 +19,9 @@ fn cluster() -> TestCluster {
     cluster
 }
 
-/// The conditions with `lastUpdateTime`, with reason and message.
+/// One line per condition: type, status, reason and message.
 fn conditions(cluster: &TestCluster) -> String {
-    let namespace = cluster.get(NAMESPACES, "", "x").expect("it exists");
+    let namespace = cluster.get(NAMESPACES, "", "x").expect("the object exists");
     let list = namespace.get(&["status", "conditions"]).and_then(Value::as_array).cloned();
     let text = |condition: &Value, key: &str| condition[key].as_str().unwrap_or_default().to_owned();
     let line = |condition: &Value| {

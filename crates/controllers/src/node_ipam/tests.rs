@@ -6,7 +6,7 @@ use serde_json::json;
 use super::*;
 use crate::tests::TestCluster;
 
-fn slices(cluster: &TestCluster) -> String {
+fn assigned_cidrs(cluster: &TestCluster) -> String {
     let nodes = cluster.list(NODES, None);
     let line = |node: &Object| format!("{} {}\n", node.name(), node.text(&["spec", "podCIDR"]));
     nodes.iter().map(line).collect()
@@ -27,7 +27,7 @@ fn each_node_gets_and_keeps_its_own_cidr() {
         n2 10.42.1.0/24
         n3 10.42.2.0/24
     "#]]
-    .assert_eq(&slices(&cluster));
+    .assert_eq(&assigned_cidrs(&cluster));
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn host_bits_of_the_pod_network_are_ignored() {
         n3 10.42.6.0/24
         n4 10.42.7.0/24
     "#]]
-    .assert_eq(&slices(&cluster));
+    .assert_eq(&assigned_cidrs(&cluster));
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn invalid_or_too_small_network_has_no_cidrs() {
         cluster.settings.pod_cidr = pod_cidr.to_owned();
         cluster.put_node("n1");
         cluster.reconcile(&NodeIpam, &ObjectKey::new(NODES, "", "*"));
-        assert_eq!(slices(&cluster), "n1 \n", "{pod_cidr}");
+        assert_eq!(assigned_cidrs(&cluster), "n1 \n", "{pod_cidr}");
     }
 }
 
@@ -90,5 +90,5 @@ fn assigned_cidrs_do_not_overlap_with_manual_ones() {
         n3 nonsense
         n4 10.42.3.0/24
     "#]]
-    .assert_eq(&slices(&cluster));
+    .assert_eq(&assigned_cidrs(&cluster));
 }

@@ -7,11 +7,11 @@ use super::*;
 use crate::tests::TestCluster;
 
 fn node(cluster: &TestCluster) -> String {
-    let node = cluster.get(NODES, "", "n1").expect("it exists");
+    let node = cluster.get(NODES, "", "n1").expect("the object exists");
     let taints: Vec<String> =
         taints(&node).iter().map(|taint| format!(" {}:{}", taint.key, taint.effect)).collect();
-    let ready =
-        conditions::find(&node, "Ready").map_or("none", |ready| ready["status"].as_str().expect("text"));
+    let ready = conditions::find(&node, "Ready")
+        .map_or("none", |ready| ready["status"].as_str().expect("the status is a string"));
     format!("Ready {ready}{}\n", taints.concat())
 }
 
@@ -59,7 +59,7 @@ fn new_leader_waits_for_heartbeats() {
     assert_eq!(cluster.run_controllers(&[&NodeLifecycle]), "");
     cluster.advance(4);
     let key = ObjectKey::new(NODES, "", "n1");
-    let wait = cluster.reconcile(&NodeLifecycle, &key).requeue_after.expect("it comes back");
+    let wait = cluster.reconcile(&NodeLifecycle, &key).requeue_after.expect("the key is requeued");
     assert!(wait <= Duration::from_secs(1), "{wait:?}");
 }
 
@@ -111,9 +111,9 @@ fn legacy_labels_are_copied() {
         update Node n1
     "#]]
     .assert_eq(&cluster.run_controllers(&[&NodeLifecycle]));
-    let node = cluster.get(NODES, "", "n1").expect("it exists");
-    let older = |name: &str| node.text(&["metadata", "labels", name]).to_owned();
-    assert_eq!([older("beta.kubernetes.io/os"), older("beta.kubernetes.io/arch")], ["linux", "amd64"]);
-    let bare = cluster.get(NODES, "", "n2").expect("it exists");
+    let node = cluster.get(NODES, "", "n1").expect("the object exists");
+    let label = |name: &str| node.text(&["metadata", "labels", name]).to_owned();
+    assert_eq!([label("beta.kubernetes.io/os"), label("beta.kubernetes.io/arch")], ["linux", "amd64"]);
+    let bare = cluster.get(NODES, "", "n2").expect("the object exists");
     assert_eq!(bare.get(&["metadata", "labels", "beta.kubernetes.io/os"]), None);
 }

@@ -57,9 +57,9 @@ fn oldest_terminated_pods_are_deleted_beyond_the_limit() {
     (0..CLEAN_UP_SLACK + 1).for_each(|number| put(&mut cluster, format!("old-{number}")));
     cluster.advance(1);
     (0..MAX_TERMINATED_PODS - 1).for_each(|number| put(&mut cluster, format!("new-{number}")));
-    assert_eq!(PodGc.initial_keys(&cluster), [], "there may be some more");
+    assert_eq!(PodGc.initial_keys(&cluster), [], "the excess is within the slack");
     put(&mut cluster, "last".to_owned());
-    let last = cluster.get(PODS, "default", "last").expect("it exists");
+    let last = cluster.get(PODS, "default", "last").expect("the object exists");
     let keys = PodGc.keys(&cluster, PODS, &last);
     assert_eq!((keys.len(), PodGc.initial_keys(&cluster)), (1, keys.clone()));
     let plan = cluster.reconcile(&PodGc, &keys[0]);

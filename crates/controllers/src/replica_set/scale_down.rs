@@ -39,20 +39,20 @@ fn pods_per_node(view: &dyn ClusterView, set: &Object, active: &[Object]) -> BTr
 fn deletion_order(a: &Object, b: &Object, pods_per_node: &BTreeMap<String, usize>) -> Ordering {
     let key = |pod: &Object| {
         let node = pod::NODE_NAME.get(pod);
-        let neighbours = pods_per_node.get(node).copied().unwrap_or_default();
-        (!node.is_empty(), phase(pod), pods::is_ready(pod), deletion_cost(pod), Reverse(neighbours))
+        let neighbors = pods_per_node.get(node).copied().unwrap_or_default();
+        (!node.is_empty(), phase_rank(pod), pods::is_ready(pod), deletion_cost(pod), Reverse(neighbors))
     };
     let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
     let ready = |pod: &Object| Reverse(pods::ready_since(pod));
     key(a)
         .cmp(&key(b))
         .then_with(|| ready(a).cmp(&ready(b)))
-        .then_with(|| pods::restarts(b).cmp(&pods::restarts(a)))
+        .then_with(|| pods::restart_count(b).cmp(&pods::restart_count(a)))
         .then_with(|| created(b).cmp(&created(a)))
         .then_with(|| a.name().cmp(b.name()))
 }
 
-fn phase(pod: &Object) -> u8 {
+fn phase_rank(pod: &Object) -> u8 {
     match pod::PHASE.get(pod) {
         "" | "Pending" => 0,
         "Unknown" => 1,

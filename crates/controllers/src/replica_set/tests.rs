@@ -46,7 +46,7 @@ fn new_replica_set_creates_its_pods_once() {
 }
 
 #[test]
-fn matching_pods_are_adopted_and_relabelled_pods_released() {
+fn matching_pods_are_adopted_and_relabeled_pods_released() {
     let mut cluster = TestCluster::new();
     cluster.put_node("n1");
     cluster.put(stray("stray", "web"));
@@ -68,7 +68,7 @@ fn matching_pods_are_adopted_and_relabelled_pods_released() {
         web- on n1 ready
     "#]]
     .assert_eq(&cluster.pods());
-    let stray = cluster.get(PODS, "default", "stray").expect("it was let go, not deleted");
+    let stray = cluster.get(PODS, "default", "stray").expect("the pod is released, not deleted");
     assert_eq!(stray.controller_uid(), None);
 }
 
@@ -123,7 +123,7 @@ fn pods_become_available_after_min_ready_seconds() {
     cluster.advance(5);
     cluster.heartbeat_all_except(&[]);
     assert_eq!(cluster.reconcile(&ReplicaSet, &key).requeue_after, None);
-    let stored = cluster.get(REPLICA_SETS, "default", "web").expect("it exists");
+    let stored = cluster.get(REPLICA_SETS, "default", "web").expect("the object exists");
     assert_eq!(status_count(&stored, "availableReplicas"), 1);
 }
 
@@ -158,6 +158,9 @@ fn rejected_pods_set_replica_failure_until_they_are_created() {
     .assert_eq(&cluster.status(REPLICA_SETS, "default", "web"));
     cluster.create_error = None;
     cluster.reconcile_until_stable(&[&ReplicaSet]);
-    let stored = cluster.get(REPLICA_SETS, "default", "web").expect("it exists");
-    assert_eq!((status_count(&stored, "readyReplicas"), conditions::find(&stored, FAILURE)), (2, None));
+    let stored = cluster.get(REPLICA_SETS, "default", "web").expect("the object exists");
+    assert_eq!(
+        (status_count(&stored, "readyReplicas"), conditions::find(&stored, REPLICA_FAILURE)),
+        (2, None)
+    );
 }

@@ -21,6 +21,6 @@ fn namespace_gets_service_account_and_root_ca() {
         update ConfigMap kube-root-ca.crt
     "#]]
     .assert_eq(&cluster.run_controllers(&[&ServiceAccounts]));
-    let map = cluster.get(CONFIG_MAPS, "x", ROOT_CA).expect("it exists");
+    let map = cluster.get(CONFIG_MAPS, "x", ROOT_CA).expect("the object exists");
     assert_eq!(map.text(&["data", "ca.crt"]), "PEM");
 }

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 
-use super::manifests::SYSTEM;
+use super::manifests::KUBE_SYSTEM;
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -17,14 +17,14 @@ use crate::view::{ClusterSettings, ClusterView};
 /// The name of all these objects, as in Kubernetes.
 const NAME: &str = "kube-dns";
 /// The offset of the Service's address in the Service network. The allocator reserves it.
-const ADDRESS: u32 = 10;
+const ADDRESS_OFFSET: u32 = 10;
 /// Two, so that DNS works while one pod is replaced.
 const REPLICAS: u32 = 2;
 const HEALTH_PORT: u16 = 8080;
 
 /// Whether an object belongs to the DNS servers.
-pub(super) fn is_ours(object: &Object) -> bool {
-    object.namespace() == SYSTEM && object.name() == NAME
+pub(super) fn is_managed(object: &Object) -> bool {
+    object.namespace() == KUBE_SYSTEM && object.name() == NAME
 }
 
 /// Creates missing objects and corrects changed ones.
@@ -41,10 +41,10 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
 /// Returns `None` if the settings are invalid.
 fn service(settings: &ClusterSettings) -> Option<Object> {
     let network: Ipv4Net = settings.service_cidr.parse().ok()?;
-    let address = network.network().saturating_add(ADDRESS).to_string();
+    let address = network.network().saturating_add(ADDRESS_OFFSET).to_string();
     Some(object(json!({
         "apiVersion": "v1", "kind": "Service",
-        "metadata": {"namespace": SYSTEM, "name": NAME,
+        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME,
             "labels": {"k8s-app": NAME, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "Xebec"}},
         "spec": {"type": "ClusterIP", "clusterIP": address, "clusterIPs": [address],
             "selector": {"k8s-app": NAME},
@@ -57,7 +57,7 @@ fn service(settings: &ClusterSettings) -> Option<Object> {
 
 /// Bound to the built-in role `system:kube-dns`.
 fn account() -> Object {
-    let metadata = json!({"namespace": SYSTEM, "name": NAME});
+    let metadata = json!({"namespace": KUBE_SYSTEM, "name": NAME});
     object(json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}))
 }
 
@@ -81,11 +81,11 @@ fn deployment(settings: &ClusterSettings) -> Object {
         "readinessProbe": {"httpGet": probe("/readyz"), "periodSeconds": 1, "timeoutSeconds": 5},
         "livenessProbe": {"httpGet": probe("/healthz"), "periodSeconds": 10, "timeoutSeconds": 5},
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}},
-        "securityContext": privileges::restrict_server(),
+        "securityContext": privileges::server_container_context(),
     });
     object(json!({
         "apiVersion": "apps/v1", "kind": "Deployment",
-        "metadata": {"namespace": SYSTEM, "name": NAME, "labels": labels},
+        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": labels},
         "spec": {
             "replicas": REPLICAS,
             "selector": {"matchLabels": labels},
@@ -93,7 +93,7 @@ fn deployment(settings: &ClusterSettings) -> Object {
             "template": {
                 "metadata": {"labels": labels},
                 "spec": {
-                    "serviceAccountName": NAME, "dnsPolicy": "Default", "securityContext": privileges::restrict_server_pod(),
+                    "serviceAccountName": NAME, "dnsPolicy": "Default", "securityContext": privileges::server_pod_context(),
                     "priorityClassName": "system-cluster-critical", "terminationGracePeriodSeconds": 10,
                     "tolerations": [
                         {"key": "CriticalAddonsOnly", "operator": "Exists"},

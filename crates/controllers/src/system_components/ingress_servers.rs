@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 use xebec_api::well_known::IS_DEFAULT_INGRESS_CLASS;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB};
 
-use super::manifests::SYSTEM;
+use super::manifests::KUBE_SYSTEM;
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -25,10 +25,12 @@ const HTTPS_NODE_PORT: u16 = 30443;
 const GRACE_SECONDS: u32 = 30;
 
 /// Whether an object belongs to the ingress.
-pub(super) fn is_ours(resource: &str, object: &Object) -> bool {
+pub(super) fn is_managed(resource: &str, object: &Object) -> bool {
     match resource {
         INGRESS_CLASSES => object.name() == CLASS,
-        DEPLOYMENTS | SERVICES | SERVICE_ACCOUNTS => object.namespace() == SYSTEM && object.name() == NAME,
+        DEPLOYMENTS | SERVICES | SERVICE_ACCOUNTS => {
+            object.namespace() == KUBE_SYSTEM && object.name() == NAME
+        }
         _ => false,
     }
 }
@@ -52,7 +54,7 @@ fn class() -> Object {
 
 fn account() -> Object {
     object(
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": SYSTEM, "name": NAME}}),
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": KUBE_SYSTEM, "name": NAME}}),
     )
 }
 
@@ -60,7 +62,7 @@ fn service() -> Object {
     let port = |name: &str, port: u16, node_port: u16| json!({"name": name, "port": port, "protocol": "TCP", "targetPort": name, "nodePort": node_port});
     object(json!({
         "apiVersion": "v1", "kind": "Service",
-        "metadata": {"namespace": SYSTEM, "name": NAME, "labels": {"k8s-app": NAME}},
+        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": {"k8s-app": NAME}},
         "spec": {
             "type": "NodePort", "selector": {"k8s-app": NAME},
             "ports": [port("http", 80, HTTP_NODE_PORT), port("https", 443, HTTPS_NODE_PORT)],
@@ -83,11 +85,11 @@ fn deployment(settings: &ClusterSettings) -> Object {
         "readinessProbe": {"tcpSocket": {"port": "http"}, "periodSeconds": 1, "failureThreshold": 2},
         // The memory for the maximum number of connections.
         "resources": {"requests": {"cpu": "50m", "memory": "32Mi"}, "limits": {"memory": format!("{MEMORY_LIMIT_GIB}Gi")}},
-        "securityContext": privileges::restrict_server(),
+        "securityContext": privileges::server_container_context(),
     });
     object(json!({
         "apiVersion": "apps/v1", "kind": "Deployment",
-        "metadata": {"namespace": SYSTEM, "name": NAME, "labels": labels},
+        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": labels},
         "spec": {
             "replicas": REPLICAS,
             "selector": {"matchLabels": labels},
@@ -96,7 +98,7 @@ fn deployment(settings: &ClusterSettings) -> Object {
                 "metadata": {"labels": labels},
                 "spec": {
                     "serviceAccountName": NAME, "priorityClassName": "system-cluster-critical",
-                    "terminationGracePeriodSeconds": GRACE_SECONDS, "securityContext": privileges::restrict_server_pod(),
+                    "terminationGracePeriodSeconds": GRACE_SECONDS, "securityContext": privileges::server_pod_context(),
                     "topologySpreadConstraints": node_spread::spread_constraints(NAME),
                     "containers": [container],
                 },

@@ -15,7 +15,7 @@ use crate::view::ClusterSettings;
 pub(super) const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
 pub(super) const KUBERNETES: &str = "kubernetes";
 pub(super) const PROXY: &str = "kube-proxy";
-pub(super) const SYSTEM: &str = "kube-system";
+pub(super) const KUBE_SYSTEM: &str = "kube-system";
 /// The ConfigMap with the addresses of the masters, and its key.
 pub(super) const MASTERS: &str = "masters";
 const SERVERS: &str = "servers";
@@ -29,7 +29,7 @@ pub(super) fn namespace(name: &str) -> Object {
 pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String]) -> Option<Object> {
     let network: Ipv4Net = settings.service_cidr.parse().ok()?;
     let address = network.network().saturating_add(1).to_string();
-    let port = masters.iter().filter_map(|master| split(master)).map(|(_, port)| port).min()?;
+    let port = masters.iter().filter_map(|master| split_host_port(master)).map(|(_, port)| port).min()?;
     Some(object(json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"namespace": "default", "name": KUBERNETES,
@@ -42,7 +42,7 @@ pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String])
 /// One slice per port. The first one has the name of the Service.
 pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
     let mut ports: BTreeMap<u16, Vec<Value>> = BTreeMap::new();
-    for (host, port) in masters.iter().filter_map(|master| split(master)) {
+    for (host, port) in masters.iter().filter_map(|master| split_host_port(master)) {
         let endpoint = json!({"addresses": [host], "conditions": {"ready": true, "serving": true, "terminating": false}});
         ports.entry(port).or_default().push(endpoint);
     }
@@ -64,7 +64,7 @@ pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
         .collect()
 }
 
-fn split(master: &str) -> Option<(&str, u16)> {
+fn split_host_port(master: &str) -> Option<(&str, u16)> {
     let (host, port) = master.rsplit_once(':')?;
     Some((host, port.parse().ok()?))
 }
@@ -72,16 +72,16 @@ fn split(master: &str) -> Option<(&str, u16)> {
 /// Bound to the built-in role `system:node-proxier`.
 pub(super) fn proxy_account() -> Object {
     object(
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": SYSTEM, "name": PROXY}}),
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": KUBE_SYSTEM, "name": PROXY}}),
     )
 }
 
 /// The addresses of the masters, for the proxy, which starts before the Service `kubernetes` works.
-pub(super) fn masters(masters: &[String]) -> Object {
+pub(super) fn masters_config_map(masters: &[String]) -> Object {
     let mut masters = masters.to_vec();
     masters.sort();
     object(json!({
-        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": SYSTEM, "name": MASTERS},
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": KUBE_SYSTEM, "name": MASTERS},
         "data": {SERVERS: masters.join(",")},
     }))
 }
@@ -104,12 +104,12 @@ pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
         ],
         // No memory limit: exceeding it would interrupt all connections of the node.
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
-        "securityContext": privileges::restrict_proxy(),
+        "securityContext": privileges::proxy_container_context(),
         "volumeMounts": [{"name": "settings", "mountPath": "/run/xebec/ipv4"}],
     });
     object(json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet",
-        "metadata": {"namespace": SYSTEM, "name": PROXY, "labels": labels},
+        "metadata": {"namespace": KUBE_SYSTEM, "name": PROXY, "labels": labels},
         "spec": {
             "selector": {"matchLabels": labels},
             "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": "10%"}},

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use super::manifests::SYSTEM;
+use super::manifests::KUBE_SYSTEM;
 use crate::fields::{node, object, pod};
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
@@ -20,7 +20,7 @@ use crate::view::ClusterView;
 use crate::{conditions, node_health, pods};
 
 /// The label with the name of the app.
-const APP: &str = "k8s-app";
+const APP_LABEL: &str = "k8s-app";
 /// The time after which a ready pod counts as stable.
 const STABLE_AFTER: Duration = Duration::from_secs(30);
 
@@ -28,7 +28,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(30);
 /// app.
 pub(super) fn spread_constraints(app: &str) -> Value {
     json!([{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway",
-        "labelSelector": {"matchLabels": {APP: app}}}])
+        "labelSelector": {"matchLabels": {APP_LABEL: app}}}])
 }
 
 /// Deletes a pod of the app if all `replicas` are stable on one node and another node could run it.
@@ -45,22 +45,25 @@ pub(super) fn separate_pods(
 }
 
 fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
-    let ours = |pod: &Object| object::LABELS.get(pod, APP) == app && pods::is_active(pod);
-    let all: Vec<Object> = view.list(PODS, Some(SYSTEM)).into_iter().filter(ours).collect();
-    let settled = |pod: &Object| pods::until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
-    let place = |pod: &Object| pod::NODE_NAME.get(pod).to_owned();
-    let node = place(all.first()?);
-    let complete = usize::try_from(replicas).ok() == Some(all.len()) && all.iter().all(settled);
-    if !complete || all.iter().any(|pod| place(pod) != node) {
+    let is_app_pod = |pod: &Object| object::LABELS.get(pod, APP_LABEL) == app && pods::is_active(pod);
+    let app_pods: Vec<Object> = view.list(PODS, Some(KUBE_SYSTEM)).into_iter().filter(is_app_pod).collect();
+    let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
+    let node_name = |pod: &Object| pod::NODE_NAME.get(pod).to_owned();
+    let node = node_name(app_pods.first()?);
+    let complete = usize::try_from(replicas).ok() == Some(app_pods.len()) && app_pods.iter().all(is_stable);
+    if !complete || app_pods.iter().any(|pod| node_name(pod) != node) {
         return None;
     }
-    let made = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
-    let pod = all.into_iter().max_by_key(made)?;
-    let made = made(&pod)?;
-    let came_later =
-        |other: &Object| conditions::transition_time(other, "Ready").is_some_and(|since| since > made);
-    let free = |other: &Object| {
+    let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
+    let pod = app_pods.into_iter().max_by_key(created)?;
+    let created = created(&pod)?;
+    let became_ready_later =
+        |other: &Object| conditions::transition_time(other, "Ready").is_some_and(|since| since > created);
+    let is_alternative = |other: &Object| {
         other.name() != node && node_health::is_ready(other) && node::TAINTS.get(other).is_empty()
     };
-    view.list(NODES, None).iter().any(|other| free(other) && came_later(other)).then_some(pod)
+    view.list(NODES, None)
+        .iter()
+        .any(|other| is_alternative(other) && became_ready_later(other))
+        .then_some(pod)
 }

@@ -3,19 +3,19 @@
 use serde_json::{Value, json};
 
 /// The user id of containers without privileges.
-const NOBODY: u32 = 65_532;
+const UNPRIVILEGED_UID: u32 = 65_532;
 
 /// The pod security context of servers that need no privileges. `fsGroup` lets them read their
 /// token.
-pub(super) fn restrict_server_pod() -> Value {
+pub(super) fn server_pod_context() -> Value {
     json!({
-        "runAsNonRoot": true, "runAsUser": NOBODY, "runAsGroup": NOBODY, "fsGroup": NOBODY,
+        "runAsNonRoot": true, "runAsUser": UNPRIVILEGED_UID, "runAsGroup": UNPRIVILEGED_UID, "fsGroup": UNPRIVILEGED_UID,
         "seccompProfile": {"type": "RuntimeDefault"},
     })
 }
 
 /// The matching container security context.
-pub(super) fn restrict_server() -> Value {
+pub(super) fn server_container_context() -> Value {
     json!({"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]}})
 }
 
@@ -23,7 +23,7 @@ pub(super) fn restrict_server() -> Value {
 /// rules, routes and transparent sockets, `NET_BIND_SERVICE` to answer from Service ports, and
 /// `SYS_RESOURCE` for pipes beyond root's limit. `privileged` is explicit, since the DaemonSet of
 /// an earlier version set it.
-pub(super) fn restrict_proxy() -> Value {
+pub(super) fn proxy_container_context() -> Value {
     json!({
         "privileged": false, "readOnlyRootFilesystem": true, "seccompProfile": {"type": "RuntimeDefault"},
         "capabilities": {"add": ["NET_ADMIN", "NET_BIND_SERVICE", "SYS_RESOURCE"], "drop": ["ALL"]},

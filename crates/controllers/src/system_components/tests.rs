@@ -30,11 +30,17 @@ fn new_cluster_gets_its_components_once() {
     "#]]
     .assert_eq(&cluster.run_controllers(&[&SystemComponents]));
     assert_eq!(
-        cluster.get(SERVICES, "default", "kubernetes").expect("made").text(&["spec", "clusterIP"]),
+        cluster
+            .get(SERVICES, "default", "kubernetes")
+            .expect("the object was created")
+            .text(&["spec", "clusterIP"]),
         "10.43.0.1"
     );
     assert_eq!(
-        cluster.get(SERVICES, "kube-system", "kube-dns").expect("made").text(&["spec", "clusterIP"]),
+        cluster
+            .get(SERVICES, "kube-system", "kube-dns")
+            .expect("the object was created")
+            .text(&["spec", "clusterIP"]),
         "10.43.0.10"
     );
 }
@@ -44,8 +50,8 @@ fn created_objects_are_valid() {
     let mut cluster = TestCluster::new();
     cluster.run_controllers(&[&SystemComponents]);
     for object in cluster.objects.values() {
-        let row =
-            xebec_api::resource_table::by_kind(object.api_version(), object.kind()).expect("a known kind");
+        let row = xebec_api::resource_table::by_kind(object.api_version(), object.kind())
+            .expect("the kind is known");
         assert_eq!(row.strategy.validate(object), [], "{}", object.name());
         assert_eq!((row.check)(object), Ok(Vec::new()), "{}", object.name());
     }
@@ -71,7 +77,7 @@ fn defaults_are_kept_changes_reverted_and_masters_updated() {
         update DaemonSet kube-proxy
     "#]]
     .assert_eq(&cluster.run_controllers(&[&SystemComponents]));
-    let set = cluster.get(DAEMON_SETS, "kube-system", "kube-proxy").expect("made");
+    let set = cluster.get(DAEMON_SETS, "kube-system", "kube-proxy").expect("the object was created");
     assert_eq!(set.get(&["spec", "template", "spec", "hostNetwork"]), Some(&json!(true)));
     cluster.masters.pop();
     expect![[r#"
@@ -95,24 +101,24 @@ fn colocated_pods_are_separated_when_another_node_joins() {
     cluster.reconcile_until_stable(&all);
     for app in ["kube-dns", "ingress"] {
         let placed = cluster.pods();
-        let ours = placed.lines().filter(|line| line.contains(app) && line.contains("on n1 ready"));
-        assert_eq!(ours.count(), 2, "{placed}");
+        let matching = placed.lines().filter(|line| line.contains(app) && line.contains("on n1 ready"));
+        assert_eq!(matching.count(), 2, "{placed}");
     }
     cluster.advance(60);
-    assert_eq!(cluster.run_controllers(&[&SystemComponents]), "", "they have nowhere else to go");
+    assert_eq!(cluster.run_controllers(&[&SystemComponents]), "", "there is no other node");
     cluster.put_node("n2");
     let written = cluster.run_controllers(&[&SystemComponents]);
     let deleted =
         |app: &str| written.lines().filter(|line| line.starts_with(&format!("delete Pod {app}-"))).count();
-    let each = ["kube-dns", "ingress"].map(deleted);
-    assert_eq!((each, written.lines().count()), ([1, 1], 2), "{written}");
+    let deletions = ["kube-dns", "ingress"].map(deleted);
+    assert_eq!((deletions, written.lines().count()), ([1, 1], 2), "{written}");
     // The replacements find no capacity on the other node and stay.
     cluster.reconcile_until_stable(&all);
     for pod in cluster.pods_on("n2") {
         cluster.edit_unchecked(PODS, pod.namespace(), pod.name(), |pod| pod.set(&["spec", "nodeName"], "n1"));
     }
     cluster.advance(60);
-    assert_eq!(cluster.run_controllers(&[&SystemComponents]), "", "they are not asked to move again");
+    assert_eq!(cluster.run_controllers(&[&SystemComponents]), "", "the pods are not moved again");
 }
 
 #[test]
@@ -137,19 +143,24 @@ fn pods_are_not_moved_to_a_tainted_node() {
 fn components_have_the_least_privileges() {
     let mut cluster = TestCluster::new();
     cluster.run_controllers(&[&SystemComponents]);
-    let rights = |resource, name| {
-        let object = cluster.get(resource, "kube-system", name).expect("made");
-        let pod = object.get(&["spec", "template", "spec"]).expect("a pod").clone();
-        let (own, shared) = (&pod["containers"][0]["securityContext"], &pod["securityContext"]);
-        let profile =
-            if own["seccompProfile"].is_null() { shared } else { own }["seccompProfile"]["type"].clone();
+    let privileges = |resource, name| {
+        let object = cluster.get(resource, "kube-system", name).expect("the object was created");
+        let pod = object.get(&["spec", "template", "spec"]).expect("the template has a spec").clone();
+        let (container_context, pod_context) =
+            (&pod["containers"][0]["securityContext"], &pod["securityContext"]);
+        let profile = if container_context["seccompProfile"].is_null() {
+            pod_context
+        } else {
+            container_context
+        }["seccompProfile"]["type"]
+            .clone();
         format!(
             "{name}: {} {} {} {} {} {profile}\n",
-            shared["runAsUser"],
-            own["readOnlyRootFilesystem"] != true,
-            own["privileged"] == true,
-            own["capabilities"]["add"],
-            own["capabilities"]["drop"]
+            pod_context["runAsUser"],
+            container_context["readOnlyRootFilesystem"] != true,
+            container_context["privileged"] == true,
+            container_context["capabilities"]["add"],
+            container_context["capabilities"]["drop"]
         )
     };
     expect![[r#"
@@ -159,7 +170,7 @@ fn components_have_the_least_privileges() {
     "#]]
     .assert_eq(
         &[(DAEMON_SETS, "kube-proxy"), (DEPLOYMENTS, "kube-dns"), (DEPLOYMENTS, "ingress")]
-            .map(|(resource, name)| rights(resource, name))
+            .map(|(resource, name)| privileges(resource, name))
             .concat(),
     );
 }

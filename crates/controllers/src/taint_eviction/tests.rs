@@ -7,7 +7,7 @@ use super::*;
 use crate::node_lifecycle::NodeLifecycle;
 use crate::tests::TestCluster;
 
-fn pod(cluster: &mut TestCluster, name: &str, node: &str, owner: &str, tolerations: Value) {
+fn put_pod(cluster: &mut TestCluster, name: &str, node: &str, owner: &str, tolerations: Value) {
     let owner =
         json!([{"apiVersion": "apps/v1", "kind": owner, "name": "o", "uid": "o", "controller": true}]);
     let metadata = json!({"namespace": "default", "name": name, "ownerReferences": owner});
@@ -19,7 +19,7 @@ fn cluster(nodes: usize) -> TestCluster {
     let mut cluster = TestCluster::new();
     for node in 1..=nodes {
         cluster.put_node(&format!("n{node}"));
-        pod(&mut cluster, &format!("web{node}"), &format!("n{node}"), "ReplicaSet", json!([]));
+        put_pod(&mut cluster, &format!("web{node}"), &format!("n{node}"), "ReplicaSet", json!([]));
     }
     cluster.reconcile_until_stable(&[&NodeLifecycle]);
     cluster
@@ -27,14 +27,14 @@ fn cluster(nodes: usize) -> TestCluster {
 
 /// Advances the clock in steps of a second without heartbeats of these nodes. Returns the evicted
 /// pods with their time.
-fn evictions(cluster: &mut TestCluster, silent: &[&str], seconds: u64) -> String {
+fn evictions(cluster: &mut TestCluster, lost_nodes: &[&str], seconds: u64) -> String {
     let mut lines = String::new();
     for second in 1..=seconds {
         cluster.advance(1);
-        cluster.heartbeat_all_except(silent);
+        cluster.heartbeat_all_except(lost_nodes);
         let log = cluster.run_controllers(&[&NodeLifecycle, &TaintEviction]);
-        let left = log.lines().filter(|line| line.starts_with("delete"));
-        lines.extend(left.map(|line| format!("{second} s: {line}\n")));
+        let deletions = log.lines().filter(|line| line.starts_with("delete"));
+        lines.extend(deletions.map(|line| format!("{second} s: {line}\n")));
     }
     lines
 }
@@ -45,9 +45,9 @@ fn pods_that_may_overlap_are_evicted_after_ten_seconds() {
     let forever = json!([{"operator": "Exists"}]);
     let twenty =
         json!([{"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 20}]);
-    pod(&mut cluster, "daemon", "n1", "DaemonSet", forever);
-    pod(&mut cluster, "database", "n1", "StatefulSet", json!([]));
-    pod(&mut cluster, "patient", "n1", "ReplicaSet", twenty);
+    put_pod(&mut cluster, "daemon", "n1", "DaemonSet", forever);
+    put_pod(&mut cluster, "database", "n1", "StatefulSet", json!([]));
+    put_pod(&mut cluster, "patient", "n1", "ReplicaSet", twenty);
     expect![[r#"
         10 s: delete Pod web1
         25 s: delete Pod patient
@@ -60,13 +60,13 @@ fn pods_that_may_overlap_are_evicted_after_ten_seconds() {
 fn default_tolerations_do_not_delay_eviction() {
     let mut cluster = cluster(3);
     let tolerations = |seconds: i64| {
-        let of = |key| json!({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds});
-        json!([of(NOT_READY), of(UNREACHABLE)])
+        let toleration = |key| json!({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds});
+        json!([toleration(NOT_READY), toleration(UNREACHABLE)])
     };
-    pod(&mut cluster, "usual", "n1", "ReplicaSet", tolerations(300));
-    pod(&mut cluster, "database", "n1", "StatefulSet", tolerations(300));
-    pod(&mut cluster, "brief", "n1", "ReplicaSet", tolerations(3));
-    pod(&mut cluster, "patient", "n1", "ReplicaSet", tolerations(301));
+    put_pod(&mut cluster, "usual", "n1", "ReplicaSet", tolerations(300));
+    put_pod(&mut cluster, "database", "n1", "StatefulSet", tolerations(300));
+    put_pod(&mut cluster, "brief", "n1", "ReplicaSet", tolerations(3));
+    put_pod(&mut cluster, "patient", "n1", "ReplicaSet", tolerations(301));
     expect![[r#"
         8 s: delete Pod brief
         10 s: delete Pod usual
@@ -98,12 +98,12 @@ fn no_eviction_if_most_nodes_are_lost() {
 fn large_cluster_evicts_slowly() {
     let mut cluster = cluster(52);
     let names: Vec<String> = (1..=30).map(|node| format!("n{node}")).collect();
-    let silent: Vec<&str> = names.iter().map(String::as_str).collect();
+    let lost_nodes: Vec<&str> = names.iter().map(String::as_str).collect();
     expect![[r#"
         10 s: delete Pod web1
         110 s: delete Pod web10
     "#]]
-    .assert_eq(&evictions(&mut cluster, &silent, 120));
+    .assert_eq(&evictions(&mut cluster, &lost_nodes, 120));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn user_defined_taint_evicts_immediately() {
 fn toleration_seconds_start_with_the_taint_or_the_binding() {
     let mut cluster = cluster(3);
     let twenty = json!([{"key": "maintenance", "operator": "Exists", "tolerationSeconds": 20}]);
-    pod(&mut cluster, "patient", "n2", "ReplicaSet", twenty.clone());
+    put_pod(&mut cluster, "patient", "n2", "ReplicaSet", twenty.clone());
     cluster.edit(NODES, "", "n2", |node| {
         node.set(&["spec", "taints"], json!([{"key": "maintenance", "effect": "NoExecute"}]));
     });
@@ -143,7 +143,7 @@ fn toleration_seconds_start_with_the_taint_or_the_binding() {
         21 s: delete Pod patient
     "#]]
     .assert_eq(&evictions(&mut cluster, &[], 30));
-    pod(&mut cluster, "successor", "n2", "ReplicaSet", twenty);
+    put_pod(&mut cluster, "successor", "n2", "ReplicaSet", twenty);
     expect![[r#"
         20 s: delete Pod successor
     "#]]

@@ -11,8 +11,8 @@ use crate::{ClusterView, Controller, all};
 fn cluster() -> TestCluster {
     let mut cluster = TestCluster::new();
     let controllers = all();
-    let first: Vec<&dyn Controller> = controllers.iter().map(AsRef::as_ref).collect();
-    cluster.run_controllers(&first);
+    let borrowed: Vec<&dyn Controller> = controllers.iter().map(AsRef::as_ref).collect();
+    cluster.run_controllers(&borrowed);
     for node in ["n1", "n2", "n3"] {
         cluster.put_node(node);
     }
@@ -20,7 +20,7 @@ fn cluster() -> TestCluster {
     cluster
 }
 
-fn guestbook(cluster: &mut TestCluster, namespace: &str, replicas: usize) {
+fn deploy_guestbook(cluster: &mut TestCluster, namespace: &str, replicas: usize) {
     cluster.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace},
         "spec": {"finalizers": ["kubernetes"]}}));
     cluster.put(json!({
@@ -36,14 +36,14 @@ fn guestbook(cluster: &mut TestCluster, namespace: &str, replicas: usize) {
 }
 
 /// The guestbook's pods with their nodes, and its endpoints with their conditions.
-fn state(cluster: &TestCluster, namespace: &str) -> String {
+fn pods_and_endpoints(cluster: &TestCluster, namespace: &str) -> String {
     let mut lines: Vec<String> = cluster
         .list(PODS, Some(namespace))
         .iter()
         .map(|pod| {
-            let leaving = if pod.is_terminating() { " leaving" } else { "" };
+            let terminating = if pod.is_terminating() { " terminating" } else { "" };
             let ready = if crate::pods::is_ready(pod) { "ready" } else { "unready" };
-            format!("pod on {} {ready}{leaving}\n", pod.text(&["spec", "nodeName"]))
+            format!("pod on {} {ready}{terminating}\n", pod.text(&["spec", "nodeName"]))
         })
         .collect();
     for slice in cluster.list(ENDPOINT_SLICES, Some(namespace)) {
@@ -56,13 +56,13 @@ fn state(cluster: &TestCluster, namespace: &str) -> String {
 }
 
 /// Advances the clock without heartbeats of these nodes.
-fn advance_with_lost_nodes(cluster: &mut TestCluster, seconds: u64, silent: &[&str]) {
+fn advance_with_lost_nodes(cluster: &mut TestCluster, seconds: u64, lost_nodes: &[&str]) {
     let controllers = all();
-    let every: Vec<&dyn Controller> = controllers.iter().map(AsRef::as_ref).collect();
+    let controllers: Vec<&dyn Controller> = controllers.iter().map(AsRef::as_ref).collect();
     for _ in 0..seconds {
         cluster.advance(1);
-        cluster.heartbeat_all_except(silent);
-        cluster.reconcile_until_stable(&every);
+        cluster.heartbeat_all_except(lost_nodes);
+        cluster.reconcile_until_stable(&controllers);
     }
 }
 
@@ -89,7 +89,7 @@ fn new_cluster_becomes_ready() {
 #[test]
 fn pods_of_a_dead_node_are_replaced_and_removed_when_it_returns() {
     let mut cluster = cluster();
-    guestbook(&mut cluster, "book", 3);
+    deploy_guestbook(&mut cluster, "book", 3);
     expect![[r#"
         endpoint on "n1" true
         endpoint on "n2" true
@@ -98,7 +98,7 @@ fn pods_of_a_dead_node_are_replaced_and_removed_when_it_returns() {
         pod on n2 ready
         pod on n3 ready
     "#]]
-    .assert_eq(&state(&cluster, "book"));
+    .assert_eq(&pods_and_endpoints(&cluster, "book"));
     advance_with_lost_nodes(&mut cluster, 6, &["n1"]);
     expect![[r#"
         endpoint on "n1" false
@@ -108,19 +108,19 @@ fn pods_of_a_dead_node_are_replaced_and_removed_when_it_returns() {
         pod on n2 ready
         pod on n3 ready
     "#]]
-    .assert_eq(&state(&cluster, "book"));
+    .assert_eq(&pods_and_endpoints(&cluster, "book"));
     advance_with_lost_nodes(&mut cluster, 5, &["n1"]);
     expect![[r#"
         endpoint on "n1" false
         endpoint on "n2" true
         endpoint on "n2" true
         endpoint on "n3" true
-        pod on n1 unready leaving
+        pod on n1 unready terminating
         pod on n2 ready
         pod on n2 ready
         pod on n3 ready
     "#]]
-    .assert_eq(&state(&cluster, "book"));
+    .assert_eq(&pods_and_endpoints(&cluster, "book"));
     advance_with_lost_nodes(&mut cluster, 2, &[]);
     expect![[r#"
         endpoint on "n2" true
@@ -130,33 +130,33 @@ fn pods_of_a_dead_node_are_replaced_and_removed_when_it_returns() {
         pod on n2 ready
         pod on n3 ready
     "#]]
-    .assert_eq(&state(&cluster, "book"));
-    let proxy = cluster.get(DAEMON_SETS, "kube-system", "kube-proxy").expect("it stays");
+    .assert_eq(&pods_and_endpoints(&cluster, "book"));
+    let proxy = cluster.get(DAEMON_SETS, "kube-system", "kube-proxy").expect("the object is kept");
     assert_eq!(super::status_count(&proxy, "numberReady"), 3);
-    assert_eq!(cluster.get(NODES, "", "n1").expect("it is back").get(&["spec", "taints"]), None);
+    assert_eq!(cluster.get(NODES, "", "n1").expect("the node exists").get(&["spec", "taints"]), None);
 }
 
 #[test]
 fn events_are_sufficient_for_updates_scaling_and_deletion() {
     let mut cluster = cluster();
-    guestbook(&mut cluster, "book", 3);
+    deploy_guestbook(&mut cluster, "book", 3);
     cluster.edit(DEPLOYMENTS, "book", "web", |web| {
         web.set(&["spec", "template", "spec", "containers"], json!([{"image": "v2"}]));
     });
     cluster.run_by_events(&all());
     cluster.edit(DEPLOYMENTS, "book", "web", |web| web.set(&["spec", "replicas"], 1));
     cluster.run_by_events(&all());
-    assert_eq!(state(&cluster, "book").matches("pod on").count(), 1);
+    assert_eq!(pods_and_endpoints(&cluster, "book").matches("pod on").count(), 1);
     cluster.delete(DEPLOYMENTS, "book", "web", None);
     cluster.delete(SERVICES, "book", "web", None);
     cluster.run_by_events(&all());
-    assert_eq!(state(&cluster, "book"), "");
+    assert_eq!(pods_and_endpoints(&cluster, "book"), "");
 }
 
 #[test]
 fn namespace_is_deleted_with_its_content() {
     let mut cluster = cluster();
-    guestbook(&mut cluster, "book", 3);
+    deploy_guestbook(&mut cluster, "book", 3);
     cluster.delete(NAMESPACES, "", "book", None);
     cluster.run_by_events(&all());
     assert!(cluster.objects.keys().all(|key| key.1 != "book"), "{:?}", cluster.objects.keys());
@@ -166,7 +166,7 @@ fn namespace_is_deleted_with_its_content() {
 #[test]
 fn pods_are_deleted_with_their_node() {
     let mut cluster = cluster();
-    guestbook(&mut cluster, "book", 3);
+    deploy_guestbook(&mut cluster, "book", 3);
     cluster.delete(NODES, "", "n1", None);
     cluster.last_heartbeats.remove("n1");
     cluster.run_by_events(&all());
@@ -178,14 +178,14 @@ fn pods_are_deleted_with_their_node() {
         pod on n2 ready
         pod on n3 ready
     "#]]
-    .assert_eq(&state(&cluster, "book"));
+    .assert_eq(&pods_and_endpoints(&cluster, "book"));
 }
 
 /// The cost of a pod's change does not depend on the number of other pods.
 #[test]
 fn pod_change_does_not_list_all_pods() {
     let mut cluster = cluster();
-    guestbook(&mut cluster, "book", 3);
+    deploy_guestbook(&mut cluster, "book", 3);
     let pod = cluster.list(PODS, Some("book")).remove(0);
     let controllers = all();
     let mut reconciled = Vec::new();

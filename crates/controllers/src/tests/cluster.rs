@@ -46,7 +46,7 @@ pub(crate) struct TestCluster {
 
 impl TestCluster {
     pub(crate) fn new() -> Self {
-        let now = "2026-11-24T10:00:00Z".parse().expect("a time");
+        let now = "2026-11-24T10:00:00Z".parse().expect("the timestamp is valid");
         Self {
             objects: BTreeMap::new(),
             revision: 100,
@@ -88,7 +88,7 @@ impl TestCluster {
         name: &str,
         change: impl FnOnce(&mut Object),
     ) {
-        let mut object = self.get(resource, namespace, name).expect("it exists");
+        let mut object = self.get(resource, namespace, name).expect("the object exists");
         change(&mut object);
         self.replace(resource, &object);
     }
@@ -102,19 +102,19 @@ impl TestCluster {
         change: impl FnOnce(&mut Object),
     ) {
         let key = (resource.to_owned(), namespace.to_owned(), name.to_owned());
-        let object = self.objects.get_mut(&key).expect("it exists");
+        let object = self.objects.get_mut(&key).expect("the object exists");
         change(object);
         self.changes.push((key.0, object.clone()));
     }
 
     pub(crate) fn advance(&mut self, seconds: u64) {
-        self.now = self.now.checked_add(Duration::from_secs(seconds)).expect("in range");
+        self.now = self.now.checked_add(Duration::from_secs(seconds)).expect("the time is in range");
     }
 
-    /// Records a heartbeat for every node except `silent`.
-    pub(crate) fn heartbeat_all_except(&mut self, silent: &[&str]) {
+    /// Records a heartbeat for every node except `lost_nodes`.
+    pub(crate) fn heartbeat_all_except(&mut self, lost_nodes: &[&str]) {
         for (name, seen) in &mut self.last_heartbeats {
-            if !silent.contains(&name.as_str()) {
+            if !lost_nodes.contains(&name.as_str()) {
                 *seen = self.now;
             }
         }
@@ -123,11 +123,11 @@ impl TestCluster {
     /// Reconciles one key and applies the plan.
     pub(crate) fn reconcile(&mut self, controller: &dyn Controller, key: &ObjectKey) -> Plan {
         // Generated names are derived from the time, so it has to advance.
-        self.now = self.now.checked_add(Duration::from_nanos(1)).expect("in range");
+        self.now = self.now.checked_add(Duration::from_nanos(1)).expect("the time is in range");
         let plan = controller.reconcile(self, key, self.now);
         match self.apply(&plan) {
             Ok(()) => drop(self.rejections.remove(key)),
-            Err(why) => drop(self.rejections.insert(key.clone(), why)),
+            Err(error) => drop(self.rejections.insert(key.clone(), error)),
         }
         plan
     }
@@ -135,35 +135,35 @@ impl TestCluster {
     /// Runs controllers and kubelets until nothing changes. Panics if that takes too long.
     pub(crate) fn reconcile_until_stable(&mut self, controllers: &[&dyn Controller]) {
         for _ in 0..100 {
-            let mut moved = false;
+            let mut changed = false;
             for controller in controllers {
                 for key in controller.initial_keys(self) {
-                    moved |= !self.reconcile(*controller, &key).actions.is_empty();
+                    changed |= !self.reconcile(*controller, &key).actions.is_empty();
                 }
             }
-            moved |= self.run_kubelets();
-            if !moved {
+            changed |= self.run_kubelets();
+            if !changed {
                 return;
             }
         }
-        panic!("the controllers never came to rest: {:#?}", self.log);
+        panic!("the controllers did not converge: {:#?}", self.log);
     }
 
     /// Runs only controllers until nothing changes. Returns their writes.
     pub(crate) fn run_controllers(&mut self, controllers: &[&dyn Controller]) -> String {
         self.take_log();
         for _ in 0..20 {
-            let mut moved = false;
+            let mut changed = false;
             for controller in controllers {
                 for key in controller.initial_keys(self) {
-                    moved |= !self.reconcile(*controller, &key).actions.is_empty();
+                    changed |= !self.reconcile(*controller, &key).actions.is_empty();
                 }
             }
-            if !moved {
+            if !changed {
                 return self.take_log();
             }
         }
-        panic!("the controllers never came to rest: {:#?}", self.log);
+        panic!("the controllers did not converge: {:#?}", self.log);
     }
 
     /// Runs controllers as the driver does, only for keys that are affected by changes, with
@@ -182,11 +182,11 @@ impl TestCluster {
             } else if !self.run_kubelets() && self.changes.is_empty() {
                 let all: Vec<&dyn Controller> = controllers.iter().map(AsRef::as_ref).collect();
                 let log = self.take_log();
-                assert_eq!(self.run_controllers(&all), "", "no change pointed here, after:\n{log}");
+                assert_eq!(self.run_controllers(&all), "", "no event triggered these writes, after:\n{log}");
                 return;
             }
         }
-        panic!("the controllers never came to rest: {:#?}", self.log);
+        panic!("the controllers did not converge: {:#?}", self.log);
     }
 
     pub(crate) fn take_log(&mut self) -> String {
@@ -195,22 +195,22 @@ impl TestCluster {
 
     /// The status of an object as JSON, without timestamps.
     pub(crate) fn status(&self, resource: &str, namespace: &str, name: &str) -> String {
-        let object = self.get(resource, namespace, name).expect("it exists");
+        let object = self.get(resource, namespace, name).expect("the object exists");
         let mut status = object.get(&["status"]).cloned().unwrap_or_default();
         for condition in status.get_mut("conditions").and_then(Value::as_array_mut).into_iter().flatten() {
-            let condition = condition.as_object_mut().expect("a map");
+            let condition = condition.as_object_mut().expect("the value is a map");
             condition.retain(|key, _| !key.starts_with("last"));
         }
-        serde_json::to_string_pretty(&status).expect("JSON") + "\n"
+        serde_json::to_string_pretty(&status).expect("the status serializes") + "\n"
     }
 
     /// One line per pod: its name or that of its owner, its node, and its readiness.
     pub(crate) fn pods(&self) -> String {
         let line = |pod: &Object| {
             let ready = if crate::pods::is_ready(pod) { "ready" } else { "unready" };
-            let leaving = if pod.is_terminating() { " leaving" } else { "" };
+            let terminating = if pod.is_terminating() { " terminating" } else { "" };
             format!(
-                "{} on {} {ready}{leaving}\n",
+                "{} on {} {ready}{terminating}\n",
                 generate_name_or_name(pod),
                 pod.text(&["spec", "nodeName"])
             )
@@ -228,8 +228,8 @@ fn generate_name_or_name(object: &Object) -> &str {
 }
 
 /// The storage name of an object's kind.
-fn resource_of(object: &Object) -> String {
-    resource_table::by_kind(object.api_version(), object.kind()).expect("a known kind").storage_name()
+fn storage_name(object: &Object) -> String {
+    resource_table::by_kind(object.api_version(), object.kind()).expect("the kind is known").storage_name()
 }
 
 impl ClusterView for TestCluster {
@@ -276,8 +276,8 @@ impl ClusterView for TestCluster {
     }
 
     fn slices_for_service(&self, namespace: &str, service: &str) -> Vec<Object> {
-        let of = |slice: &Object| slice.text(&["metadata", "labels", SERVICE_NAME]) == service;
-        self.list(ENDPOINT_SLICES, Some(namespace)).into_iter().filter(of).collect()
+        let has_label = |slice: &Object| slice.text(&["metadata", "labels", SERVICE_NAME]) == service;
+        self.list(ENDPOINT_SLICES, Some(namespace)).into_iter().filter(has_label).collect()
     }
 
     fn candidate_services(&self, pod: &Object) -> Vec<Object> {
@@ -291,15 +291,15 @@ impl ClusterView for TestCluster {
         uid: &str,
         selector: Option<&LabelSelector>,
     ) -> Vec<Object> {
-        let of_owner = |object: &Object| {
+        let is_owned = |object: &Object| {
             crate::owner::owner_references(object)
                 .iter()
                 .any(|reference| reference.get("uid") == Some(&uid.into()))
         };
         let selected = |object: &Object| selector.is_some_and(|selector| selector.matches(object));
-        let here = self.objects.iter().filter(|(key, _)| key.0 == resource && key.1 == namespace);
-        let ours = here.filter(|(_, object)| of_owner(object) || selected(object));
-        ours.map(|(_, object)| object.clone()).collect()
+        let in_namespace = self.objects.iter().filter(|(key, _)| key.0 == resource && key.1 == namespace);
+        let matching = in_namespace.filter(|(_, object)| is_owned(object) || selected(object));
+        matching.map(|(_, object)| object.clone()).collect()
     }
 
     fn last_seen(&self, node: &str) -> Option<Timestamp> {

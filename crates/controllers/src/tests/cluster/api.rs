@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
 
-use super::{ObjectId, TestCluster, generate_name_or_name, resource_of};
+use super::{ObjectId, TestCluster, generate_name_or_name, storage_name};
 use crate::plan::{Action, Plan};
 use crate::pods;
 use crate::view::ClusterView;
@@ -16,30 +16,30 @@ impl TestCluster {
         for action in &plan.actions {
             match action {
                 Action::Create(object) => {
-                    if let Some(why) = self.create_error.clone() {
-                        return Err(why);
+                    if let Some(error) = self.create_error.clone() {
+                        return Err(error);
                     }
-                    self.note("create", object, "");
+                    self.log_write("create", object, "");
                     self.create(object);
                 }
                 Action::Update(object) => {
-                    self.note("update", object, "");
+                    self.log_write("update", object, "");
                     self.check_version(object);
-                    self.replace(&resource_of(object), object);
+                    self.replace(&storage_name(object), object);
                 }
-                Action::UpdateSubresource(part, object) => {
-                    self.note(part, object, "");
+                Action::UpdateSubresource(subresource, object) => {
+                    self.log_write(subresource, object, "");
                     self.check_version(object);
-                    self.replace_part(part, object);
+                    self.replace_subresource(subresource, object);
                 }
                 Action::Delete { resource, namespace, name, uid, grace_seconds, foreground } => {
-                    let stored = self.get(resource, namespace, name).expect("it exists");
+                    let stored = self.get(resource, namespace, name).expect("the object exists");
                     assert_eq!(stored.uid(), uid);
                     let grace = grace_seconds.map(|grace| format!(" within {grace}")).unwrap_or_default();
                     let order = if *foreground { " after its dependents" } else { "" };
-                    self.note("delete", &stored, &format!("{grace}{order}"));
+                    self.log_write("delete", &stored, &format!("{grace}{order}"));
                     let finalizer = foreground.then_some("foregroundDeletion");
-                    self.delete_by(resource, namespace, name, *grace_seconds, finalizer);
+                    self.delete_with_policy(resource, namespace, name, *grace_seconds, finalizer);
                 }
                 Action::Record(event) => {
                     let kind = event.kind.as_str();
@@ -52,22 +52,27 @@ impl TestCluster {
         Ok(())
     }
 
-    fn note(&mut self, verb: &str, object: &Object, more: &str) {
+    fn log_write(&mut self, verb: &str, object: &Object, suffix: &str) {
         let replicas = object.get(&["spec", "replicas"]).filter(|_| object.kind() == "ReplicaSet");
         let replicas = replicas.map(|replicas| format!(" to {replicas}")).unwrap_or_default();
-        self.log.push(format!("{verb} {} {}{replicas}{more}", object.kind(), generate_name_or_name(object)));
+        self.log.push(format!(
+            "{verb} {} {}{replicas}{suffix}",
+            object.kind(),
+            generate_name_or_name(object)
+        ));
     }
 
     fn check_version(&self, object: &Object) {
-        let stored = self.get(&resource_of(object), object.namespace(), object.name()).expect("it exists");
+        let stored =
+            self.get(&storage_name(object), object.namespace(), object.name()).expect("the object exists");
         assert_eq!(stored.resource_version(), object.resource_version(), "conflict on {}", object.name());
     }
 
     pub(super) fn create(&mut self, object: &Object) -> ObjectId {
-        let key = (resource_of(object), object.namespace().to_owned(), object.name().to_owned());
-        assert!(!self.objects.contains_key(&key), "{key:?} exists already");
+        let key = (storage_name(object), object.namespace().to_owned(), object.name().to_owned());
+        assert!(!self.objects.contains_key(&key), "{key:?} already exists");
         let mut object = object.clone();
-        let row = resource_table::by_kind(object.api_version(), object.kind()).expect("a known kind");
+        let row = resource_table::by_kind(object.api_version(), object.kind()).expect("the kind is known");
         row.strategy.prepare_create(&mut object);
         row.strategy.default_fields(&mut object);
         self.revision += 1;
@@ -84,7 +89,7 @@ impl TestCluster {
         let key = (resource.to_owned(), object.namespace().to_owned(), object.name().to_owned());
         let old = &self.objects[&key];
         let mut new = object.clone();
-        let row = resource_table::by_storage_name(resource).expect("a known kind");
+        let row = resource_table::by_storage_name(resource).expect("the kind is known");
         row.strategy.prepare_update(&mut new, old);
         row.strategy.default_fields(&mut new);
         let _ = new.remove(&["status"]);
@@ -97,10 +102,10 @@ impl TestCluster {
         self.store(key, new);
     }
 
-    fn replace_part(&mut self, part: &str, object: &Object) {
-        let key = (resource_of(object), object.namespace().to_owned(), object.name().to_owned());
+    fn replace_subresource(&mut self, subresource: &str, object: &Object) {
+        let key = (storage_name(object), object.namespace().to_owned(), object.name().to_owned());
         let mut new = self.objects[&key].clone();
-        let path: &[&str] = if part == "finalize" { &["spec", "finalizers"] } else { &["status"] };
+        let path: &[&str] = if subresource == "finalize" { &["spec", "finalizers"] } else { &["status"] };
         new.set(path, object.get(path).cloned().unwrap_or_default());
         self.store(key, new);
     }
@@ -111,7 +116,7 @@ impl TestCluster {
         object.set(&["metadata", "resourceVersion"], self.revision.to_string());
         self.changes.push((key.0.clone(), object.clone()));
         let pod_runs = object.kind() == "Pod" && !pods::is_terminal(&object);
-        if object.is_terminating() && !is_kept(&object) && !pod_runs {
+        if object.is_terminating() && !has_finalizers(&object) && !pod_runs {
             self.objects.remove(&key);
         } else {
             self.objects.insert(key, object);
@@ -119,11 +124,11 @@ impl TestCluster {
     }
 
     pub(crate) fn delete(&mut self, resource: &str, namespace: &str, name: &str, grace: Option<u32>) {
-        self.delete_by(resource, namespace, name, grace, None);
+        self.delete_with_policy(resource, namespace, name, grace, None);
     }
 
     /// Deletes an object with a propagation policy, given as the finalizer that it sets.
-    pub(crate) fn delete_by(
+    pub(crate) fn delete_with_policy(
         &mut self,
         resource: &str,
         namespace: &str,
@@ -131,12 +136,12 @@ impl TestCluster {
         grace: Option<u32>,
         finalizer: Option<&str>,
     ) {
-        let mut object = self.get(resource, namespace, name).expect("it exists");
+        let mut object = self.get(resource, namespace, name).expect("the object exists");
         if finalizer.is_some() || !object.is_terminating() {
-            propagate(&mut object, finalizer);
+            set_propagation_finalizer(&mut object, finalizer);
         }
-        let runs = object.kind() == "Pod" && !object.text(&["spec", "nodeName"]).is_empty();
-        let waits = is_kept(&object) || (runs && !pods::is_terminal(&object) && grace != Some(0));
+        let is_bound = object.kind() == "Pod" && !object.text(&["spec", "nodeName"]).is_empty();
+        let waits = has_finalizers(&object) || (is_bound && !pods::is_terminal(&object) && grace != Some(0));
         let key = (resource.to_owned(), namespace.to_owned(), name.to_owned());
         if !waits {
             self.changes.push((key.0.clone(), object));
@@ -148,7 +153,7 @@ impl TestCluster {
     }
 }
 
-fn propagate(object: &mut Object, finalizer: Option<&str>) {
+fn set_propagation_finalizer(object: &mut Object, finalizer: Option<&str>) {
     let list = object.get(&["metadata", "finalizers"]).and_then(Value::as_array).cloned();
     let mut list = list.unwrap_or_default();
     list.retain(|entry| !matches!(entry.as_str(), Some("foregroundDeletion" | "orphan")));
@@ -160,7 +165,7 @@ fn propagate(object: &mut Object, finalizer: Option<&str>) {
     }
 }
 
-fn is_kept(object: &Object) -> bool {
+fn has_finalizers(object: &Object) -> bool {
     let list =
         |path: &[&str]| object.get(path).and_then(Value::as_array).is_some_and(|list| !list.is_empty());
     list(&["metadata", "finalizers"]) || (object.kind() == "Namespace" && list(&["spec", "finalizers"]))

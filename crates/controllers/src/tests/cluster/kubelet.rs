@@ -14,11 +14,11 @@ use crate::view::ClusterView;
 impl TestCluster {
     /// Returns whether anything changed.
     pub(super) fn run_kubelets(&mut self) -> bool {
-        let mut moved = false;
+        let mut changed = false;
         for pod in self.list(PODS, None) {
-            moved |= self.run_pod(&pod);
+            changed |= self.run_pod(&pod);
         }
-        moved
+        changed
     }
 
     /// Runs one of the pods that can make progress, selected by `pick`.
@@ -40,8 +40,8 @@ impl TestCluster {
             });
             return true;
         }
-        let heard = |seen: &jiff::Timestamp| self.now.duration_since(*seen).as_secs() == 0;
-        if !self.last_heartbeats.get(&node).is_some_and(heard) {
+        let is_current = |seen: &jiff::Timestamp| self.now.duration_since(*seen).as_secs() == 0;
+        if !self.last_heartbeats.get(&node).is_some_and(is_current) {
             return false;
         }
         if pod.is_terminating() {
