@@ -1,4 +1,4 @@
-//! Filters: which nodes can run a pod. Each filter is one file and returns its objections to a
+//! Filters: which nodes can run a pod. Each filter is one file and returns why it rejects a
 //! node. The first filter that fails determines the reason.
 
 mod inter_pod_affinity;
@@ -34,16 +34,16 @@ pub fn filter_failures(
     nodes: &[NodeInfo],
     namespaces: &NamespaceLabels,
 ) -> Vec<Vec<FilterFailure>> {
-    let named = pod.affinity.names();
+    let allowed_names = pod.affinity.names();
     let spread = TopologySpread::count(pod, nodes);
     let inter_pod_affinity = InterPodAffinity::evaluate(pod, nodes, namespaces);
     let check_node = |node: &NodeInfo| {
         // Kubernetes runs no filters on nodes that the pod's affinity excludes by name.
-        if named.as_ref().is_some_and(|names| !names.contains(node.name.as_str())) {
+        if allowed_names.as_ref().is_some_and(|names| !names.contains(node.name.as_str())) {
             return vec![FilterFailure::NotInNodeNames];
         }
-        let mut own = FILTERS.iter().map(|filter| filter(pod, node));
-        own.find(|reasons| !reasons.is_empty()).unwrap_or_else(|| {
+        let mut results = FILTERS.iter().map(|filter| filter(pod, node));
+        results.find(|reasons| !reasons.is_empty()).unwrap_or_else(|| {
             let cross_node = spread.check(node).or_else(|| inter_pod_affinity.check(node));
             cross_node.into_iter().collect()
         })

@@ -5,7 +5,7 @@ use std::fmt;
 
 use xebec_api::taint::Taint;
 
-/// A filter's objection to a node.
+/// Why a filter rejects a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FilterFailure {
     /// The node is cordoned.

@@ -16,15 +16,15 @@ pub(crate) struct HostPort {
 
 impl HostPort {
     /// The reason for a node on which this port is in use.
-    pub(crate) fn taken_failure(&self) -> FilterFailure {
+    pub(crate) fn conflict_failure(&self) -> FilterFailure {
         FilterFailure::PortTaken { port: self.port, protocol: self.protocol.clone() }
     }
 
     /// Whether both ports cannot be bound on one node. `0.0.0.0` conflicts with every address.
     pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
-        let any = |port: &Self| port.address == "0.0.0.0";
-        let address = self.address == other.address || any(self) || any(other);
-        address && self.protocol == other.protocol && self.port == other.port
+        let is_wildcard = |port: &Self| port.address == "0.0.0.0";
+        let overlaps = self.address == other.address || is_wildcard(self) || is_wildcard(other);
+        overlaps && self.protocol == other.protocol && self.port == other.port
     }
 }
 
@@ -38,8 +38,8 @@ pub(crate) fn host_ports(pod: &Object) -> Vec<HostPort> {
     let ports = containers.filter_map(|container| container.get("ports")?.as_array()).flatten();
     ports
         .filter_map(|port| {
-            let text = |key, otherwise: &str| match port.get(key).and_then(Value::as_str) {
-                None | Some("") => otherwise.to_owned(),
+            let text = |key, default: &str| match port.get(key).and_then(Value::as_str) {
+                None | Some("") => default.to_owned(),
                 Some(text) => text.to_owned(),
             };
             let requested = port.get("hostPort").and_then(Value::as_u64).filter(|port| *port > 0);

@@ -24,17 +24,16 @@ pub struct NodeInfo {
     /// As `requested`, with defaults for pods without requests, so that such pods do not all land
     /// on one node: (millicores, bytes).
     pub(crate) estimated: (i128, i128),
-    pub(crate) pods: i128,
     pub(crate) ports: Vec<HostPort>,
     /// The number of pods by the uid of their controller.
     pub(crate) pods_per_owner: BTreeMap<String, i128>,
     /// The pods on this node.
-    pub(crate) residents: Vec<Arc<PodInfo>>,
+    pub(crate) pods: Vec<Arc<PodInfo>>,
 }
 
 /// The requests that a pod without any is counted with, as in Kubernetes.
-const GUESSED_CPU_MILLIS: i128 = 100;
-const GUESSED_MEMORY_BYTES: i128 = 200 * 1024 * 1024;
+const DEFAULT_CPU_MILLIS: i128 = 100;
+const DEFAULT_MEMORY_BYTES: i128 = 200 * 1024 * 1024;
 
 impl NodeInfo {
     /// Creates a node with the pods that are bound to it. Terminated pods are ignored.
@@ -58,11 +57,14 @@ impl NodeInfo {
             allocatable: Resources::from_quantities(node.get(&["status", "allocatable"])),
             requested: Resources::default(),
             estimated: (0, 0),
-            pods: 0,
             ports: Vec::new(),
             pods_per_owner: BTreeMap::new(),
-            residents: Vec::new(),
+            pods: Vec::new(),
         }
+    }
+
+    pub(crate) fn pod_count(&self) -> i128 {
+        self.pods.len() as i128
     }
 
     /// Adds a pod to the node.
@@ -70,17 +72,19 @@ impl NodeInfo {
         self.requested.add(&pod.requests);
         let (cpu, memory) = estimate_requests(pod);
         self.estimated = (self.estimated.0 + cpu, self.estimated.1 + memory);
-        self.pods += 1;
         self.ports.extend(pod.ports.iter().cloned());
-        if !pod.owner.is_empty() {
-            *self.pods_per_owner.entry(pod.owner.clone()).or_default() += 1;
+        if !pod.owner_uid.is_empty() {
+            *self.pods_per_owner.entry(pod.owner_uid.clone()).or_default() += 1;
         }
-        self.residents.push(pod.clone());
+        self.pods.push(pod.clone());
     }
 }
 
 /// A pod's CPU and memory requests, with defaults for those that are missing.
 pub(crate) fn estimate_requests(pod: &PodInfo) -> (i128, i128) {
-    let or = |requested: i128, guess| if requested == 0 { guess } else { requested };
-    (or(pod.requests.cpu_millis, GUESSED_CPU_MILLIS), or(pod.requests.memory_bytes, GUESSED_MEMORY_BYTES))
+    let or_default = |requested: i128, default| if requested == 0 { default } else { requested };
+    (
+        or_default(pod.requests.cpu_millis, DEFAULT_CPU_MILLIS),
+        or_default(pod.requests.memory_bytes, DEFAULT_MEMORY_BYTES),
+    )
 }

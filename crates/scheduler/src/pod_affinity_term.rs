@@ -30,21 +30,21 @@ impl PodAffinityTerm {
     pub(crate) fn preferred_terms(pod: &Object, kind: &str) -> Vec<(i128, Self)> {
         let path = ["spec", "affinity", kind, "preferredDuringSchedulingIgnoredDuringExecution"];
         let terms = pod.get(&path).and_then(Value::as_array).into_iter().flatten();
-        let weighed = terms.filter_map(|wish| {
-            let weight = wish.get("weight").and_then(Value::as_i64)?;
-            Some((i128::from(weight), Self::from_object(pod, wish.get("podAffinityTerm")?)))
+        let weighted = terms.filter_map(|preference| {
+            let weight = preference.get("weight").and_then(Value::as_i64)?;
+            Some((i128::from(weight), Self::from_object(pod, preference.get("podAffinityTerm")?)))
         });
-        weighed.collect()
+        weighted.collect()
     }
 
     fn from_object(pod: &Object, term: &Value) -> Self {
-        let mut namespaces = strings(term, "namespaces");
+        let mut namespaces = string_list_field(term, "namespaces");
         let namespace_selector = term.get("namespaceSelector").filter(|selector| selector.is_object());
         if namespaces.is_empty() && namespace_selector.is_none() {
             namespaces.push(pod.namespace().to_owned());
         }
         Self {
-            topology_key: text(term, "topologyKey"),
+            topology_key: string_field(term, "topologyKey"),
             selector: narrowed_selector(pod, term),
             namespaces,
             namespace_selector: namespace_selector.map(LabelSelector::from_object),
@@ -68,7 +68,7 @@ pub(crate) fn narrowed_selector(pod: &Object, term: &Value) -> Option<LabelSelec
     let list = selector.get("matchExpressions").and_then(Value::as_array).cloned();
     let mut expressions = list.unwrap_or_default();
     for (field, operator) in [("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")] {
-        for key in strings(term, field) {
+        for key in string_list_field(term, field) {
             if let Some((_, value)) = pod.labels().find(|(label, _)| *label == key) {
                 expressions.push(json!({"key": key, "operator": operator, "values": [value]}));
             }
@@ -78,11 +78,11 @@ pub(crate) fn narrowed_selector(pod: &Object, term: &Value) -> Option<LabelSelec
     Some(LabelSelector::from_object(&selector))
 }
 
-pub(crate) fn text(value: &Value, field: &str) -> String {
+pub(crate) fn string_field(value: &Value, field: &str) -> String {
     value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
-fn strings(value: &Value, field: &str) -> Vec<String> {
+fn string_list_field(value: &Value, field: &str) -> Vec<String> {
     let list = value.get(field).and_then(Value::as_array).into_iter().flatten();
     list.filter_map(Value::as_str).map(str::to_owned).collect()
 }

@@ -44,7 +44,7 @@ pub struct PodInfo {
     pub(crate) requests: Resources,
     pub(crate) ports: Vec<HostPort>,
     /// The uid of its controller. Pods with the same controller are spread over nodes.
-    pub(crate) owner: String,
+    pub(crate) owner_uid: String,
     /// Whether the pod is being deleted.
     pub(crate) is_terminating: bool,
 }
@@ -70,7 +70,7 @@ impl PodInfo {
             tolerations: tolerations(pod),
             requests: requests(pod),
             ports: host_ports(pod),
-            owner: pod.controller_uid().unwrap_or_default().to_owned(),
+            owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),
             is_terminating: pod.is_terminating(),
         }
     }
@@ -83,9 +83,9 @@ impl PodInfo {
 }
 
 fn preferred_affinity(pod: &Object) -> Vec<(i128, PodAffinityTerm)> {
-    let away = PodAffinityTerm::preferred_terms(pod, "podAntiAffinity").into_iter();
-    let away = away.map(|(weight, term)| (-weight, term));
-    PodAffinityTerm::preferred_terms(pod, "podAffinity").into_iter().chain(away).collect()
+    let anti_affinity = PodAffinityTerm::preferred_terms(pod, "podAntiAffinity").into_iter();
+    let anti_affinity = anti_affinity.map(|(weight, term)| (-weight, term));
+    PodAffinityTerm::preferred_terms(pod, "podAffinity").into_iter().chain(anti_affinity).collect()
 }
 
 /// Whether a pod waits for this scheduler: it has no node, is neither terminated nor terminating,

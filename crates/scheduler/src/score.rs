@@ -27,25 +27,27 @@ pub(crate) fn pick_node(
     if let [only] = candidates {
         return Some(*only);
     }
-    let most = candidates.iter().map(|index| owner_spread::count(pod, &nodes[*index])).max()?;
+    let highest = candidates.iter().map(|index| owner_spread::count(pod, &nodes[*index])).max()?;
     // The weights of Kubernetes' default profile.
-    let wishes: [(i128, Vec<i128>); 4] = [
+    let preferences: [(i128, Vec<i128>); 4] = [
         (3, prefer_no_schedule::scores(pod, nodes, candidates)),
         (2, node_affinity::scores(pod, nodes, candidates)),
         (2, inter_pod_affinity::scores(pod, nodes, candidates, namespaces)),
         (2, topology_spread::scores(pod, nodes, candidates)),
     ];
-    let best = (0..candidates.len()).max_by_key(|place| {
-        let node = &nodes[candidates[*place]];
-        let own = least_allocated::score(pod, node) + SPREAD_WEIGHT * owner_spread::score(pod, node, most);
-        let wished: i128 = wishes.iter().map(|(weight, scores)| weight * scores[*place]).sum();
-        (own + wished, Reverse(node.pods), Reverse(node.name.as_str()))
+    let best = (0..candidates.len()).max_by_key(|position| {
+        let node = &nodes[candidates[*position]];
+        let base_score =
+            least_allocated::score(pod, node) + SPREAD_WEIGHT * owner_spread::score(pod, node, highest);
+        let preference_score: i128 =
+            preferences.iter().map(|(weight, scores)| weight * scores[*position]).sum();
+        (base_score + preference_score, Reverse(node.pod_count()), Reverse(node.name.as_str()))
     });
-    best.map(|place| candidates[place])
+    best.map(|position| candidates[position])
 }
 
 /// Scales scores so that the highest becomes 100. If all are zero, they stay zero.
 fn normalize_scores(raw: &[i128]) -> Vec<i128> {
-    let most = raw.iter().copied().max().unwrap_or_default().max(1);
-    raw.iter().map(|raw| raw * 100 / most).collect()
+    let highest = raw.iter().copied().max().unwrap_or_default().max(1);
+    raw.iter().map(|raw| raw * 100 / highest).collect()
 }

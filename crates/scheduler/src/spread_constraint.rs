@@ -5,7 +5,8 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
-use crate::pod_affinity_term::{narrowed_selector, text};
+use crate::filter::is_tolerated;
+use crate::pod_affinity_term::{narrowed_selector, string_field};
 use crate::{NodeInfo, PodInfo};
 
 /// A parsed constraint.
@@ -20,9 +21,9 @@ pub(crate) struct SpreadConstraint {
     /// The pods to count. `None` matches no pod.
     pub(crate) selector: Option<LabelSelector>,
     /// Count only nodes that match the pod's node affinity.
-    pub(crate) honors_affinity: bool,
+    honors_affinity: bool,
     /// Count only nodes whose taints the pod tolerates.
-    pub(crate) honors_taints: bool,
+    honors_taints: bool,
 }
 
 impl SpreadConstraint {
@@ -30,20 +31,27 @@ impl SpreadConstraint {
     pub(crate) fn from_pod(pod: &Object, when_unsatisfiable: &str) -> Vec<Self> {
         let path = ["spec", "topologySpreadConstraints"];
         let all = pod.get(&path).and_then(Value::as_array).into_iter().flatten();
-        let meant = all.filter(|constraint| text(constraint, "whenUnsatisfiable") == when_unsatisfiable);
-        meant.map(|constraint| Self::from_object(pod, constraint)).collect()
+        let matching =
+            all.filter(|constraint| string_field(constraint, "whenUnsatisfiable") == when_unsatisfiable);
+        matching.map(|constraint| Self::from_object(pod, constraint)).collect()
     }
 
     fn from_object(pod: &Object, constraint: &Value) -> Self {
         let number = |field: &str| constraint.get(field).and_then(Value::as_u64).unwrap_or(1);
         Self {
-            topology_key: text(constraint, "topologyKey"),
+            topology_key: string_field(constraint, "topologyKey"),
             max_skew: i64::try_from(number("maxSkew")).unwrap_or(i64::MAX),
             min_domains: usize::try_from(number("minDomains")).unwrap_or(usize::MAX),
             selector: narrowed_selector(pod, constraint),
-            honors_affinity: text(constraint, "nodeAffinityPolicy") != "Ignore",
-            honors_taints: text(constraint, "nodeTaintsPolicy") == "Honor",
+            honors_affinity: string_field(constraint, "nodeAffinityPolicy") != "Ignore",
+            honors_taints: string_field(constraint, "nodeTaintsPolicy") == "Honor",
         }
+    }
+
+    /// Whether the pods on a node count, according to the node inclusion policies.
+    pub(crate) fn includes_node(&self, pod: &PodInfo, node: &NodeInfo) -> bool {
+        (!self.honors_affinity || pod.affinity.matches(&node.name, &node.labels))
+            && (!self.honors_taints || is_tolerated(pod, node))
     }
 
     /// The number of matching pods on a node, without terminating ones.
@@ -53,7 +61,7 @@ impl SpreadConstraint {
                 && other.namespace == pod.namespace
                 && other.is_selected(self.selector.as_ref())
         };
-        let count = node.residents.iter().filter(|other| counts(other)).count();
+        let count = node.pods.iter().filter(|other| counts(other)).count();
         i64::try_from(count).unwrap_or(i64::MAX)
     }
 }

@@ -26,23 +26,25 @@ pub(super) struct InterPodAffinity<'a> {
 impl<'a> InterPodAffinity<'a> {
     pub(super) fn evaluate(pod: &'a PodInfo, nodes: &'a [NodeInfo], namespaces: &NamespaceLabels) -> Self {
         let (affinity, anti_affinity, existing_anti_affinity) = Default::default();
-        let mut all = Self { pod, affinity, is_first: false, anti_affinity, existing_anti_affinity };
+        let mut result = Self { pod, affinity, is_first: false, anti_affinity, existing_anti_affinity };
         let has_terms = !(pod.required_affinity.is_empty() && pod.required_anti_affinity.is_empty());
         for node in nodes {
-            for other in node.residents.iter().filter(|_| has_terms) {
+            for other in node.pods.iter().filter(|_| has_terms) {
                 if matches_affinity(pod, other, namespaces) {
-                    all.affinity.extend(pod.required_affinity.iter().filter_map(|term| domain(term, node)));
+                    result
+                        .affinity
+                        .extend(pod.required_affinity.iter().filter_map(|term| domain(term, node)));
                 }
                 let terms = pod.required_anti_affinity.iter().filter(|term| term.selects(other, namespaces));
-                all.anti_affinity.extend(terms.filter_map(|term| domain(term, node)));
+                result.anti_affinity.extend(terms.filter_map(|term| domain(term, node)));
             }
-            for other in node.residents.iter().filter(|other| !other.required_anti_affinity.is_empty()) {
+            for other in node.pods.iter().filter(|other| !other.required_anti_affinity.is_empty()) {
                 let terms = other.required_anti_affinity.iter().filter(|term| term.selects(pod, namespaces));
-                all.existing_anti_affinity.extend(terms.filter_map(|term| domain(term, node)));
+                result.existing_anti_affinity.extend(terms.filter_map(|term| domain(term, node)));
             }
         }
-        all.is_first = all.affinity.is_empty() && matches_affinity(pod, pod, namespaces);
-        all
+        result.is_first = result.affinity.is_empty() && matches_affinity(pod, pod, namespaces);
+        result
     }
 
     pub(super) fn check(&self, node: &NodeInfo) -> Option<FilterFailure> {

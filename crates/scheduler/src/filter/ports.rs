@@ -5,5 +5,5 @@ use crate::{FilterFailure, NodeInfo, PodInfo};
 
 pub(super) fn check(pod: &PodInfo, node: &NodeInfo) -> Vec<FilterFailure> {
     let used = pod.ports.iter().find(|port| node.ports.iter().any(|other| port.conflicts_with(other)));
-    used.map(HostPort::taken_failure).into_iter().collect()
+    used.map(HostPort::conflict_failure).into_iter().collect()
 }

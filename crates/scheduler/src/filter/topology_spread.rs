@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::is_tolerated;
 use crate::spread_constraint::SpreadConstraint;
 use crate::{FilterFailure, NodeInfo, PodInfo};
 
@@ -27,9 +26,9 @@ impl<'a> TopologySpread<'a> {
                 return Some(FilterFailure::TopologyLabel);
             };
             let fewest = domains.values().min().filter(|_| domains.len() >= constraint.min_domains);
-            let has = domains.get(domain.as_str()).copied().unwrap_or_default();
-            let itself = i64::from(self.pod.is_selected(constraint.selector.as_ref()));
-            let skew = has + itself - fewest.copied().unwrap_or_default();
+            let matching_pods = domains.get(domain.as_str()).copied().unwrap_or_default();
+            let self_match = i64::from(self.pod.is_selected(constraint.selector.as_ref()));
+            let skew = matching_pods + self_match - fewest.copied().unwrap_or_default();
             (skew > constraint.max_skew).then_some(FilterFailure::TopologySpread)
         })
     }
@@ -43,13 +42,11 @@ fn count_per_domain<'a>(
 ) -> DomainCounts<'a> {
     let mut domains = DomainCounts::new();
     for node in nodes {
-        let complete = pod.required_spread.iter().all(|other| node.labels.contains_key(&other.topology_key));
-        let allowed = !constraint.honors_affinity || pod.affinity.matches(&node.name, &node.labels);
-        let tolerated = !constraint.honors_taints || is_tolerated(pod, node);
+        let has_topology_labels =
+            pod.required_spread.iter().all(|other| node.labels.contains_key(&other.topology_key));
         if let Some(domain) = node.labels.get(&constraint.topology_key)
-            && complete
-            && allowed
-            && tolerated
+            && has_topology_labels
+            && constraint.includes_node(pod, node)
         {
             *domains.entry(domain.as_str()).or_default() += constraint.count_matching_pods(pod, node);
         }

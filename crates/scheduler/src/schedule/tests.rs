@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use super::*;
 
 fn object(value: Value) -> Object {
-    Object::from_json(value.to_string().as_bytes()).expect("a map")
+    Object::from_json(value.to_string().as_bytes()).expect("the value is a map")
 }
 
 fn node(name: &str, cpu: &str, extra: Value) -> NodeInfo {
@@ -129,17 +129,20 @@ fn host_ports_and_pod_count_are_limited() {
 
 #[test]
 fn sidecars_occupy_their_host_ports() {
-    let container = |more: Value| {
+    let container = |extra: Value| {
         let mut container = json!({"name": "c", "ports": [{"containerPort": 80, "hostPort": 80}]});
-        container.as_object_mut().expect("a map").extend(more.as_object().cloned().unwrap_or_default());
+        container
+            .as_object_mut()
+            .expect("the value is a map")
+            .extend(extra.as_object().cloned().unwrap_or_default());
         container
     };
-    let beside = |more: Value| json!({"containers": [], "initContainers": [container(more)]});
+    let with_init_container = |extra: Value| json!({"containers": [], "initContainers": [container(extra)]});
     check(
         &[node("n1", "4", json!({}))],
         &[
-            pod("a-init", "0", beside(json!({}))),
-            pod("b-sidecar", "0", beside(json!({"restartPolicy": "Always"}))),
+            pod("a-init", "0", with_init_container(json!({}))),
+            pod("b-sidecar", "0", with_init_container(json!({"restartPolicy": "Always"}))),
             pod("c", "0", json!({"containers": [container(json!({}))]})),
         ],
         &expect![[r#"
@@ -161,8 +164,8 @@ fn missing_nodes_are_reported() {
     );
 }
 
-/// One node per zone, with a running pod on the first.
-fn zones(resident: Value) -> Vec<NodeInfo> {
+/// Two nodes in zone `a`, one in zone `b` and one without a zone. The pod runs on the first.
+fn zoned_nodes(running_pod: Value) -> Vec<NodeInfo> {
     let zoned = |(name, zone): (&str, &str)| {
         let mut node = object(json!({
             "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, "zone": zone}},
@@ -174,51 +177,52 @@ fn zones(resident: Value) -> Vec<NodeInfo> {
         node
     };
     let nodes = [("a1", "a"), ("a2", "a"), ("b1", "b"), ("n1", "")].map(zoned);
-    let mut pods = vec![object(resident)];
+    let mut pods = vec![object(running_pod)];
     nodes.iter().map(|node| NodeInfo::from_objects(node, &std::mem::take(&mut pods))).collect()
 }
 
-fn labelled(name: &str, labels: Value, spec: Value) -> PodInfo {
+fn labeled(name: &str, labels: Value, spec: Value) -> PodInfo {
     PodInfo::from_object(&object(json!({
         "metadata": {"namespace": "default", "name": name, "uid": name, "labels": labels}, "spec": spec,
     })))
 }
 
-fn terms(kind: &str, term: Value) -> Value {
+fn required_affinity(kind: &str, term: Value) -> Value {
     json!({"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}})
 }
 
-fn term(app: &str, key: &str, more: Value) -> Value {
+fn term(app: &str, key: &str, extra: Value) -> Value {
     let mut term = json!({"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": key});
-    term.as_object_mut().expect("a map").extend(more.as_object().cloned().unwrap_or_default());
+    term.as_object_mut().expect("the value is a map").extend(extra.as_object().cloned().unwrap_or_default());
     term
 }
 
 #[test]
 fn required_pod_affinity_is_satisfied() {
-    let nodes = zones(json!({"metadata": {"namespace": "other", "name": "db", "labels": {"app": "db"}}}));
-    let near = |app: &str, key: &str, more: Value| terms("podAffinity", term(app, key, more));
+    let nodes =
+        zoned_nodes(json!({"metadata": {"namespace": "other", "name": "db", "labels": {"app": "db"}}}));
+    let near = |app: &str, key: &str, extra: Value| required_affinity("podAffinity", term(app, key, extra));
     let labels = || json!({"app": "web", "pod-template-hash": "2"});
     let pods = [
-        labelled("a-own-namespace", labels(), near("db", "zone", json!({}))),
-        labelled(
+        labeled("a-own-namespace", labels(), near("db", "zone", json!({}))),
+        labeled(
             "b-by-name",
             labels(),
             near("db", "kubernetes.io/hostname", json!({"namespaces": ["other"]})),
         ),
-        labelled(
+        labeled(
             "c-by-selector",
             labels(),
             near("db", "zone", json!({"namespaceSelector": {"matchLabels": {"team": "b"}}})),
         ),
-        labelled(
+        labeled(
             "d-other-team",
             labels(),
             near("db", "zone", json!({"namespaceSelector": {"matchLabels": {"team": "c"}}})),
         ),
-        labelled("e-the-first", json!({"app": "cache"}), near("cache", "zone", json!({}))),
-        labelled("f-with-it", labels(), near("cache", "zone", json!({}))),
-        labelled(
+        labeled("e-the-first", json!({"app": "cache"}), near("cache", "zone", json!({}))),
+        labeled("f-with-it", labels(), near("cache", "zone", json!({}))),
+        labeled(
             "g-its-version",
             labels(),
             near("cache", "zone", json!({"matchLabelKeys": ["pod-template-hash"]})),
@@ -241,14 +245,15 @@ fn required_pod_affinity_is_satisfied() {
 
 #[test]
 fn pod_anti_affinity_applies_in_both_directions() {
-    let mut resident = json!({"metadata": {"namespace": "default", "name": "db", "labels": {"app": "db"}}});
-    resident["spec"] = terms("podAntiAffinity", term("noisy", "zone", json!({})));
-    let nodes = zones(resident);
-    let apart = |app: &str, key: &str| terms("podAntiAffinity", term(app, key, json!({})));
-    let web = |name: &str| labelled(name, json!({"app": "web"}), apart("web", "kubernetes.io/hostname"));
+    let mut running_pod =
+        json!({"metadata": {"namespace": "default", "name": "db", "labels": {"app": "db"}}});
+    running_pod["spec"] = required_affinity("podAntiAffinity", term("noisy", "zone", json!({})));
+    let nodes = zoned_nodes(running_pod);
+    let apart = |app: &str, key: &str| required_affinity("podAntiAffinity", term(app, key, json!({})));
+    let web = |name: &str| labeled(name, json!({"app": "web"}), apart("web", "kubernetes.io/hostname"));
     let pods = [
-        labelled("a-noisy", json!({"app": "noisy"}), json!({"nodeSelector": {"zone": "a"}})),
-        labelled("b-not-near-it", json!({"app": "quiet"}), apart("db", "zone")),
+        labeled("a-noisy", json!({"app": "noisy"}), json!({"nodeSelector": {"zone": "a"}})),
+        labeled("b-not-near-it", json!({"app": "quiet"}), apart("db", "zone")),
         web("c-web"),
         web("d-web"),
         web("e-web"),
@@ -272,14 +277,18 @@ fn pod_anti_affinity_applies_in_both_directions() {
 
 #[test]
 fn required_topology_spread_is_satisfied() {
-    let nodes = zones(json!({"metadata": {"namespace": "default", "name": "w", "labels": {"app": "web"}}}));
-    let constraint = |more: Value| {
+    let nodes =
+        zoned_nodes(json!({"metadata": {"namespace": "default", "name": "w", "labels": {"app": "web"}}}));
+    let constraint = |extra: Value| {
         let mut constraint = json!({"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"});
-        let term = term("web", "zone", more);
-        constraint.as_object_mut().expect("a map").extend(term.as_object().cloned().unwrap_or_default());
+        let term = term("web", "zone", extra);
+        constraint
+            .as_object_mut()
+            .expect("the value is a map")
+            .extend(term.as_object().cloned().unwrap_or_default());
         json!({"topologySpreadConstraints": [constraint]})
     };
-    let web = |name: &str, more: Value| labelled(name, json!({"app": "web"}), constraint(more));
+    let web = |name: &str, extra: Value| labeled(name, json!({"app": "web"}), constraint(extra));
     let mut only_a = constraint(json!({}));
     only_a["nodeSelector"] = json!({"zone": "a"});
     let pods = [
@@ -287,7 +296,7 @@ fn required_topology_spread_is_satisfied() {
         web("b", json!({})),
         web("c", json!({})),
         web("d-three-zones", json!({"minDomains": 3})),
-        labelled("e-one-zone", json!({"app": "web"}), only_a),
+        labeled("e-one-zone", json!({"app": "web"}), only_a),
     ];
     check(
         &nodes,
@@ -313,30 +322,31 @@ fn schedule_individually(nodes: &[NodeInfo], pods: &[PodInfo]) -> String {
 
 #[test]
 fn preferences_select_among_feasible_nodes() {
-    let mut resident = json!({"metadata": {"namespace": "default", "name": "w", "labels": {"app": "web"}}});
-    let wish = |key: &str, wish: Value| {
-        let wish = json!({"weight": 10, key: wish});
-        json!({"preferredDuringSchedulingIgnoredDuringExecution": [wish]})
+    let mut running_pod =
+        json!({"metadata": {"namespace": "default", "name": "w", "labels": {"app": "web"}}});
+    let preference = |key: &str, preference: Value| {
+        let preference = json!({"weight": 10, key: preference});
+        json!({"preferredDuringSchedulingIgnoredDuringExecution": [preference]})
     };
-    let near = |app: &str| wish("podAffinityTerm", term(app, "zone", json!({})));
-    resident["spec"] = json!({"affinity": {"podAntiAffinity": near("noisy")}});
-    let nodes = zones(resident);
+    let near = |app: &str| preference("podAffinityTerm", term(app, "zone", json!({})));
+    running_pod["spec"] = json!({"affinity": {"podAntiAffinity": near("noisy")}});
+    let nodes = zoned_nodes(running_pod);
     let zone_b = json!({"matchExpressions": [{"key": "zone", "operator": "In", "values": ["b"]}]});
     let mut spread = term("web", "zone", json!({}));
     spread["maxSkew"] = 1.into();
     spread["whenUnsatisfiable"] = "ScheduleAnyway".into();
     let pods = [
-        labelled("a-indifferent", json!({}), json!({})),
-        labelled("b-node", json!({}), json!({"affinity": {"nodeAffinity": wish("preference", zone_b)}})),
-        labelled("c-away", json!({}), json!({"affinity": {"podAntiAffinity": near("web")}})),
-        labelled(
+        labeled("a-indifferent", json!({}), json!({})),
+        labeled("b-node", json!({}), json!({"affinity": {"nodeAffinity": preference("preference", zone_b)}})),
+        labeled("c-away", json!({}), json!({"affinity": {"podAntiAffinity": near("web")}})),
+        labeled(
             "d-near",
             json!({}),
             json!({"nodeSelector": {"zone": "a"}, "affinity": {"podAffinity":
-            wish("podAffinityTerm", term("web", "kubernetes.io/hostname", json!({})))}}),
+            preference("podAffinityTerm", term("web", "kubernetes.io/hostname", json!({})))}}),
         ),
-        labelled("e-unwanted", json!({"app": "noisy"}), json!({})),
-        labelled("f-even", json!({"app": "web"}), json!({"topologySpreadConstraints": [spread]})),
+        labeled("e-unwanted", json!({"app": "noisy"}), json!({})),
+        labeled("f-even", json!({"app": "web"}), json!({"topologySpreadConstraints": [spread]})),
     ];
     expect![[r#"
         a-indifferent -> a2
@@ -369,19 +379,19 @@ fn prefer_no_schedule_nodes_are_used_last() {
 proptest! {
     #[test]
     fn nodes_are_never_overcommitted(cpus in prop::collection::vec(100_i128..4000, 1..6),
-                                     asks in prop::collection::vec(1_i128..1500, 0..40)) {
+                                     requests in prop::collection::vec(1_i128..1500, 0..40)) {
         let nodes: Vec<NodeInfo> = cpus.iter().enumerate()
             .map(|(i, cpu)| node(&format!("n{i}"), &format!("{cpu}m"), json!({}))).collect();
-        let pods: Vec<PodInfo> = asks.iter().enumerate()
-            .map(|(i, ask)| pod(&format!("p{i:02}"), &format!("{ask}m"), json!({}))).collect();
+        let pods: Vec<PodInfo> = requests.iter().enumerate()
+            .map(|(i, request)| pod(&format!("p{i:02}"), &format!("{request}m"), json!({}))).collect();
         let decisions = decide(&nodes, &pods);
         prop_assert_eq!(decisions.len(), pods.len());
         prop_assert_eq!(&decisions, &decide(&nodes, &pods));
         for (node, cpu) in nodes.iter().zip(&cpus) {
-            let here: Vec<i128> = decisions.iter()
+            let bound: Vec<i128> = decisions.iter()
                 .filter(|d| d.outcome == SchedulingOutcome::Bind { node: node.name.clone() })
-                .map(|d| asks[d.uid[1..].parse::<usize>().expect("a number")]).collect();
-            prop_assert!(here.iter().sum::<i128>() <= *cpu && here.len() <= 5);
+                .map(|d| requests[d.uid[1..].parse::<usize>().expect("the uid ends in a number")]).collect();
+            prop_assert!(bound.iter().sum::<i128>() <= *cpu && bound.len() <= 5);
         }
     }
 }

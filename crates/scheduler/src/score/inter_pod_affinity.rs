@@ -24,9 +24,9 @@ pub(super) fn scores(
         labels.filter_map(|(key, value)| weights.get(&(key.as_str(), value.as_str()))).sum::<i128>()
     };
     let sums: Vec<i128> = candidates.iter().map(sum).collect();
-    let least = sums.iter().copied().min().unwrap_or_default();
-    let span = sums.iter().copied().max().unwrap_or_default() - least;
-    sums.into_iter().map(|sum| if span == 0 { 0 } else { (sum - least) * 100 / span }).collect()
+    let lowest = sums.iter().copied().min().unwrap_or_default();
+    let span = sums.iter().copied().max().unwrap_or_default() - lowest;
+    sums.into_iter().map(|sum| if span == 0 { 0 } else { (sum - lowest) * 100 / span }).collect()
 }
 
 /// The summed weights of all matching terms, by topology key and value.
@@ -42,7 +42,7 @@ fn domain_weights<'a>(
         }
     };
     for node in nodes {
-        for other in &node.residents {
+        for other in &node.pods {
             for (weight, term) in
                 pod.preferred_affinity.iter().filter(|(_, term)| term.selects(other, namespaces))
             {

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::spread_constraint::SpreadConstraint;
 use crate::{NodeInfo, PodInfo};
 
 pub(super) fn scores(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) -> Vec<i128> {
@@ -11,35 +10,38 @@ pub(super) fn scores(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) ->
         return vec![0; candidates.len()];
     }
     let loads: Vec<Option<i128>> = loads(pod, nodes, candidates);
-    let most = loads.iter().flatten().copied().max().unwrap_or_default();
-    let least = loads.iter().flatten().copied().min().unwrap_or_default();
-    let score = |load: i128| if most == 0 { 100 } else { 100 * (most + least - load) / most };
+    let highest = loads.iter().flatten().copied().max().unwrap_or_default();
+    let lowest = loads.iter().flatten().copied().min().unwrap_or_default();
+    let score = |load: i128| if highest == 0 { 100 } else { 100 * (highest + lowest - load) / highest };
     loads.into_iter().map(|load| load.map_or(0, score)).collect()
 }
 
 /// The weighted number of matching pods in each candidate's domains, in thousandths. `None` if the
 /// node lacks a topology label.
 fn loads(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) -> Vec<Option<i128>> {
-    let complete =
-        |node: &NodeInfo| pod.preferred_spread.iter().all(|it| node.labels.contains_key(&it.topology_key));
+    let has_topology_labels = |node: &NodeInfo| {
+        pod.preferred_spread.iter().all(|constraint| node.labels.contains_key(&constraint.topology_key))
+    };
     let mut loads: Vec<Option<i128>> =
-        candidates.iter().map(|index| complete(&nodes[*index]).then_some(0)).collect();
+        candidates.iter().map(|index| has_topology_labels(&nodes[*index]).then_some(0)).collect();
     for constraint in &pod.preferred_spread {
         let key = &constraint.topology_key;
         let mut domains: BTreeMap<&str, i64> = BTreeMap::new();
         for (index, _) in candidates.iter().zip(&loads).filter(|(_, load)| load.is_some()) {
             domains.entry(nodes[*index].labels[key].as_str()).or_default();
         }
-        for node in nodes.iter().filter(|node| complete(node) && counts(constraint, pod, node)) {
-            if let Some(like) = domains.get_mut(node.labels[key].as_str()) {
-                *like += constraint.count_matching_pods(pod, node);
+        for node in
+            nodes.iter().filter(|node| has_topology_labels(node) && constraint.includes_node(pod, node))
+        {
+            if let Some(matching_pods) = domains.get_mut(node.labels[key].as_str()) {
+                *matching_pods += constraint.count_matching_pods(pod, node);
             }
         }
         let weight = domain_weight(domains.len());
         for (index, load) in candidates.iter().zip(&mut loads) {
             if let Some(load) = load {
-                let like = domains[nodes[*index].labels[key].as_str()];
-                *load += i128::from(like) * weight + i128::from(constraint.max_skew - 1) * 1000;
+                let matching_pods = domains[nodes[*index].labels[key].as_str()];
+                *load += i128::from(matching_pods) * weight + i128::from(constraint.max_skew - 1) * 1000;
             }
         }
     }
@@ -52,11 +54,6 @@ fn domain_weight(domains: usize) -> i128 {
     let domains = i128::try_from(domains).unwrap_or(i128::MAX);
     // The integral of 1/x by the midpoint rule.
     (1..domains.saturating_add(2)).map(|step| 2000 / (2 * step + 1)).sum()
-}
-
-fn counts(constraint: &SpreadConstraint, pod: &PodInfo, node: &NodeInfo) -> bool {
-    let allowed = !constraint.honors_affinity || pod.affinity.matches(&node.name, &node.labels);
-    allowed && (!constraint.honors_taints || crate::filter::is_tolerated(pod, node))
 }
 
 #[cfg(test)]
