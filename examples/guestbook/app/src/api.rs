@@ -1,5 +1,4 @@
-//! The shop's API, which the same program is when it is called with `api`: a list of
-//! products, and an echo of how a request arrived.
+//! The webshop's API, served by `guestbook api`: a product list, and an echo of the request headers.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +9,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use serde::Serialize;
 
-/// Something that the shop sells.
+/// A product in the shop's catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 struct Product {
     id: &'static str,
@@ -24,7 +23,7 @@ const PRODUCTS: [Product; 3] = [
     Product { id: "tar", name: "Stockholm tar, 5 l", price_cents: 2_350 },
 ];
 
-/// Its routes.
+/// The routes of the API.
 pub(crate) fn router() -> Router {
     Router::new()
         .route("/api", get(async || Json(PRODUCTS)))
@@ -41,7 +40,7 @@ async fn product(Path(id): Path<String>) -> Response {
     }
 }
 
-/// The header fields of the request, as they arrived.
+/// Echoes the request headers.
 async fn headers(headers: HeaderMap) -> Json<BTreeMap<String, String>> {
     let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
     Json(headers.iter().map(|(name, value)| (name.to_string(), text(value.as_bytes()))).collect())

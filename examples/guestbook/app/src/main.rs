@@ -1,14 +1,14 @@
-//! The guestbook: a page, and entries that live in redis. Everything it needs to know
-//! comes from its environment, as a pod's does:
+//! The guestbook: a web page whose entries are stored in Redis. It is configured by environment
+//! variables:
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | `LISTEN` | where to listen, `0.0.0.0:8080` |
+//! | `LISTEN` | the listen address, by default `0.0.0.0:8080` |
 //! | `GREETING` | the page's heading |
-//! | `REDIS_HOST`, `REDIS_PORT` | redis; else `REDIS_SERVICE_HOST` and `REDIS_SERVICE_PORT` |
-//! | `REDIS_PASSWORD` | its password |
+//! | `REDIS_HOST`, `REDIS_PORT` | the Redis server, by default `REDIS_SERVICE_HOST` and `REDIS_SERVICE_PORT` |
+//! | `REDIS_PASSWORD` | the Redis password |
 //!
-//! Called as `guestbook api` it is the webshop's API instead.
+//! `guestbook api` serves the webshop's API instead.
 
 mod api;
 mod redis;
@@ -25,18 +25,17 @@ use axum::{Form, Json, Router};
 use serde::Deserialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::redis::Redis;
+use crate::redis::RedisClient;
 
-/// The list in redis that holds the entries.
-const KEY: &str = "guestbook";
-/// Entries that are shown and kept.
-const MOST_ENTRIES: usize = 1000;
-/// Characters an entry may have.
-const LONGEST_ENTRY: usize = 500;
+/// The key of the Redis list that holds the entries.
+const ENTRIES_KEY: &str = "guestbook";
+/// The number of entries that are kept and shown.
+const MAX_ENTRIES: usize = 1000;
+const MAX_ENTRY_CHARS: usize = 500;
 
 struct Guestbook {
     greeting: String,
-    redis: Redis,
+    redis: RedisClient,
 }
 
 #[derive(Deserialize)]
@@ -46,10 +45,11 @@ struct NewEntry {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
-    let app = if env::args().nth(1).as_deref() == Some("api") { api::router() } else { guestbook() };
-    let address = variable(&["LISTEN"]).unwrap_or_else(|| "0.0.0.0:8080".to_owned());
-    let listener =
-        tokio::net::TcpListener::bind(&address).await.with_context(|| format!("listen on {address}"))?;
+    let app = if env::args().nth(1).as_deref() == Some("api") { api::router() } else { guestbook_router() };
+    let address = first_env_var(&["LISTEN"]).unwrap_or_else(|| "0.0.0.0:8080".to_owned());
+    let listener = tokio::net::TcpListener::bind(&address)
+        .await
+        .with_context(|| format!("cannot listen on {address}"))?;
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async move {
         terminate.recv().await;
@@ -58,93 +58,94 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-fn guestbook() -> Router {
+fn guestbook_router() -> Router {
     let guestbook = Arc::new(Guestbook {
-        greeting: variable(&["GREETING"]).unwrap_or_else(|| "Welcome to the guestbook".to_owned()),
-        redis: Redis::new(redis_address(), variable(&["REDIS_PASSWORD"])),
+        greeting: first_env_var(&["GREETING"]).unwrap_or_else(|| "Welcome to the guestbook".to_owned()),
+        redis: RedisClient::new(redis_address(), first_env_var(&["REDIS_PASSWORD"])),
     });
     Router::new()
-        .route("/", get(page))
-        .route("/entries", get(list).post(add))
+        .route("/", get(show_page))
+        .route("/entries", get(list_entries).post(add_entry))
         .route("/healthz", get(healthz))
         .with_state(guestbook)
 }
 
-#[allow(clippy::disallowed_methods, reason = "a pod's configuration is its environment")]
-fn variable(names: &[&str]) -> Option<String> {
+#[allow(clippy::disallowed_methods, reason = "the pod is configured by environment variables")]
+fn first_env_var(names: &[&str]) -> Option<String> {
     names.iter().find_map(|name| env::var(name).ok()).filter(|value| !value.is_empty())
 }
 
 fn redis_address() -> String {
-    let host = variable(&["REDIS_HOST", "REDIS_SERVICE_HOST"]).unwrap_or_else(|| "redis".to_owned());
-    format!("{host}:{}", redis_port(variable(&["REDIS_PORT"]), variable(&["REDIS_SERVICE_PORT"])))
+    let host = first_env_var(&["REDIS_HOST", "REDIS_SERVICE_HOST"]).unwrap_or_else(|| "redis".to_owned());
+    format!("{host}:{}", redis_port(first_env_var(&["REDIS_PORT"]), first_env_var(&["REDIS_SERVICE_PORT"])))
 }
 
-/// Kubernetes sets `REDIS_PORT` too, for the Service: `tcp://10.43.0.9:6379`, which is no port.
-fn redis_port(own: Option<String>, of_service: Option<String>) -> u16 {
+/// Ignores a `REDIS_PORT` that is not a number: Kubernetes sets that variable to the URL of the
+/// Service, such as `tcp://10.43.0.9:6379`.
+fn redis_port(configured: Option<String>, from_service: Option<String>) -> u16 {
     let number = |text: Option<String>| text.and_then(|text| text.parse().ok());
-    number(own).or_else(|| number(of_service)).unwrap_or(6379)
+    number(configured).or_else(|| number(from_service)).unwrap_or(6379)
 }
 
-async fn page(State(book): State<Arc<Guestbook>>) -> Response {
-    match book.redis.range(KEY, MOST_ENTRIES).await {
-        Ok(entries) => Html(render(&book.greeting, &entries)).into_response(),
-        Err(error) => unavailable(&error),
+async fn show_page(State(book): State<Arc<Guestbook>>) -> Response {
+    match book.redis.range(ENTRIES_KEY, MAX_ENTRIES).await {
+        Ok(entries) => Html(render_page(&book.greeting, &entries)).into_response(),
+        Err(error) => redis_unavailable(&error),
     }
 }
 
-async fn list(State(book): State<Arc<Guestbook>>) -> Response {
-    match book.redis.range(KEY, MOST_ENTRIES).await {
+async fn list_entries(State(book): State<Arc<Guestbook>>) -> Response {
+    match book.redis.range(ENTRIES_KEY, MAX_ENTRIES).await {
         Ok(entries) => Json(entries).into_response(),
-        Err(error) => unavailable(&error),
+        Err(error) => redis_unavailable(&error),
     }
 }
 
-async fn add(State(book): State<Arc<Guestbook>>, Form(new): Form<NewEntry>) -> Response {
+async fn add_entry(State(book): State<Arc<Guestbook>>, Form(new): Form<NewEntry>) -> Response {
     let entry = new.entry.trim();
-    if entry.is_empty() || entry.chars().count() > LONGEST_ENTRY {
-        let why = format!("entry: 1 to {LONGEST_ENTRY} characters, please\n");
-        return (StatusCode::BAD_REQUEST, why).into_response();
+    if entry.is_empty() || entry.chars().count() > MAX_ENTRY_CHARS {
+        let message = format!("entry: 1 to {MAX_ENTRY_CHARS} characters, please\n");
+        return (StatusCode::BAD_REQUEST, message).into_response();
     }
-    match book.redis.push(KEY, entry, MOST_ENTRIES).await {
+    match book.redis.push(ENTRIES_KEY, entry, MAX_ENTRIES).await {
         Ok(()) => Redirect::to("/").into_response(),
-        Err(error) => unavailable(&error),
+        Err(error) => redis_unavailable(&error),
     }
 }
 
-/// Ready is who can show entries: without redis another replica would not do better,
-/// but a Service without endpoints says more than a page full of errors.
+/// The pod is ready only while Redis responds. That affects all replicas alike, but a Service without
+/// endpoints is easier to diagnose than error pages.
 async fn healthz(State(book): State<Arc<Guestbook>>) -> Response {
     match book.redis.ping().await {
         Ok(()) => "ok\n".into_response(),
-        Err(error) => unavailable(&error),
+        Err(error) => redis_unavailable(&error),
     }
 }
 
-fn unavailable(error: &anyhow::Error) -> Response {
+fn redis_unavailable(error: &anyhow::Error) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, format!("redis is away: {error:#}\n")).into_response()
 }
 
-fn render(greeting: &str, entries: &[String]) -> String {
-    let items: String = entries.iter().map(|entry| format!("<li>{}</li>\n", escape(entry))).collect();
+fn render_page(greeting: &str, entries: &[String]) -> String {
+    let items: String = entries.iter().map(|entry| format!("<li>{}</li>\n", escape_html(entry))).collect();
     format!(
         "<!doctype html><meta charset=utf-8><title>Guestbook</title>\n<h1>{}</h1>\n\
-         <form method=post action=/entries><input name=entry maxlength={LONGEST_ENTRY} autofocus>\
+         <form method=post action=/entries><input name=entry maxlength={MAX_ENTRY_CHARS} autofocus>\
          <button>Sign</button></form>\n<ul>\n{items}</ul>\n",
-        escape(greeting)
+        escape_html(greeting)
     )
 }
 
-fn escape(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{redis_port, render};
+    use super::{redis_port, render_page};
 
     #[test]
-    fn the_port_is_ours_or_the_services() {
+    fn redis_port_falls_back_to_the_service_port() {
         let text = |text: &str| Some(text.to_owned());
         assert_eq!(redis_port(text("7000"), text("6380")), 7000);
         assert_eq!(redis_port(text("tcp://10.43.0.9:6380"), text("6380")), 6380);
@@ -152,8 +153,8 @@ mod tests {
     }
 
     #[test]
-    fn a_page_shows_entries_and_no_markup_of_theirs() {
-        let page = render("Hello & welcome", &["<script>".to_owned()]);
+    fn page_escapes_greeting_and_entries() {
+        let page = render_page("Hello & welcome", &["<script>".to_owned()]);
         assert!(page.contains("<h1>Hello &amp; welcome</h1>"), "{page}");
         assert!(page.contains("<li>&lt;script&gt;</li>"), "{page}");
     }

@@ -1,4 +1,4 @@
-//! As much of redis as a guestbook needs: one connection, made again when it breaks.
+//! A minimal Redis client. It keeps one connection and reconnects when that breaks.
 
 use std::time::Duration;
 
@@ -8,18 +8,18 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-/// How long a connect or an answer may take.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// The longest answer that is read, in bytes.
-const LONGEST_REPLY: usize = 8 << 20;
+/// The time limit of a command, including the time to connect.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum length of a string in a reply.
+const MAX_STRING_BYTES: usize = 8 << 20;
 
-pub(crate) struct Redis {
+pub(crate) struct RedisClient {
     address: String,
     password: Option<String>,
     connection: Mutex<Option<BufReader<TcpStream>>>,
 }
 
-/// A reply of the protocol (RESP2), as far as our commands draw it.
+/// The RESP2 reply types that this client's commands return.
 #[derive(Debug, PartialEq)]
 enum Reply {
     Text(String),
@@ -27,7 +27,7 @@ enum Reply {
     List(Vec<String>),
 }
 
-impl Redis {
+impl RedisClient {
     pub(crate) fn new(address: String, password: Option<String>) -> Self {
         Self { address, password, connection: Mutex::new(None) }
     }
@@ -36,15 +36,15 @@ impl Redis {
         self.call(&["PING"]).await.map(drop)
     }
 
-    /// Adds an entry in front, and forgets those behind the `most`th.
-    pub(crate) async fn push(&self, key: &str, entry: &str, most: usize) -> Result<()> {
+    /// Prepends an entry and trims the list to `limit` entries.
+    pub(crate) async fn push(&self, key: &str, entry: &str, limit: usize) -> Result<()> {
         self.call(&["LPUSH", key, entry]).await?;
-        self.call(&["LTRIM", key, "0", &(most - 1).to_string()]).await.map(drop)
+        self.call(&["LTRIM", key, "0", &(limit - 1).to_string()]).await.map(drop)
     }
 
     /// The newest entries, newest first.
-    pub(crate) async fn range(&self, key: &str, most: usize) -> Result<Vec<String>> {
-        match self.call(&["LRANGE", key, "0", &(most - 1).to_string()]).await? {
+    pub(crate) async fn range(&self, key: &str, limit: usize) -> Result<Vec<String>> {
+        match self.call(&["LRANGE", key, "0", &(limit - 1).to_string()]).await? {
             Reply::List(entries) => Ok(entries),
             other => bail!("expected a list, got {other:?}"),
         }
@@ -52,30 +52,30 @@ impl Redis {
 
     async fn call(&self, command: &[&str]) -> Result<Reply> {
         let mut slot = self.connection.lock().await;
-        // It is put back only with its answer read: where that fails, or the visitor who asked goes
-        // away, what is under way on it belongs to nobody, and is no answer to the next one.
+        // The connection is put back only after the reply is read. Otherwise the next command could
+        // read the reply to a failed or canceled one.
         let mut connection = slot.take();
-        let outcome = timeout(PATIENCE, self.exchange(&mut connection, command)).await;
-        let outcome = outcome.unwrap_or_else(|_| Err(anyhow!("no answer from {}", self.address)));
-        if outcome.is_ok() {
+        let result = timeout(COMMAND_TIMEOUT, self.exchange(&mut connection, command)).await;
+        let result = result.unwrap_or_else(|_| Err(anyhow!("no answer from {}", self.address)));
+        if result.is_ok() {
             *slot = connection;
         }
-        outcome
+        result
     }
 
     async fn exchange(&self, slot: &mut Option<BufReader<TcpStream>>, command: &[&str]) -> Result<Reply> {
-        let kept = slot.is_some();
+        let reused = slot.is_some();
         if slot.is_none() {
             *slot = Some(self.connect().await?);
         }
         let connection = slot.as_mut().expect("connected above");
-        match ask(connection, command).await {
-            // A kept connection may have died since; PUSH on a dead one reached nobody.
-            Err(_) if kept => {
+        match send_command(connection, command).await {
+            // The server may have closed an idle connection, so retry once on a new one.
+            Err(_) if reused => {
                 let fresh = slot.insert(self.connect().await?);
-                ask(fresh, command).await
+                send_command(fresh, command).await
             }
-            outcome => outcome,
+            result => result,
         }
     }
 
@@ -85,30 +85,32 @@ impl Redis {
         stream.set_nodelay(true)?;
         let mut connection = BufReader::new(stream);
         if let Some(password) = &self.password {
-            ask(&mut connection, &["AUTH", password]).await.context("AUTH")?;
+            send_command(&mut connection, &["AUTH", password]).await.context("AUTH")?;
         }
         Ok(connection)
     }
 }
 
-async fn ask(connection: &mut BufReader<TcpStream>, command: &[&str]) -> Result<Reply> {
+async fn send_command(connection: &mut BufReader<TcpStream>, command: &[&str]) -> Result<Reply> {
     let mut request = format!("*{}\r\n", command.len());
     for word in command {
         request.push_str(&format!("${}\r\n{word}\r\n", word.len()));
     }
     connection.write_all(request.as_bytes()).await?;
-    let first = line(connection).await?;
+    let first = read_line(connection).await?;
     let (kind, rest) = first.split_at_checked(1).context("an empty reply")?;
     match kind {
         "+" => Ok(Reply::Text(rest.to_owned())),
         "-" => bail!("redis says: {rest}"),
         ":" => Ok(Reply::Number(rest.parse()?)),
-        "$" => bulk(connection, rest).await.map(Reply::Text),
+        "$" => read_bulk_string(connection, rest).await.map(Reply::Text),
         "*" => {
             let mut list = Vec::new();
             for _ in 0..rest.parse::<u32>()? {
-                let head = line(connection).await?;
-                list.push(bulk(connection, head.strip_prefix('$').context("expected text")?).await?);
+                let header = read_line(connection).await?;
+                list.push(
+                    read_bulk_string(connection, header.strip_prefix('$').context("expected text")?).await?,
+                );
             }
             Ok(Reply::List(list))
         }
@@ -116,7 +118,7 @@ async fn ask(connection: &mut BufReader<TcpStream>, command: &[&str]) -> Result<
     }
 }
 
-async fn line(connection: &mut BufReader<TcpStream>) -> Result<String> {
+async fn read_line(connection: &mut BufReader<TcpStream>) -> Result<String> {
     let mut line = String::new();
     connection.read_line(&mut line).await?;
     ensure!(line.ends_with("\r\n"), "redis hung up");
@@ -124,9 +126,9 @@ async fn line(connection: &mut BufReader<TcpStream>) -> Result<String> {
     Ok(line)
 }
 
-async fn bulk(connection: &mut BufReader<TcpStream>, length: &str) -> Result<String> {
+async fn read_bulk_string(connection: &mut BufReader<TcpStream>, length: &str) -> Result<String> {
     let length: usize = length.parse()?;
-    ensure!(length <= LONGEST_REPLY, "a reply of {length} bytes");
+    ensure!(length <= MAX_STRING_BYTES, "a reply of {length} bytes");
     let mut text = vec![0; length + 2];
     connection.read_exact(&mut text).await?;
     text.truncate(length);
@@ -139,22 +141,24 @@ mod tests {
 
     use super::*;
 
-    /// Answers each command by the next of `replies`; every connection ends after `per_connection`.
+    /// Starts a server that answers each command with the next of `replies`, and closes each connection
+    /// after `per_connection` replies. Returns its address.
     async fn serve(per_connection: usize, replies: &'static [&'static str]) -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let address = listener.local_addr().expect("bound").to_string();
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let address = listener.local_addr().expect("the listener is bound").to_string();
         tokio::spawn(async move {
             for replies in replies.chunks(per_connection) {
-                let (stream, _) = listener.accept().await.expect("a connection");
+                let (stream, _) = listener.accept().await.expect("the client connects");
                 let mut stream = BufReader::new(stream);
                 for reply in replies {
-                    let words: usize =
-                        line(&mut stream).await.expect("a command")[1..].parse().expect("a number");
+                    let words: usize = read_line(&mut stream).await.expect("a command arrives")[1..]
+                        .parse()
+                        .expect("the word count is a number");
                     for _ in 0..words {
-                        line(&mut stream).await.expect("a length");
-                        line(&mut stream).await.expect("a word");
+                        read_line(&mut stream).await.expect("a length follows");
+                        read_line(&mut stream).await.expect("a word follows");
                     }
-                    stream.write_all(reply.as_bytes()).await.expect("sent");
+                    stream.write_all(reply.as_bytes()).await.expect("the reply is sent");
                 }
             }
         });
@@ -162,44 +166,43 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_logs_in_and_makes_a_broken_connection_again() {
+    async fn client_authenticates_again_after_reconnecting() {
         let address = serve(2, &["+OK\r\n", "+PONG\r\n", "+OK\r\n", "*2\r\n$1\r\na\r\n$2\r\nbc\r\n"]).await;
-        let redis = Redis::new(address, Some("secret".to_owned()));
-        redis.ping().await.expect("answered");
-        assert_eq!(redis.range("k", 10).await.expect("over a new connection"), ["a", "bc"]);
+        let redis = RedisClient::new(address, Some("secret".to_owned()));
+        redis.ping().await.expect("PING succeeds");
+        assert_eq!(redis.range("k", 10).await.expect("the client reconnects"), ["a", "bc"]);
     }
 
     #[tokio::test]
-    async fn what_redis_refuses_is_told() {
+    async fn error_reply_is_reported() {
         let address = serve(1, &["-WRONGPASS no\r\n"]).await;
-        let redis = Redis::new(address, Some("wrong".to_owned()));
-        let error = redis.ping().await.expect_err("refused");
+        let redis = RedisClient::new(address, Some("wrong".to_owned()));
+        let error = redis.ping().await.expect_err("the password is wrong");
         assert_eq!(format!("{error:#}"), "AUTH: redis says: WRONGPASS no");
     }
 
-    /// The answer to somebody who went away is nobody else's.
     #[tokio::test]
-    async fn who_goes_away_leaves_no_answer_behind() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let redis = Redis::new(listener.local_addr().expect("bound").to_string(), None);
-        let (gone, go_on) = tokio::sync::oneshot::channel();
+    async fn reply_to_a_canceled_command_is_discarded() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let redis = RedisClient::new(listener.local_addr().expect("the listener is bound").to_string(), None);
+        let (received_tx, received_rx) = tokio::sync::oneshot::channel();
         let server = tokio::spawn(async move {
-            let accept = async || listener.accept().await.expect("a connection").0;
+            let accept = async || listener.accept().await.expect("the client connects").0;
             let mut first = accept().await;
             let mut command = [0; 14];
-            first.read_exact(&mut command).await.expect("PING");
-            gone.send(()).expect("it is waited for");
-            first.write_all(b"+PONG\r\n").await.expect("sent");
+            first.read_exact(&mut command).await.expect("PING arrives");
+            received_tx.send(()).expect("the test is waiting");
+            first.write_all(b"+PONG\r\n").await.expect("the reply is sent");
             let mut second = accept().await;
-            second.write_all(b"*0\r\n").await.expect("sent");
+            second.write_all(b"*0\r\n").await.expect("the reply is sent");
             (first, second)
         });
         tokio::select! {
             biased;
-            asked = go_on => asked.expect("it was asked"),
-            _ = redis.ping() => panic!("it was not to wait for the answer"),
+            received = received_rx => received.expect("the server received PING"),
+            _ = redis.ping() => panic!("PING completed before it was canceled"),
         }
-        assert_eq!(redis.range("entries", 9).await.expect("its own answer"), Vec::<String>::new());
-        server.await.expect("both were served");
+        assert_eq!(redis.range("entries", 9).await.expect("LRANGE gets its own reply"), Vec::<String>::new());
+        server.await.expect("the server accepted both connections");
     }
 }
