@@ -1,6 +1,7 @@
-//! Queries a second on one core, what one costs and what 10,000 names take in memory: the
-//! name server on Services of a real master, and Debian's knot and CoreDNS (plugin `file`)
-//! on a zone file of the same names, in turns. The client, dnsperf, has the other core.
+//! DNS throughput, CPU time and memory with 10,000 names on one core.
+//!
+//! `xebec dns` serves the Services of a real master. Knot and CoreDNS (plugin `file`) serve the same
+//! names from a zone file. They take turns, and dnsperf runs on the other core.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -14,110 +15,116 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use xebec_client::{Client, ListParams};
 
-use crate::Options;
-use crate::masters::Masters;
+use crate::BenchOptions;
+use crate::masters::MasterGroup;
 use crate::objects::create_many;
-use crate::process::Process;
-use crate::report::{Report, verdict};
-use crate::stats::median;
+use crate::process::ChildProcess;
+use crate::report::{Report, goal_status};
+use crate::stats::median_by;
 
 const NAMES: usize = 10_000;
-const PATIENCE: Duration = Duration::from_secs(60);
-const OURS: &str = "127.0.0.1:5300";
-const KNOT: &str = "127.0.0.2:5300";
-const COREDNS: &str = "127.0.0.3:5300";
-/// What `go install` takes.
-const COREDNS_PROGRAM: &str = "github.com/coredns/coredns@v1.11.3";
+const TIMEOUT: Duration = Duration::from_secs(60);
+const XEBEC_ADDRESS: &str = "127.0.0.1:5300";
+const KNOT_ADDRESS: &str = "127.0.0.2:5300";
+const COREDNS_ADDRESS: &str = "127.0.0.3:5300";
+/// The argument of `go install`.
+const COREDNS_MODULE: &str = "github.com/coredns/coredns@v1.11.3";
 const ZONE: &str = "default.svc.cluster.local";
-const HEALTH: &str = "127.0.0.1:5380";
+const HEALTH_ADDRESS: &str = "127.0.0.1:5380";
 const SERVER_CORE: &str = "0";
 const CLIENT_CORE: &str = "1";
 const CPU_GOAL_US: f64 = 8.0;
 const RSS_GOAL_MIB: f64 = 20.0;
 
-/// One run's figures.
-struct Run {
+/// The result of one run.
+struct QueryStats {
     per_second: f64,
     cpu_us: f64,
 }
 
-/// Who is measured.
-struct Server {
-    who: &'static str,
+/// A server under test, with its results so far.
+struct DnsServer {
+    name: &'static str,
     address: &'static str,
-    process: Process,
-    runs: Vec<Run>,
+    process: ChildProcess,
+    runs: Vec<QueryStats>,
 }
 
-impl Server {
-    fn new(who: &'static str, address: &'static str, process: Process) -> Self {
-        Self { who, address, process, runs: Vec::new() }
+impl DnsServer {
+    fn new(name: &'static str, address: &'static str, process: ChildProcess) -> Self {
+        Self { name, address, process, runs: Vec::new() }
     }
 
-    fn median(&self, figure: impl Fn(&Run) -> f64) -> f64 {
-        median(&mut self.runs.iter().map(figure).collect::<Vec<f64>>())
+    fn median(&self, metric: impl Fn(&QueryStats) -> f64) -> f64 {
+        median_by(&self.runs, metric)
     }
 }
 
-/// Measures them and adds the table.
-///
-/// # Errors
-/// Without dnsperf, knot and Go, or when something does not come up.
-pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
-    let folder = TempDir::with_prefix("xebec-bench-dns-")?;
-    let masters = Masters::boot(&options.xebec, 1).await?;
+/// Runs the benchmark and adds its table to the report. Needs dnsperf, dig, Knot and Go.
+pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
+    let dir = TempDir::with_prefix("xebec-bench-dns-")?;
+    let masters = MasterGroup::boot(&options.xebec, 1).await?;
     let client = masters.client(0)?;
     create_many(&client, NAMES, service).await?;
     let addresses = addresses(&client).await?;
-    let queries = folder.path().join("queries");
-    fs::write(&queries, (0..NAMES).map(|n| format!("{} A\n", name(n))).collect::<String>())?;
-    fs::write(folder.path().join("zone"), zone(&addresses))?;
+    let queries = dir.path().join("queries");
+    fs::write(&queries, (0..NAMES).map(|n| format!("{} A\n", dns_name(n))).collect::<String>())?;
+    fs::write(dir.path().join("zone"), zone(&addresses))?;
     let mut servers = [
-        Server::new("xebec dns", OURS, start_ours(options, &masters, folder.path())?),
-        Server::new("knot", KNOT, start_knot(folder.path())?),
-        Server::new("CoreDNS, file", COREDNS, start_coredns(folder.path())?),
+        DnsServer::new("xebec dns", XEBEC_ADDRESS, start_xebec(options, &masters, dir.path())?),
+        DnsServer::new("knot", KNOT_ADDRESS, start_knot(dir.path())?),
+        DnsServer::new("CoreDNS, file", COREDNS_ADDRESS, start_coredns(dir.path())?),
     ];
     for server in &servers {
-        wait_until_it_answers(server.address, &addresses[NAMES - 1])
+        wait_for_last_name(server.address, &addresses[NAMES - 1])
             .await
-            .with_context(|| log_of(folder.path(), server.address))?;
-        // Once over all names, so that everything is touched.
-        ask(server, &queries, Duration::from_secs(1))?;
+            .with_context(|| read_log(dir.path(), server.address))?;
+        // Warm up the server by querying all names.
+        run_dnsperf(server, &queries, Duration::from_secs(1))?;
     }
     for _ in 0..options.rounds {
         for server in &mut servers {
-            let run = ask(server, &queries, Duration::from_secs(options.seconds))?;
+            let run = run_dnsperf(server, &queries, Duration::from_secs(options.seconds))?;
             server.runs.push(run);
         }
     }
-    report.begin(
+    report.start_table(
         "Names of 10,000 Services, one core",
-        &["who", "queries/s", "CPU µs a query", "goal", "RSS MiB", "of it its own", "goal", "× knot's rate"],
+        &[
+            "server",
+            "queries/s",
+            "CPU µs per query",
+            "goal",
+            "RSS MiB",
+            "private MiB",
+            "goal",
+            "× knot's rate",
+        ],
     );
-    let knot = servers[1].median(|run| run.per_second);
+    let knot_rate = servers[1].median(|run| run.per_second);
     for server in &servers {
-        row(report, server, knot)?;
+        add_row(report, server, knot_rate)?;
     }
     Ok(())
 }
 
-fn row(report: &mut Report, server: &Server, knot: f64) -> Result<()> {
+fn add_row(report: &mut Report, server: &DnsServer, knot_rate: f64) -> Result<()> {
     let (rate, cpu) = (server.median(|run| run.per_second), server.median(|run| run.cpu_us));
     let rss = server.process.rss_mib()?;
-    report.row([
-        server.who.to_owned(),
+    report.add_row([
+        server.name.to_owned(),
         format!("{rate:.0}"),
         format!("{cpu:.1}"),
-        verdict(cpu, CPU_GOAL_US),
+        goal_status(cpu, CPU_GOAL_US),
         format!("{rss:.1}"),
         format!("{:.1}", server.process.anonymous_mib()?),
-        verdict(rss, RSS_GOAL_MIB),
-        format!("{:.2}", rate / knot),
+        goal_status(rss, RSS_GOAL_MIB),
+        format!("{:.2}", rate / knot_rate),
     ]);
     Ok(())
 }
 
-fn name(number: usize) -> String {
+fn dns_name(number: usize) -> String {
     format!("s{number}.{ZONE}")
 }
 
@@ -127,21 +134,23 @@ fn service(number: usize) -> Value {
         "spec": {"ports": [{"name": "http", "port": 80}]}})
 }
 
-/// Of every Service, by its number.
+/// The ClusterIP of each Service, indexed by its number.
 async fn addresses(client: &Client) -> Result<Vec<String>> {
     let services = client.list(("", "services"), "default", &ListParams::default()).await?;
     let found: BTreeMap<&str, &str> =
         services.items.iter().map(|service| (service.name(), service.text(&["spec", "clusterIP"]))).collect();
-    let of = |number| found.get(&*format!("s{number}")).map(|address| (*address).to_owned());
-    (0..NAMES).map(|number| of(number).with_context(|| format!("s{number} is not there"))).collect()
+    let cluster_ip = |number| found.get(&*format!("s{number}")).map(|address| (*address).to_owned());
+    (0..NAMES)
+        .map(|number| cluster_ip(number).with_context(|| format!("Service s{number} does not exist")))
+        .collect()
 }
 
-fn start_ours(options: &Options, masters: &Masters, folder: &Path) -> Result<Process> {
-    let kubeconfig = masters.path(0, "log").with_file_name("admin.kubeconfig");
+fn start_xebec(options: &BenchOptions, masters: &MasterGroup, dir: &Path) -> Result<ChildProcess> {
+    let kubeconfig = masters.kubeconfig_path();
     let mut command = Command::new("taskset");
     command.args(["-c", SERVER_CORE]).arg(&options.xebec).arg("dns").env("KUBECONFIG", kubeconfig);
-    command.env("XEBEC_DNS_LISTEN", OURS).env("XEBEC_DNS_HEALTH", HEALTH);
-    Process::start(&mut command, &log(folder, OURS))
+    command.env("XEBEC_DNS_LISTEN", XEBEC_ADDRESS).env("XEBEC_DNS_HEALTH", HEALTH_ADDRESS);
+    ChildProcess::start(&mut command, &log_path(dir, XEBEC_ADDRESS))
 }
 
 fn zone(addresses: &[String]) -> String {
@@ -149,65 +158,69 @@ fn zone(addresses: &[String]) -> String {
         "$ORIGIN {ZONE}.\n$TTL 5\n@ SOA ns hostmaster 1 7200 1800 86400 5\n@ NS ns\nns A 127.0.0.2\n"
     );
     for (number, address) in addresses.iter().enumerate() {
-        writeln!(zone, "s{number} A {address}").expect("a String");
+        writeln!(zone, "s{number} A {address}").expect("writing to a String cannot fail");
     }
     zone
 }
 
-/// One worker, and the zone as a file.
-fn start_knot(folder: &Path) -> Result<Process> {
-    let dir = folder.display();
+/// Starts Knot with one worker.
+fn start_knot(dir: &Path) -> Result<ChildProcess> {
+    let path = dir.display();
     let config = format!(
-        "server:\n  listen: {}\n  rundir: {dir}\n  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1\n\
-         database:\n  storage: {dir}\n\
-         zone:\n  - domain: {ZONE}\n    file: {dir}/zone\n",
-        KNOT.replace(':', "@"),
+        "server:\n  listen: {}\n  rundir: {path}\n  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1\n\
+         database:\n  storage: {path}\n\
+         zone:\n  - domain: {ZONE}\n    file: {path}/zone\n",
+        KNOT_ADDRESS.replace(':', "@"),
     );
-    fs::write(folder.join("knot.conf"), config)?;
+    fs::write(dir.join("knot.conf"), config)?;
     let mut command = Command::new("taskset");
-    command.args(["-c", SERVER_CORE, "/usr/sbin/knotd", "-c"]).arg(folder.join("knot.conf"));
-    Process::start(&mut command, &log(folder, KNOT)).context("knotd (package knot)")
+    command.args(["-c", SERVER_CORE, "/usr/sbin/knotd", "-c"]).arg(dir.join("knot.conf"));
+    ChildProcess::start(&mut command, &log_path(dir, KNOT_ADDRESS))
+        .context("cannot run knotd: install the package knot")
 }
 
-/// One processor, and the zone as a file.
-fn start_coredns(folder: &Path) -> Result<Process> {
-    let (host, port) = COREDNS.split_once(':').context("a port")?;
+/// Starts CoreDNS with one thread.
+fn start_coredns(dir: &Path) -> Result<ChildProcess> {
+    let (host, port) = COREDNS_ADDRESS.split_once(':').context("the address has no port")?;
     let corefile =
-        format!("{ZONE}:{port} {{\n    bind {host}\n    file {}\n}}\n", folder.join("zone").display());
-    fs::write(folder.join("Corefile"), corefile)?;
+        format!("{ZONE}:{port} {{\n    bind {host}\n    file {}\n}}\n", dir.join("zone").display());
+    fs::write(dir.join("Corefile"), corefile)?;
     let mut command = Command::new("taskset");
-    command.args(["-c", SERVER_CORE]).arg(coredns()?).arg("-conf").arg(folder.join("Corefile"));
-    Process::start(command.env("GOMAXPROCS", "1"), &log(folder, COREDNS))
+    command.args(["-c", SERVER_CORE]).arg(ensure_coredns()?).arg("-conf").arg(dir.join("Corefile"));
+    ChildProcess::start(command.env("GOMAXPROCS", "1"), &log_path(dir, COREDNS_ADDRESS))
 }
 
-/// Where CoreDNS is; installed by Go when it is not there.
-fn coredns() -> Result<PathBuf> {
-    let home = std::env::var("HOME").context("HOME")?;
-    let folder = std::env::var("GOBIN").map_or_else(|_| PathBuf::from(home).join("go/bin"), PathBuf::from);
-    let program = folder.join("coredns");
+/// Returns the path of CoreDNS, after installing it with Go if it is missing.
+fn ensure_coredns() -> Result<PathBuf> {
+    let home = std::env::var("HOME").context("HOME is not set")?;
+    let dir = std::env::var("GOBIN").map_or_else(|_| PathBuf::from(home).join("go/bin"), PathBuf::from);
+    let program = dir.join("coredns");
     if !program.exists() {
-        let go = Command::new("go").args(["install", COREDNS_PROGRAM]).env("GOBIN", &folder).status();
-        ensure!(go.context("go (package golang)")?.success(), "go install {COREDNS_PROGRAM}");
+        let go = Command::new("go").args(["install", COREDNS_MODULE]).env("GOBIN", &dir).status();
+        ensure!(
+            go.context("cannot run go: install the package golang")?.success(),
+            "go install {COREDNS_MODULE} failed"
+        );
     }
     Ok(program)
 }
 
-fn log(folder: &Path, server: &str) -> PathBuf {
-    folder.join(format!("{server}.log"))
+fn log_path(dir: &Path, server: &str) -> PathBuf {
+    dir.join(format!("{server}.log"))
 }
 
-fn log_of(folder: &Path, server: &str) -> String {
-    fs::read_to_string(log(folder, server)).unwrap_or_default()
+fn read_log(dir: &Path, server: &str) -> String {
+    fs::read_to_string(log_path(dir, server)).unwrap_or_default()
 }
 
-async fn wait_until_it_answers(server: &str, last: &str) -> Result<()> {
-    let (host, port) = server.split_once(':').context("a port")?;
-    let deadline = Instant::now() + PATIENCE;
+async fn wait_for_last_name(server: &str, expected: &str) -> Result<()> {
+    let (host, port) = server.split_once(':').context("the address has no port")?;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let mut dig = Command::new("dig");
-        dig.args([&format!("@{host}"), "-p", port, "+short", "+time=1", "+tries=1", &name(NAMES - 1)]);
-        let found = dig.output().context("dig (package dnsutils)")?.stdout;
-        if String::from_utf8_lossy(&found).trim() == last {
+        dig.args([&format!("@{host}"), "-p", port, "+short", "+time=1", "+tries=1", &dns_name(NAMES - 1)]);
+        let found = dig.output().context("cannot run dig: install the package dnsutils")?.stdout;
+        if String::from_utf8_lossy(&found).trim() == expected {
             return Ok(());
         }
         ensure!(Instant::now() < deadline, "{server} does not answer");
@@ -215,25 +228,30 @@ async fn wait_until_it_answers(server: &str, last: &str) -> Result<()> {
     }
 }
 
-/// As many queries as go, for this long.
-fn ask(server: &Server, queries: &Path, time: Duration) -> Result<Run> {
-    let (host, port) = server.address.split_once(':').context("a port")?;
-    let before = server.process.cpu();
+/// Sends queries at the highest possible rate for `duration`.
+fn run_dnsperf(server: &DnsServer, queries: &Path, duration: Duration) -> Result<QueryStats> {
+    let (host, port) = server.address.split_once(':').context("the address has no port")?;
+    let before = server.process.cpu_time();
     let output = Command::new("taskset")
         .args(["-c", CLIENT_CORE, "dnsperf", "-s", host, "-p", port, "-c", "8", "-q", "200"])
-        .args(["-l", &time.as_secs().to_string(), "-d"])
+        .args(["-l", &duration.as_secs().to_string(), "-d"])
         .arg(queries)
         .output()
-        .context("dnsperf (package dnsperf)")?;
-    let spent = server.process.cpu() - before;
+        .context("cannot run dnsperf: install the package dnsperf")?;
+    let cpu_time = server.process.cpu_time() - before;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let figure = |label: &str| {
+    let metric = |label: &str| {
         let line = text.lines().find_map(|line| line.trim().strip_prefix(label));
         let word = line.and_then(|line| line.split_whitespace().next());
-        word.and_then(|word| word.parse::<f64>().ok()).with_context(|| format!("{label} in {text}"))
+        word.and_then(|word| word.parse::<f64>().ok())
+            .with_context(|| format!("no {label:?} in the output of dnsperf: {text}"))
     };
-    let (completed, per_second) = (figure("Queries completed:")?, figure("Queries per second:")?);
-    let good = text.lines().find(|line| line.contains("Response codes:")).unwrap_or_default();
-    ensure!(good.contains("NOERROR") && !good.contains(','), "{}: {good}", server.who);
-    Ok(Run { per_second, cpu_us: spent.as_secs_f64() * 1e6 / completed })
+    let (completed, per_second) = (metric("Queries completed:")?, metric("Queries per second:")?);
+    let response_codes = text.lines().find(|line| line.contains("Response codes:")).unwrap_or_default();
+    ensure!(
+        response_codes.contains("NOERROR") && !response_codes.contains(','),
+        "{} failed some queries: {response_codes}",
+        server.name
+    );
+    Ok(QueryStats { per_second, cpu_us: cpu_time.as_secs_f64() * 1e6 / completed })
 }

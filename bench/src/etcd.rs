@@ -1,4 +1,4 @@
-//! The peer of the store: three members of Debian's etcd on loopback, as they come.
+//! The baseline for the store: three members of Debian's etcd on loopback, with default settings.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -7,59 +7,56 @@ use anyhow::{Result, bail};
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
-use crate::process::Process;
+use crate::process::ChildProcess;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A running group; dropping it ends it.
-pub(crate) struct Etcd {
-    pub(crate) processes: Vec<Process>,
-    _folder: TempDir,
+/// The running members. Dropping this kills them.
+pub(crate) struct EtcdCluster {
+    pub(crate) processes: Vec<ChildProcess>,
+    _dir: TempDir,
 }
 
-impl Etcd {
-    /// Boots three members.
-    ///
-    /// # Errors
-    /// Without etcd (package etcd-server), or when it does not come up.
+impl EtcdCluster {
+    /// Starts three members and waits until they accept a write. Needs the package etcd-server.
     pub(crate) async fn boot() -> Result<Self> {
-        let folder = TempDir::with_prefix("xebec-bench-etcd-")?;
+        let dir = TempDir::with_prefix("xebec-bench-etcd-")?;
         let peers: Vec<String> = (0..3).map(|i| format!("e{i}=http://127.0.0.1:{}", 2400 + i)).collect();
         let mut processes = Vec::new();
         for index in 0..3 {
-            let (client, peer) = (address(index), format!("http://127.0.0.1:{}", 2400 + index));
+            let (client, peer) = (client_url(index), format!("http://127.0.0.1:{}", 2400 + index));
             let mut command = Command::new("etcd");
             command
                 .args(["--name", &format!("e{index}"), "--initial-cluster", &peers.join(",")])
-                .args(["--data-dir", &folder.path().join(format!("e{index}")).display().to_string()])
+                .args(["--data-dir", &dir.path().join(format!("e{index}")).display().to_string()])
                 .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
                 .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
-            processes.push(Process::start(&mut command, &folder.path().join("log"))?);
+            processes.push(ChildProcess::start(&mut command, &dir.path().join("log"))?);
         }
-        let etcd = Self { processes, _folder: folder };
-        etcd.wait().await?;
+        let etcd = Self { processes, _dir: dir };
+        etcd.wait_until_writable().await?;
         Ok(etcd)
     }
 
-    async fn wait(&self) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+    async fn wait_until_writable(&self) -> Result<()> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            let tried = async { Client::connect(0).await?.put("ready".to_owned(), "yes".to_owned()).await };
-            match tried.await {
+            let attempt =
+                async { EtcdClient::connect(0).await?.put("ready".to_owned(), "yes".to_owned()).await };
+            match attempt.await {
                 Ok(_) => return Ok(()),
-                Err(error) if Instant::now() > deadline => bail!("etcd did not come up: {error}"),
+                Err(error) if Instant::now() > deadline => bail!("etcd did not start: {error}"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
             }
         }
     }
 }
 
-/// Where a member takes clients.
-fn address(index: usize) -> String {
+fn client_url(index: usize) -> String {
     format!("http://127.0.0.1:{}", 2379 + 10 * index)
 }
 
-/// As much of etcd's `KV/Put` as is needed (`etcdserverpb`, rpc.proto).
+/// The required fields of etcd's `KV/Put` request (`etcdserverpb`, rpc.proto).
 #[derive(Clone, prost::Message)]
 struct PutRequest {
     #[prost(string, tag = "1")]
@@ -68,27 +65,21 @@ struct PutRequest {
     value: String,
 }
 
-/// What it answers is not looked at.
+/// The fields of the response are ignored.
 #[derive(Clone, prost::Message)]
 struct PutResponse {}
 
 /// One connection to a member.
-pub(crate) struct Client(tonic::client::Grpc<Channel>);
+pub(crate) struct EtcdClient(tonic::client::Grpc<Channel>);
 
-impl Client {
-    /// Connects.
-    ///
-    /// # Errors
-    /// The member does not answer.
+impl EtcdClient {
+    /// Connects to the member with this index.
     pub(crate) async fn connect(index: usize) -> Result<Self> {
-        let channel = Channel::from_shared(address(index))?.connect().await?;
+        let channel = Channel::from_shared(client_url(index))?.connect().await?;
         Ok(Self(tonic::client::Grpc::new(channel)))
     }
 
     /// Writes one key.
-    ///
-    /// # Errors
-    /// It was not taken.
     pub(crate) async fn put(&mut self, key: String, value: String) -> Result<()> {
         self.0.ready().await?;
         let path = http::uri::PathAndQuery::from_static("/etcdserverpb.KV/Put");

@@ -1,50 +1,48 @@
-//! The ingress beside nginx and haproxy, each on one core; the other core has the clients, wrk
-//! with kept connections, and the endpoint behind all three, an nginx that says `ok`.
+//! The ingress compared with nginx and haproxy, each on one core. The other core runs wrk with
+//! keep-alive connections, and the backend: an nginx with a fixed response.
 //!
-//! All three do the same work for a request: they keep their connections to the endpoint, tell
-//! it `X-Forwarded-For`, `-Proto`, `-Host` and `X-Real-IP`, and write a line of an access log
-//! with the same fields. Ours gathers lines and so does nginx (`buffer=`); haproxy, whose
-//! lines would else cost it a system call each, has them in a ring in its memory and writes
-//! them nowhere. TLS is 1.3, with the same certificate of a P-256 key.
+//! All three do the same work per request. They reuse backend connections, set `X-Forwarded-For`,
+//! `-Proto`, `-Host` and `X-Real-IP`, and write an access log line with the same fields. Xebec and
+//! nginx (`buffer=`) buffer the log. haproxy would need a system call per line, so it logs to a ring in
+//! memory. All use TLS 1.3 with the same P-256 certificate.
 
-mod peers;
-mod service;
+mod baselines;
+mod cluster;
 
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::Options;
-use crate::process::Process;
+use crate::BenchOptions;
+use crate::process::ChildProcess;
 use crate::report::Report;
-use crate::stats::median;
+use crate::stats::median_by;
 use crate::wait::eventually;
-use crate::wrk::{Http, wrk};
-use peers::Peers;
-use service::{HOST, Service};
+use crate::wrk::{HttpStats, wrk};
+use baselines::Baselines;
+use cluster::{HOST, IngressCluster};
 
-/// Kept connections of wrk.
-const CLIENTS: u32 = 64;
+const CONNECTIONS: u32 = 64;
 const PROXY_CORE: &str = "0";
-const OTHER_CORE: &str = "1";
+const LOAD_CORE: &str = "1";
 
 /// A proxy under test.
-struct Proxy<'a> {
+struct ReverseProxy<'a> {
     name: &'static str,
-    process: &'a Process,
+    process: &'a ChildProcess,
     http: u16,
     https: u16,
 }
 
-/// One run's figures.
-struct Run {
-    http: Http,
+/// The result of one run.
+struct RunStats {
+    http: HttpStats,
     cpu_us: f64,
     rss_mib: f64,
 }
 
-/// What the medians of a proxy's runs are.
-struct Seen {
+/// The medians of a proxy's runs.
+struct MedianStats {
     rate: f64,
     p50_us: f64,
     p99_us: f64,
@@ -52,113 +50,138 @@ struct Seen {
     rss_mib: f64,
 }
 
-/// Measures all three, plain and with TLS, and adds the table.
-///
-/// # Errors
-/// Without nginx, haproxy and wrk, or when something does not come up.
-pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
-    let service = Service::run(options).await?;
-    let peers = Peers::start(&service.certificate)?;
+/// Runs the benchmark with and without TLS, and adds its table to the report. Needs nginx, haproxy and
+/// wrk.
+pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
+    let cluster = IngressCluster::start(options).await?;
+    let baselines = Baselines::start(&cluster.certificate)?;
     let proxies = [
-        Proxy {
+        ReverseProxy {
             name: "xebec ingress",
-            process: &service.ingress,
-            http: service::HTTP,
-            https: service::HTTPS,
+            process: &cluster.ingress,
+            http: cluster::HTTP_PORT,
+            https: cluster::HTTPS_PORT,
         },
-        Proxy { name: "nginx", process: &peers.nginx, http: peers::NGINX_HTTP, https: peers::NGINX_HTTPS },
-        Proxy {
+        ReverseProxy {
+            name: "nginx",
+            process: &baselines.nginx,
+            http: baselines::NGINX_HTTP_PORT,
+            https: baselines::NGINX_HTTPS_PORT,
+        },
+        ReverseProxy {
             name: "haproxy",
-            process: &peers.haproxy,
-            http: peers::HAPROXY_HTTP,
-            https: peers::HAPROXY_HTTPS,
+            process: &baselines.haproxy,
+            http: baselines::HAPROXY_HTTP_PORT,
+            https: baselines::HAPROXY_HTTPS_PORT,
         },
     ];
-    report.begin(
-        "HTTP by host and path on one core, 64 kept connections",
+    report.start_table(
+        "HTTP by host and path on one core, 64 keep-alive connections",
         &[
-            "over",
-            "who",
+            "transport",
+            "server",
             "requests/s",
             "p50 ms",
             "p99 ms",
-            "CPU µs a request",
+            "CPU µs per request",
             "RSS MiB",
-            "CPU ÷ nginx's",
+            "CPU ÷ nginx",
             "goal",
-            "p99 ÷ nginx's",
+            "p99 ÷ nginx",
             "goal",
         ],
     );
     for tls in [false, true] {
-        case(options, report, &proxies, tls)?;
+        compare_proxies(options, report, &proxies, tls)?;
     }
     Ok(())
 }
 
-/// Every proxy in turns.
-fn case(options: &Options, report: &mut Report, proxies: &[Proxy<'_>], tls: bool) -> Result<()> {
+/// Measures the proxies in alternation and adds a row for each.
+fn compare_proxies(
+    options: &BenchOptions,
+    report: &mut Report,
+    proxies: &[ReverseProxy<'_>],
+    tls: bool,
+) -> Result<()> {
     for proxy in proxies {
-        // The first connections open those to the endpoint.
-        eventually(proxy.name, || proxy.ask(tls, 1).map(drop))?;
+        // Warm up the connections to the backend.
+        eventually(proxy.name, || proxy.run_load(tls, 1).map(drop))?;
     }
-    let mut runs: Vec<Vec<Run>> = proxies.iter().map(|_| Vec::new()).collect();
+    let mut runs: Vec<Vec<RunStats>> = proxies.iter().map(|_| Vec::new()).collect();
     for _ in 0..options.rounds {
         for (proxy, runs) in proxies.iter().zip(&mut runs) {
-            runs.push(proxy.ask(tls, options.seconds).context(proxy.name)?);
+            runs.push(proxy.run_load(tls, options.seconds).context(proxy.name)?);
         }
     }
-    let seen: Vec<Seen> = runs.iter().map(|runs| Seen::of(runs)).collect();
-    let peer = proxies.iter().position(|proxy| proxy.name == "nginx").context("nginx runs")?;
+    let medians: Vec<MedianStats> = runs.iter().map(|runs| MedianStats::from_runs(runs)).collect();
+    let nginx = proxies.iter().position(|proxy| proxy.name == "nginx").expect("nginx is one of the proxies");
     for (index, proxy) in proxies.iter().enumerate() {
-        row(report, if tls { "TLS 1.3" } else { "plain" }, proxy.name, &seen[index], &seen[peer], index == 0);
+        add_row(
+            report,
+            if tls { "TLS 1.3" } else { "plain" },
+            proxy.name,
+            &medians[index],
+            &medians[nginx],
+            index == 0,
+        );
     }
     Ok(())
 }
 
-impl Proxy<'_> {
-    fn ask(&self, tls: bool, seconds: u64) -> Result<Run> {
+impl ReverseProxy<'_> {
+    fn run_load(&self, tls: bool, seconds: u64) -> Result<RunStats> {
         let (scheme, port) = if tls { ("https", self.https) } else { ("http", self.http) };
         let mut command = Command::new("taskset");
-        command.args(["-c", OTHER_CORE, "wrk"]);
-        let before = self.process.cpu();
-        let http = wrk(command, &format!("{scheme}://{HOST}:{port}/"), CLIENTS, false, seconds)?;
-        let spent = self.process.cpu() - before;
-        Ok(Run { http, cpu_us: spent.as_secs_f64() * 1e6 / http.requests, rss_mib: self.process.rss_mib()? })
+        command.args(["-c", LOAD_CORE, "wrk"]);
+        let before = self.process.cpu_time();
+        let http = wrk(command, &format!("{scheme}://{HOST}:{port}/"), CONNECTIONS, false, seconds)?;
+        let cpu_time = self.process.cpu_time() - before;
+        Ok(RunStats {
+            http,
+            cpu_us: cpu_time.as_secs_f64() * 1e6 / http.requests,
+            rss_mib: self.process.rss_mib()?,
+        })
     }
 }
 
-impl Seen {
-    fn of(runs: &[Run]) -> Self {
-        let of = |figure: fn(&Run) -> f64| median(&mut runs.iter().map(figure).collect::<Vec<f64>>());
+impl MedianStats {
+    fn from_runs(runs: &[RunStats]) -> Self {
         Self {
-            rate: of(|run| run.http.rate),
-            p50_us: of(|run| run.http.p50_us),
-            p99_us: of(|run| run.http.p99_us),
-            cpu_us: of(|run| run.cpu_us),
-            rss_mib: of(|run| run.rss_mib),
+            rate: median_by(runs, |run| run.http.rate),
+            p50_us: median_by(runs, |run| run.http.p50_us),
+            p99_us: median_by(runs, |run| run.http.p99_us),
+            cpu_us: median_by(runs, |run| run.cpu_us),
+            rss_mib: median_by(runs, |run| run.rss_mib),
         }
     }
 }
 
-fn row(report: &mut Report, over: &str, who: &str, seen: &Seen, nginx: &Seen, ours: bool) {
-    let verdict = |ratio: f64| match ours {
+fn add_row(
+    report: &mut Report,
+    transport: &str,
+    name: &str,
+    medians: &MedianStats,
+    nginx: &MedianStats,
+    has_goal: bool,
+) {
+    let goal_status = |ratio: f64| match has_goal {
         true if ratio <= 1.0 => "≤ 1: met",
         true => "≤ 1: missed",
         false => "",
     };
-    let (cpu, p99) = (seen.cpu_us / nginx.cpu_us, seen.p99_us / nginx.p99_us);
-    report.row([
-        over.to_owned(),
-        who.to_owned(),
-        format!("{:.0}", seen.rate),
-        format!("{:.2}", seen.p50_us / 1e3),
-        format!("{:.2}", seen.p99_us / 1e3),
-        format!("{:.1}", seen.cpu_us),
-        format!("{:.1}", seen.rss_mib),
+    let (cpu, p99) = (medians.cpu_us / nginx.cpu_us, medians.p99_us / nginx.p99_us);
+    report.add_row([
+        transport.to_owned(),
+        name.to_owned(),
+        format!("{:.0}", medians.rate),
+        format!("{:.2}", medians.p50_us / 1e3),
+        format!("{:.2}", medians.p99_us / 1e3),
+        format!("{:.1}", medians.cpu_us),
+        format!("{:.1}", medians.rss_mib),
         format!("{cpu:.2}"),
-        verdict(cpu).to_owned(),
+        goal_status(cpu).to_owned(),
         format!("{p99:.2}"),
-        verdict(p99).to_owned(),
+        goal_status(p99).to_owned(),
     ]);
 }

@@ -1,9 +1,8 @@
-//! `xebec-bench`: what `cargo xtask bench` runs. Every figure is taken from real release
-//! processes in namespaces of their own; a peer runs beside, in turns, in the same run.
+//! `xebec-bench`, the program behind `cargo xtask bench`. It measures real release processes in private
+//! namespaces. Baselines such as etcd and nginx alternate with Xebec in the same run.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
-mod account;
 mod dns;
 mod endpoints;
 mod etcd;
@@ -19,7 +18,8 @@ mod process;
 mod proxy;
 mod report;
 mod sandbox;
-mod start;
+mod service_account;
+mod startup;
 mod stats;
 mod wait;
 mod writes;
@@ -32,49 +32,49 @@ use clap::{Parser, ValueEnum};
 
 use crate::report::Report;
 
-/// Measures, and prints tables.
+/// Runs benchmarks and prints the results as tables.
 #[derive(Parser)]
-pub(crate) struct Options {
-    /// What to measure; everything when nothing is named.
+pub(crate) struct BenchOptions {
+    /// The benchmarks to run. By default, all of them.
     #[arg(value_enum)]
     subjects: Vec<Subject>,
     /// The release binary under test.
     #[arg(long)]
     xebec: PathBuf,
-    /// How often everything is repeated.
+    /// The number of times that each measurement is repeated.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
-    /// Seconds of one run of writes.
+    /// The duration of one run under load, in seconds.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
-    /// Set by the bench itself: it runs in its own namespaces already.
+    /// Internal: the process already runs in the sandbox.
     #[arg(long, hide = true)]
     inside: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Subject {
-    /// Writes per second and their latency, beside etcd.
+    /// Writes per second and their latency, compared with etcd.
     Writes,
-    /// From exec to ready: a master, and `xebec up`.
+    /// Startup time of a master and of `xebec up`.
     Start,
-    /// What masters and agents hold when idle.
+    /// Memory of idle masters and agents.
     Memory,
-    /// From created to Ready: one pod, 50 replicas.
+    /// Time from creation to Ready, for one pod and for 50 replicas.
     Pods,
-    /// From the leader's kill -9 to the next accepted write.
+    /// Time from the leader's kill -9 to the next accepted write.
     Failover,
-    /// TCP and UDP through a node's proxy, beside haproxy, nginx and a DNAT.
+    /// TCP and UDP through a node's proxy, compared with haproxy, nginx and DNAT.
     Proxy,
-    /// Queries of 10,000 names on one core, beside knot.
+    /// DNS queries for 10,000 names on one core, compared with Knot and CoreDNS.
     Dns,
-    /// HTTP through the ingress on one core, beside nginx and haproxy.
+    /// HTTP through the ingress on one core, compared with nginx and haproxy.
     Ingress,
-    /// From an endpoint's readiness to its use by proxies, DNS and the ingress.
+    /// Time until proxies, DNS and the ingress use a ready endpoint.
     Endpoints,
 }
 
-const ALL: [Subject; 9] = [
+const ALL_SUBJECTS: [Subject; 9] = [
     Subject::Start,
     Subject::Memory,
     Subject::Pods,
@@ -87,9 +87,9 @@ const ALL: [Subject; 9] = [
 ];
 
 fn main() -> ExitCode {
-    let options = Options::parse();
-    let outcome = if options.inside { inside(&options) } else { sandbox::enter() };
-    match outcome {
+    let options = BenchOptions::parse();
+    let result = if options.inside { run_in_sandbox(&options) } else { sandbox::enter() };
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("bench: {error:#}");
@@ -98,20 +98,20 @@ fn main() -> ExitCode {
     }
 }
 
-fn inside(options: &Options) -> anyhow::Result<()> {
+fn run_in_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
     sandbox::set_up_network()?;
     xebec_rpc::tls::install_provider();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.block_on(measure(options))
 }
 
-async fn measure(options: &Options) -> anyhow::Result<()> {
-    let subjects = if options.subjects.is_empty() { &ALL[..] } else { &options.subjects[..] };
+async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
+    let subjects = if options.subjects.is_empty() { &ALL_SUBJECTS[..] } else { &options.subjects[..] };
     let mut report = Report::default();
     for subject in subjects {
         match subject {
             Subject::Writes => writes::measure(options, &mut report).await?,
-            Subject::Start => start::measure(options, &mut report).await?,
+            Subject::Start => startup::measure(options, &mut report).await?,
             Subject::Memory => memory::measure(options, &mut report).await?,
             Subject::Pods => pods::measure(options, &mut report).await?,
             Subject::Failover => failover::measure(options, &mut report).await?,

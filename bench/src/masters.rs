@@ -1,4 +1,4 @@
-//! Three real masters on one address, each on ports of its own.
+//! A group of real masters that share one IP address and use different ports.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,34 +12,31 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, CreateTokenRequest};
 
-use crate::process::Process;
-use crate::sandbox::ADDRESS;
+use crate::process::ChildProcess;
+use crate::sandbox::HOST_ADDRESS;
 
-const PATIENCE: Duration = Duration::from_secs(20);
-/// Between two looks at something that is waited for.
-pub(crate) const TICK: Duration = Duration::from_millis(2);
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// The pause between checks while waiting for a condition.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// A running group; dropping it ends it.
-pub(crate) struct Masters {
-    pub(crate) processes: Vec<Process>,
-    folder: TempDir,
+/// The running members. Dropping this kills them.
+pub(crate) struct MasterGroup {
+    pub(crate) processes: Vec<ChildProcess>,
+    dir: TempDir,
     xebec: PathBuf,
 }
 
-impl Masters {
-    /// Boots a group of `count`, all of them voters.
-    ///
-    /// # Errors
-    /// With the folder of the logs, when it does not come up.
+impl MasterGroup {
+    /// Starts `count` masters and waits until all are voters.
     pub(crate) async fn boot(xebec: &Path, count: usize) -> Result<Self> {
         let mut masters = Self {
             processes: Vec::new(),
-            folder: TempDir::with_prefix("xebec-bench-")?,
+            dir: TempDir::with_prefix("xebec-bench-")?,
             xebec: xebec.to_owned(),
         };
         for index in 0..count {
             if index > 0 {
-                let token = masters.token(true).await?;
+                let token = masters.create_token(TokenUse::Master).await?;
                 fs::write(masters.path(index, "token"), token)?;
             }
             let process = masters.start(index)?;
@@ -49,92 +46,78 @@ impl Masters {
         Ok(masters)
     }
 
-    /// Starts one master on whatever its folder holds.
-    ///
-    /// # Errors
-    /// When its configuration cannot be written or it does not start.
-    pub(crate) fn start(&self, index: usize) -> Result<Process> {
+    /// Starts or restarts one master on its data directory.
+    pub(crate) fn start(&self, index: usize) -> Result<ChildProcess> {
         let config = self.path(index, "toml");
         fs::write(&config, self.config(index))?;
-        Process::start(
+        ChildProcess::start(
             Command::new(&self.xebec).arg("master").arg("--config").arg(config),
             &self.path(index, "log"),
         )
     }
 
     fn config(&self, index: usize) -> String {
-        let (name, folder) = (name(index), self.folder.path().display());
+        let (name, dir) = (name(index), self.dir.path().display());
         let mut text = format!(
-            "name = \"{name}\"\ndata_dir = \"{folder}/{name}\"\nclient_address = \"{}\"\npeer_address = \"{ADDRESS}:{}\"\n",
+            "name = \"{name}\"\ndata_dir = \"{dir}/{name}\"\nclient_address = \"{}\"\npeer_address = \"{HOST_ADDRESS}:{}\"\n",
             client_address(index),
             6500 + index,
         );
         if index == 0 {
-            text += &format!("bootstrap = true\nadmin_kubeconfig = \"{folder}/admin.kubeconfig\"\n");
+            text += &format!("bootstrap = true\nadmin_kubeconfig = \"{dir}/admin.kubeconfig\"\n");
         } else {
-            text += &format!("join = [\"{}\"]\ntoken_file = \"{folder}/{name}.token\"\n", client_address(0));
+            text += &format!("join = [\"{}\"]\ntoken_file = \"{dir}/{name}.token\"\n", client_address(0));
         }
         text
     }
 
-    /// A file of one master.
-    pub(crate) fn path(&self, index: usize, what: &str) -> PathBuf {
-        self.folder.path().join(format!("{}.{what}", name(index)))
+    /// The administrator's kubeconfig, which the first master writes.
+    pub(crate) fn kubeconfig_path(&self) -> PathBuf {
+        self.dir.path().join("admin.kubeconfig")
     }
 
-    /// A client that asks this master first, then the others.
-    ///
-    /// # Errors
-    /// While the kubeconfig is not there.
+    /// The path of a master's file, such as `m1.log`.
+    pub(crate) fn path(&self, index: usize, extension: &str) -> PathBuf {
+        self.dir.path().join(format!("{}.{extension}", name(index)))
+    }
+
+    /// A client that tries the master `first` before the others. Fails until the kubeconfig exists.
     pub(crate) fn client(&self, first: usize) -> Result<Client> {
-        let config = Kubeconfig::read(&self.folder.path().join("admin.kubeconfig"))?;
+        let config = Kubeconfig::read(&self.kubeconfig_path())?;
         let count = self.processes.len().max(1);
         let servers = (0..count).map(|i| client_address((first + i) % count).parse());
         Ok(Client::new(servers.collect::<Result<Vec<Server>, _>>()?, &config.credentials)?)
     }
 
-    /// What any master says of the group.
-    ///
-    /// # Errors
-    /// Nobody answers.
+    /// The cluster status, from the first master that responds.
     pub(crate) async fn status(&self, first: usize) -> Result<ClusterStatusResponse> {
         let channel = self.client(first)?.channel().await?;
         Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
     }
 
-    /// A token to join with.
-    ///
-    /// # Errors
-    /// Nobody answers.
-    pub(crate) async fn token(&self, master: bool) -> Result<String> {
-        let usage = if master { TokenUse::Master } else { TokenUse::Node };
+    /// Creates a join token.
+    pub(crate) async fn create_token(&self, usage: TokenUse) -> Result<String> {
         let request = CreateTokenRequest { ttl_seconds: 600, r#use: usage.into(), ..Default::default() };
         let channel = self.client(0)?.channel().await?;
         Ok(ClusterClient::new(channel).create_token(request).await?.into_inner().token)
     }
 
-    /// The index of the leader, once `ask` knows it.
-    ///
-    /// # Errors
-    /// Nobody leads for too long.
-    pub(crate) async fn leader(&self, ask: usize) -> Result<usize> {
-        let deadline = Instant::now() + PATIENCE;
+    /// Waits for a leader and returns its index. Asks the master `first` before the others.
+    pub(crate) async fn leader(&self, first: usize) -> Result<usize> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            let leader = self.status(ask).await.map(|status| status.leader).unwrap_or_default();
+            let leader = self.status(first).await.map(|status| status.leader).unwrap_or_default();
             if let Some(index) = (0..self.processes.len()).find(|index| name(*index) == leader) {
                 return Ok(index);
             }
-            ensure!(Instant::now() < deadline, "nobody leads");
-            tokio::time::sleep(TICK).await;
+            ensure!(Instant::now() < deadline, "timed out waiting for a leader");
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until the group has this many reachable voters and a leader.
-    ///
-    /// # Errors
-    /// When it takes too long.
     pub(crate) async fn wait_for_voters(&self, count: usize) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Ok(status) = self.status(0).await
                 && !status.leader.is_empty()
@@ -143,9 +126,9 @@ impl Masters {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                bail!("{count} voters did not come up: see {}", self.folder.path().display());
+                bail!("timed out waiting for {count} voters: see the logs in {}", self.dir.path().display());
             }
-            tokio::time::sleep(TICK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -154,7 +137,7 @@ fn name(index: usize) -> String {
     format!("m{}", index + 1)
 }
 
-/// Where a master takes clients.
+/// The address of a master's API.
 pub(crate) fn client_address(index: usize) -> String {
-    format!("{ADDRESS}:{}", 6443 + index)
+    format!("{HOST_ADDRESS}:{}", 6443 + index)
 }

@@ -1,4 +1,4 @@
-//! One real node beside the masters, and the image that its pods run from.
+//! A real node on the masters' host, and the image for its pods.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,35 +11,34 @@ use tempfile::TempDir;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_client::{Client, ListParams};
+use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
-use crate::masters::{Masters, TICK, client_address};
-use crate::process::Process;
-use crate::sandbox::ADDRESS;
+use crate::masters::{MasterGroup, POLL_INTERVAL, client_address};
+use crate::process::ChildProcess;
+use crate::sandbox::HOST_ADDRESS;
 
-/// What the pods of the bench run.
+/// The image of all benchmark pods.
 const IMAGE: &str = "xebec.local/bench:1";
-/// A bench measures on whatever is left of the disk.
-const DISKS: &str = "[eviction.hard]\n\"nodefs.available\" = \"0%\"\n\"nodefs.inodesFree\" = \"0%\"\n";
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Disables disk eviction, so that benchmarks also run on a nearly full disk.
+const EVICTION_CONFIG: &str =
+    "[eviction.hard]\n\"nodefs.available\" = \"0%\"\n\"nodefs.inodesFree\" = \"0%\"\n";
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A running agent; dropping it ends it.
-pub(crate) struct Node {
-    pub(crate) process: Process,
-    _folder: TempDir,
+/// A running agent. Dropping it kills the process.
+pub(crate) struct NodeAgent {
+    pub(crate) process: ChildProcess,
+    _dir: TempDir,
 }
 
-impl Node {
+impl NodeAgent {
     /// Joins a node and waits until it is Ready.
-    ///
-    /// # Errors
-    /// With the folder of its log, when it does not come up.
-    pub(crate) async fn join(xebec: &Path, masters: &Masters) -> Result<Self> {
-        let folder = TempDir::with_prefix("xebec-bench-node-")?;
-        let images = pack_image(xebec, folder.path())?;
-        let path = |name: &str| folder.path().join(name);
-        fs::write(path("token"), masters.token(false).await?)?;
+    pub(crate) async fn join(xebec: &Path, masters: &MasterGroup) -> Result<Self> {
+        let dir = TempDir::with_prefix("xebec-bench-node-")?;
+        let images = pack_image(xebec, dir.path())?;
+        let path = |name: &str| dir.path().join(name);
+        fs::write(path("token"), masters.create_token(TokenUse::Node).await?)?;
         let config = format!(
-            "name = \"n1\"\ndata_dir = \"{}\"\naddress = \"{ADDRESS}\"\nmasters = [\"{}\"]\ntoken_file = \"{}\"\nimages_dir = \"{}\"\n{DISKS}",
+            "name = \"n1\"\ndata_dir = \"{}\"\naddress = \"{HOST_ADDRESS}\"\nmasters = [\"{}\"]\ntoken_file = \"{}\"\nimages_dir = \"{}\"\n{EVICTION_CONFIG}",
             path("data").display(),
             client_address(0),
             path("token").display(),
@@ -47,58 +46,57 @@ impl Node {
         );
         fs::write(path("n1.toml"), config)?;
         let mut command = Command::new(xebec);
-        let process = Process::start(command.arg("node").arg("--config").arg(path("n1.toml")), &path("log"))?;
-        let node = Self { process, _folder: folder };
-        wait_until_ready(&masters.client(0)?, PATIENCE).await?;
+        let process =
+            ChildProcess::start(command.arg("node").arg("--config").arg(path("n1.toml")), &path("log"))?;
+        let node = Self { process, _dir: dir };
+        wait_until_ready(&masters.client(0)?, TIMEOUT).await?;
         Ok(node)
     }
 }
 
-/// An image with busybox in it; gives the folder with its archive.
-///
-/// # Errors
-/// Without busybox (package busybox-static), or when it cannot be packed.
-pub(crate) fn pack_image(xebec: &Path, folder: &Path) -> Result<PathBuf> {
-    let (root, images) = (folder.join("root"), folder.join("images"));
+/// Packs an image with busybox and returns the directory of its archive.
+fn pack_image(xebec: &Path, dir: &Path) -> Result<PathBuf> {
+    let (root, images) = (dir.join("root"), dir.join("images"));
     fs::create_dir_all(root.join("bin"))?;
     fs::create_dir_all(&images)?;
-    fs::copy("/bin/busybox", root.join("bin/busybox")).context("/bin/busybox (package busybox-static)")?;
-    let status = Command::new(xebec)
+    fs::copy("/bin/busybox", root.join("bin/busybox"))
+        .context("cannot copy /bin/busybox: install the package busybox-static")?;
+    let output = Command::new(xebec)
         .args(["image", "pack"])
         .arg(&root)
         .args(["--name", IMAGE, "--entrypoint", "/bin/busybox", "--output"])
         .arg(images.join("bench.tar"))
         .output()?;
-    ensure!(status.status.success(), "image pack: {}", String::from_utf8_lossy(&status.stderr));
+    ensure!(
+        output.status.success(),
+        "`xebec image pack` failed: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(images)
 }
 
-/// Waits until the one node is Ready.
-///
-/// # Errors
-/// When it takes too long.
-pub(crate) async fn wait_until_ready(client: &Client, patience: Duration) -> Result<()> {
-    let row = resource_table::find("", "nodes").expect("a built-in kind");
-    let deadline = Instant::now() + patience;
+/// Waits until a node is Ready.
+pub(crate) async fn wait_until_ready(client: &Client, timeout: Duration) -> Result<()> {
+    let resource = resource_table::find("", "nodes").expect("the resource is built in");
+    let deadline = Instant::now() + timeout;
     loop {
-        let nodes = client.list(row, "", &ListParams::default()).await;
-        if nodes.is_ok_and(|nodes| nodes.items.iter().any(|node| is_true(node, "Ready"))) {
+        let nodes = client.list(resource, "", &ListParams::default()).await;
+        if nodes.is_ok_and(|nodes| nodes.items.iter().any(|node| has_condition(node, "Ready"))) {
             return Ok(());
         }
         if Instant::now() > deadline {
             bail!("no node became Ready");
         }
-        tokio::time::sleep(TICK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Whether a condition of an object holds.
-pub(crate) fn is_true(object: &Object, condition: &str) -> bool {
-    let conditions = object.get(&["status", "conditions"]).and_then(serde_json::Value::as_array);
-    conditions.into_iter().flatten().any(|c| c["type"] == condition && c["status"] == "True")
+/// Whether an object has this condition with the status `True`.
+pub(crate) fn has_condition(object: &Object, condition: &str) -> bool {
+    xebec_api::pod::condition(object, condition).is_some_and(|entry| entry["status"] == "True")
 }
 
-/// A pod's spec: one container that sleeps and ends at once when told to.
+/// A pod spec with one sleeping container and no grace period.
 pub(crate) fn pod_spec() -> serde_json::Value {
     json!({
         "terminationGracePeriodSeconds": 0,

@@ -1,4 +1,4 @@
-//! Objects for the masters under test.
+//! Creates API objects in the cluster under test.
 
 use anyhow::{Context, Result};
 use serde_json::Value;
@@ -7,24 +7,19 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_client::Client;
 
-/// Objects that are made at the same time.
+/// The number of concurrent creates.
 const WRITERS: usize = 32;
 
-/// Makes an object of whichever kind.
-///
-/// # Errors
-/// What the masters say of it.
+/// Creates an object of any kind.
 pub(crate) async fn create(client: &Client, object: &Value) -> Result<()> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
-    let row = resource_table::by_kind(text("apiVersion"), text("kind")).context("a kind")?;
-    client.create(row, &Object::from_json(object.to_string().as_bytes())?).await?;
+    let resource = resource_table::by_kind(text("apiVersion"), text("kind"))
+        .context("the object has an unknown kind")?;
+    client.create(resource, &Object::from_json(object.to_string().as_bytes())?).await?;
     Ok(())
 }
 
-/// Makes what `object` gives for each number below `count`.
-///
-/// # Errors
-/// What the masters say of one of them.
+/// Creates `object(number)` for each number below `count`.
 pub(crate) async fn create_many(client: &Client, count: usize, object: fn(usize) -> Value) -> Result<()> {
     let mut writers = JoinSet::new();
     for first in 0..WRITERS {

@@ -1,5 +1,5 @@
-//! From created to Ready on one node and three masters: pods one by one, and a
-//! Deployment of 50 replicas.
+//! The time from creation to Ready with one node and three masters, for single pods and for a
+//! Deployment with 50 replicas.
 
 use std::time::{Duration, Instant};
 
@@ -9,146 +9,143 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_client::{Client, DeleteParams, Event, WatchParams};
 
-use crate::Options;
-use crate::masters::Masters;
-use crate::node::{Node, is_true, pod_spec};
-use crate::process::cpu_of_machine;
-use crate::report::{Report, verdict};
-use crate::stats::{median, ms, percentile};
+use crate::BenchOptions;
+use crate::masters::MasterGroup;
+use crate::node::{NodeAgent, has_condition, pod_spec};
+use crate::process::machine_cpu_time;
+use crate::report::{Report, goal_status};
+use crate::stats::{as_millis, median, percentile};
 
 const PODS: usize = 20;
 const REPLICAS: u64 = 50;
 const POD_GOAL_MS: f64 = 150.0;
 const REPLICAS_GOAL_MS: f64 = 2500.0;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Measures both and adds the table.
-///
-/// # Errors
-/// When the cluster does not come up, or a pod does not become Ready.
-pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
-    report.begin(
+/// Runs the benchmark and adds its table to the report.
+pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
+    report.start_table(
         "From created to Ready, one node",
-        &["what", "p50 ms", "p99 ms", "CPU s of the machine", "goal ms", ""],
+        &["case", "p50 ms", "p99 ms", "machine CPU s", "goal ms", ""],
     );
-    let masters = Masters::boot(&options.xebec, 3).await?;
-    let _node = Node::join(&options.xebec, &masters).await?;
+    let masters = MasterGroup::boot(&options.xebec, 3).await?;
+    let _node = NodeAgent::join(&options.xebec, &masters).await?;
     let client = masters.client(1)?;
-    // The first pod finds cold caches, as no other does.
-    one_pod(&client, "warm-up").await?;
-    let cpu = cpu_of_machine();
+    // Warm up the caches.
+    time_pod(&client, "warm-up").await?;
+    let cpu_before = machine_cpu_time();
     let mut times = Vec::new();
     for index in 0..PODS * options.rounds as usize {
-        times.push(ms(one_pod(&client, &format!("single-{index}")).await?));
+        times.push(as_millis(time_pod(&client, &format!("single-{index}")).await?));
     }
-    row(report, "one pod", &mut times, cpu, POD_GOAL_MS);
-    let (mut times, cpu) = (Vec::new(), cpu_of_machine());
+    add_row(report, "one pod", &mut times, cpu_before, POD_GOAL_MS);
+    let (mut times, cpu_before) = (Vec::new(), machine_cpu_time());
     for round in 0..options.rounds {
-        times.push(ms(replicas(&client, &format!("many-{round}")).await?));
+        times.push(as_millis(time_deployment(&client, &format!("many-{round}")).await?));
     }
-    row(report, "50 replicas", &mut times, cpu, REPLICAS_GOAL_MS);
+    add_row(report, "50 replicas", &mut times, cpu_before, REPLICAS_GOAL_MS);
     Ok(())
 }
 
-fn row(report: &mut Report, what: &str, times: &mut [f64], cpu: Duration, goal: f64) {
-    let spent = (cpu_of_machine() - cpu).as_secs_f64() / times.len() as f64;
-    let middle = median(times);
-    report.row([
-        what.to_owned(),
-        format!("{middle:.0}"),
+fn add_row(report: &mut Report, case: &str, times: &mut [f64], cpu_before: Duration, goal: f64) {
+    let cpu_time = (machine_cpu_time() - cpu_before).as_secs_f64() / times.len() as f64;
+    let p50 = median(times);
+    report.add_row([
+        case.to_owned(),
+        format!("{p50:.0}"),
         format!("{:.0}", percentile(times, 99)),
-        format!("{spent:.3}"),
+        format!("{cpu_time:.3}"),
         format!("< {goal:.0}"),
-        verdict(middle, goal),
+        goal_status(p50, goal),
     ]);
 }
 
 /// Creates a pod, waits until it is Ready, and deletes it.
-async fn one_pod(client: &Client, name: &str) -> Result<Duration> {
-    let row = resource_table::find("", "pods").expect("a built-in kind");
+async fn time_pod(client: &Client, name: &str) -> Result<Duration> {
+    let resource = resource_table::find("", "pods").expect("the resource is built in");
     let pod = json!({"apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": name, "namespace": "default"}, "spec": pod_spec()});
-    let only = format!("metadata.name={name}");
+    let field_selector = format!("metadata.name={name}");
     let start = Instant::now();
-    let made = client.create(row, &Object::from_json(pod.to_string().as_bytes())?).await?;
-    follow(
+    let created = client.create(resource, &Object::from_json(pod.to_string().as_bytes())?).await?;
+    watch_until(
         client,
         "pods",
-        &only,
-        made.text(&["metadata", "resourceVersion"]),
-        |event| matches!(event, Event::Modified(pod) if is_true(pod, "Ready")),
+        &field_selector,
+        created.resource_version(),
+        |event| matches!(event, Event::Modified(pod) if has_condition(pod, "Ready")),
     )
     .await
     .with_context(|| format!("pod {name}"))?;
-    let took = start.elapsed();
+    let elapsed = start.elapsed();
     delete_and_wait(client, "", "pods", name).await?;
-    Ok(took)
+    Ok(elapsed)
 }
 
-async fn replicas(client: &Client, name: &str) -> Result<Duration> {
-    let row = resource_table::find("apps", "deployments").expect("a built-in kind");
+async fn time_deployment(client: &Client, name: &str) -> Result<Duration> {
+    let resource = resource_table::find("apps", "deployments").expect("the resource is built in");
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment",
         "metadata": {"name": name, "namespace": "default"},
         "spec": {"replicas": REPLICAS, "selector": {"matchLabels": {"app": name}},
             "template": {"metadata": {"labels": {"app": name}}, "spec": pod_spec()}}});
     let start = Instant::now();
-    let made = client.create(row, &Object::from_json(deployment.to_string().as_bytes())?).await?;
-    let only = format!("metadata.name={name}");
-    follow(client, "deployments", &only, made.text(&["metadata", "resourceVersion"]), |event| {
+    let created = client.create(resource, &Object::from_json(deployment.to_string().as_bytes())?).await?;
+    let field_selector = format!("metadata.name={name}");
+    watch_until(client, "deployments", &field_selector, created.resource_version(), |event| {
         let ready =
             |object: &Object| object.get(&["status", "readyReplicas"]).and_then(serde_json::Value::as_u64);
         matches!(event, Event::Modified(object) if ready(object) == Some(REPLICAS))
     })
     .await?;
-    let took = start.elapsed();
+    let elapsed = start.elapsed();
     delete_and_wait(client, "apps", "deployments", name).await?;
     wait_for_no_pods(client).await?;
-    Ok(took)
+    Ok(elapsed)
 }
 
-/// Watches one object until an event is the wanted one.
-async fn follow(
+/// Watches the selected object until an event satisfies `is_done`.
+async fn watch_until(
     client: &Client,
     plural: &str,
-    only: &str,
+    field_selector: &str,
     revision: &str,
-    wanted: impl Fn(&Event) -> bool,
+    is_done: impl Fn(&Event) -> bool,
 ) -> Result<()> {
-    let row =
-        resource_table::find(if plural == "pods" { "" } else { "apps" }, plural).expect("a built-in kind");
+    let resource = resource_table::find(if plural == "pods" { "" } else { "apps" }, plural)
+        .expect("the resource is built in");
     let params = WatchParams {
-        field_selector: only.to_owned(),
+        field_selector: field_selector.to_owned(),
         resource_version: revision.to_owned(),
         ..Default::default()
     };
-    let mut watch = client.watch(row, "default", &params).await?;
+    let mut watch = client.watch(resource, "default", &params).await?;
     let wait = async {
         while let Some((event, _)) = watch.next().await? {
-            if wanted(&event) {
+            if is_done(&event) {
                 return Ok(());
             }
         }
         anyhow::bail!("the watch ended")
     };
-    tokio::time::timeout(PATIENCE, wait).await.context("it did not become Ready")?
+    tokio::time::timeout(TIMEOUT, wait).await.context("timed out waiting for readiness")?
 }
 
 async fn delete_and_wait(client: &Client, group: &str, plural: &str, name: &str) -> Result<()> {
-    let row = resource_table::find(group, plural).expect("a built-in kind");
-    client.delete(row, "default", name, &DeleteParams::default()).await?;
-    let deadline = Instant::now() + PATIENCE;
-    while client.find(row, "default", name).await?.is_some() {
-        anyhow::ensure!(Instant::now() < deadline, "{plural} {name} did not go");
+    let resource = resource_table::find(group, plural).expect("the resource is built in");
+    client.delete(resource, "default", name, &DeleteParams::default()).await?;
+    let deadline = Instant::now() + TIMEOUT;
+    while client.find(resource, "default", name).await?.is_some() {
+        anyhow::ensure!(Instant::now() < deadline, "timed out waiting for the deletion of {plural}/{name}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     Ok(())
 }
 
 async fn wait_for_no_pods(client: &Client) -> Result<()> {
-    let row = resource_table::find("", "pods").expect("a built-in kind");
-    let deadline = Instant::now() + PATIENCE;
-    while !client.list(row, "default", &Default::default()).await?.items.is_empty() {
-        anyhow::ensure!(Instant::now() < deadline, "the pods did not go");
+    let resource = resource_table::find("", "pods").expect("the resource is built in");
+    let deadline = Instant::now() + TIMEOUT;
+    while !client.list(resource, "default", &Default::default()).await?.items.is_empty() {
+        anyhow::ensure!(Instant::now() < deadline, "timed out waiting for the deletion of the pods");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! One process under test, with what it costs. Dropping it kills it.
+//! Child processes and their CPU and memory usage.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -7,41 +7,33 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-/// A running process.
-pub(crate) struct Process {
+/// A running process. Dropping it kills the process.
+pub(crate) struct ChildProcess {
     child: Child,
 }
 
-impl Process {
-    /// Starts it; what it writes goes to a file.
-    ///
-    /// # Errors
-    /// The program cannot be started, or the log not be made.
+impl ChildProcess {
+    /// Starts a command and appends its output to `log`.
     pub(crate) fn start(command: &mut Command, log: &Path) -> Result<Self> {
-        let out = File::options().create(true).append(true).open(log).context(log.display().to_string())?;
+        let out = File::options().create(true).append(true).open(log);
+        let out = out.with_context(|| format!("cannot open {}", log.display()))?;
         let child = command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out).spawn();
         let name = command.get_program().display().to_string();
-        Ok(Self { child: child.with_context(|| format!("start {name}"))? })
+        Ok(Self { child: child.with_context(|| format!("cannot start {name}"))? })
     }
 
     /// CPU time of the process so far, user and system.
-    pub(crate) fn cpu(&self) -> Duration {
-        cpu_of(self.child.id())
+    pub(crate) fn cpu_time(&self) -> Duration {
+        process_cpu_time(self.child.id())
     }
 
     /// Resident memory in MiB.
-    ///
-    /// # Errors
-    /// It has ended.
     pub(crate) fn rss_mib(&self) -> Result<f64> {
         self.status_mib("VmRSS:")
     }
 
-    /// What of it is the process' own, in MiB: all but pages of files, such as its binary's,
-    /// which processes share.
-    ///
-    /// # Errors
-    /// It has ended.
+    /// Private resident memory in MiB. Excludes file-backed pages, such as those of the binary, which
+    /// processes share.
     pub(crate) fn anonymous_mib(&self) -> Result<f64> {
         self.status_mib("RssAnon:")
     }
@@ -49,25 +41,28 @@ impl Process {
     fn status_mib(&self, label: &str) -> Result<f64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
         let line = status.lines().find_map(|line| line.strip_prefix(label));
-        let kib: f64 = line.and_then(|line| line.split_whitespace().next()).context("a figure")?.parse()?;
+        let kib: f64 = line
+            .and_then(|line| line.split_whitespace().next())
+            .context("the process has exited")?
+            .parse()?;
         Ok(kib / 1024.0)
     }
 
-    /// Ends it at once and waits until it is gone.
+    /// Kills the process and waits for it to exit.
     pub(crate) fn kill(&mut self) {
-        // It may be dead already.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-impl Drop for Process {
+impl Drop for ChildProcess {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
-fn cpu_of(pid: u32) -> Duration {
+fn process_cpu_time(pid: u32) -> Duration {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     // The name in parentheses may hold spaces; utime and stime are fields 14 and 15.
     let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
@@ -75,8 +70,8 @@ fn cpu_of(pid: u32) -> Duration {
     Duration::from_millis(ticks * 10)
 }
 
-/// CPU time that the whole machine has spent so far, on anything.
-pub(crate) fn cpu_of_machine() -> Duration {
+/// The busy CPU time of the whole machine since boot.
+pub(crate) fn machine_cpu_time() -> Duration {
     let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
     let fields = stat.lines().next().unwrap_or_default().split_whitespace().skip(1);
     let ticks: Vec<u64> = fields.filter_map(|field| field.parse().ok()).collect();

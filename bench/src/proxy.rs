@@ -1,62 +1,70 @@
-//! The Service proxy beside its peers: a client, a node and a server in a row, routed, as
-//! a pod's path is. Every path leads from the client through the node to the same server,
-//! and is measured in turns with the others.
+//! The Service proxy compared with haproxy, nginx and DNAT. Every path leads from a client through a
+//! node to the same server, routed like a pod's traffic. The paths are measured in alternation.
 
+mod baselines;
+mod cluster;
 mod idle;
-mod peers;
-mod row;
-mod service;
+mod iperf;
 mod tcp;
-mod tools;
+mod topology;
 mod udp;
 
 use anyhow::Result;
 
-use crate::Options;
-use crate::process::Process;
+use crate::BenchOptions;
+use crate::process::ChildProcess;
 use crate::report::Report;
-use peers::Peers;
-use row::Row;
+use baselines::Baselines;
 
-/// A way from the client to the server's ports.
-pub(crate) struct Path<'a> {
+/// A path from the client to the server.
+pub(crate) struct TrafficPath<'a> {
     pub(crate) name: &'static str,
-    /// Where the client finds the server's port.
+    /// Maps a port of the server to the address that the client connects to.
     pub(crate) address: fn(u16) -> String,
-    /// The process on the node that the bytes go through, if there is one.
-    pub(crate) process: Option<&'a Process>,
+    /// The process that forwards the traffic. `None` if the kernel does.
+    pub(crate) process: Option<&'a ChildProcess>,
 }
 
-/// Measures everything and adds the tables.
-///
-/// # Errors
-/// When something does not start: haproxy, nginx (with libnginx-mod-stream), iperf3, wrk, nft.
-pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
-    let row = Row::lay()?;
-    let service = service::Service::run(options, &row).await?;
-    let peers = Peers::start(&row)?;
-    tcp::measure(options, report, &row, &tcp_paths(&service.proxy, &peers))?;
+/// Runs the benchmarks and adds their tables to the report. Needs haproxy, nginx (with
+/// libnginx-mod-stream), iperf3, wrk and nft.
+pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
+    topology::create()?;
+    let cluster = cluster::ProxyCluster::start(options).await?;
+    let baselines = Baselines::start()?;
+    tcp::measure(options, report, &tcp_paths(&cluster.proxy, &baselines))?;
     report.print_last();
-    udp::measure(options, report, &row, &udp_paths(&service.proxy, &peers))?;
+    udp::measure(options, report, &udp_paths(&cluster.proxy, &baselines))?;
     report.print_last();
-    idle::measure(report, &row, &service.proxy)
+    idle::measure(report, &cluster.proxy)
 }
 
-fn tcp_paths<'a>(proxy: &'a Process, peers: &'a Peers) -> [Path<'a>; 5] {
+fn tcp_paths<'a>(proxy: &'a ChildProcess, baselines: &'a Baselines) -> [TrafficPath<'a>; 5] {
     [
-        Path { name: "xebec", address: service::address, process: Some(proxy) },
-        Path { name: "haproxy", address: peers::haproxy_address, process: Some(&peers.haproxy) },
-        Path { name: "haproxy, tuned", address: peers::tuned_address, process: Some(&peers.tuned) },
-        Path { name: "DNAT", address: peers::dnat_address, process: None },
-        Path { name: "direct", address: row::server_address, process: None },
+        TrafficPath { name: "xebec", address: cluster::service_address, process: Some(proxy) },
+        TrafficPath {
+            name: "haproxy",
+            address: baselines::haproxy_address,
+            process: Some(&baselines.haproxy),
+        },
+        TrafficPath {
+            name: "haproxy, tuned",
+            address: baselines::tuned_address,
+            process: Some(&baselines.tuned),
+        },
+        TrafficPath { name: "DNAT", address: baselines::dnat_address, process: None },
+        TrafficPath { name: "direct", address: topology::server_address, process: None },
     ]
 }
 
-fn udp_paths<'a>(proxy: &'a Process, peers: &'a Peers) -> [Path<'a>; 4] {
+fn udp_paths<'a>(proxy: &'a ChildProcess, baselines: &'a Baselines) -> [TrafficPath<'a>; 4] {
     [
-        Path { name: "xebec", address: service::address, process: Some(proxy) },
-        Path { name: "nginx stream", address: peers::nginx_address, process: Some(&peers.nginx) },
-        Path { name: "DNAT", address: peers::dnat_address, process: None },
-        Path { name: "direct", address: row::server_address, process: None },
+        TrafficPath { name: "xebec", address: cluster::service_address, process: Some(proxy) },
+        TrafficPath {
+            name: "nginx stream",
+            address: baselines::nginx_address,
+            process: Some(&baselines.nginx),
+        },
+        TrafficPath { name: "DNAT", address: baselines::dnat_address, process: None },
+        TrafficPath { name: "direct", address: topology::server_address, process: None },
     ]
 }

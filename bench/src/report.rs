@@ -1,4 +1,4 @@
-//! What was measured, as tables that can be pasted into `docs/benchmarks.md`.
+//! The results, as Markdown tables for `docs/benchmarks.md`.
 
 use comfy_table::Table;
 use comfy_table::presets::ASCII_MARKDOWN;
@@ -10,23 +10,20 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Begins a table.
-    pub(crate) fn begin(&mut self, title: &str, headers: &[&str]) {
+    /// Starts a new table.
+    pub(crate) fn start_table(&mut self, title: &str, headers: &[&str]) {
         let mut table = Table::new();
         table.load_preset(ASCII_MARKDOWN).set_header(headers.to_vec());
         self.tables.push((title.to_owned(), table));
     }
 
-    /// Adds a row to the table that was begun last.
-    ///
-    /// # Panics
-    /// When none was.
-    pub(crate) fn row<const N: usize>(&mut self, cells: [String; N]) {
-        let (_, table) = self.tables.last_mut().expect("a table was begun");
+    /// Adds a row to the last table. Panics if there is none.
+    pub(crate) fn add_row<const N: usize>(&mut self, cells: [String; N]) {
+        let (_, table) = self.tables.last_mut().expect("a table was started");
         table.add_row(cells);
     }
 
-    /// Shows the table that was begun last.
+    /// Prints the last table.
     pub(crate) fn print_last(&self) {
         if let Some((title, table)) = self.tables.last() {
             println!("\n{title}\n\n{table}");
@@ -34,7 +31,7 @@ impl Report {
     }
 }
 
-/// Whether a figure is within its goal.
-pub(crate) fn verdict(seen: f64, goal: f64) -> String {
-    if seen < goal { "met".to_owned() } else { format!("missed by {:.0} %", (seen / goal - 1.0) * 100.0) }
+/// `met` if the value is below its goal, otherwise by how much it missed.
+pub(crate) fn goal_status(value: f64, goal: f64) -> String {
+    if value < goal { "met".to_owned() } else { format!("missed by {:.0} %", (value / goal - 1.0) * 100.0) }
 }

@@ -1,5 +1,5 @@
-//! Namespaces of the bench's own: everything it starts ends with it, its network is seen
-//! by nobody, and what is left afterwards, empty cgroups, is taken away.
+//! The benchmark's private PID, mount and network namespaces. All its processes end with it, and its
+//! network is invisible to the host. Empty cgroups are removed afterward.
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -8,52 +8,53 @@ use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
 
-/// The one address that masters, nodes and peers share.
-pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
+/// The address that masters, nodes and baselines share.
+pub(crate) const HOST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
 
-/// Runs this very program again inside fresh namespaces, and cleans up behind it.
-///
-/// # Errors
-/// Without root, while a demo is up, or when the run inside failed.
+/// Runs this program again in new namespaces, then cleans up. Needs root, and fails while the demo
+/// cluster is running.
 pub(crate) fn enter() -> Result<()> {
-    ensure!(nix::unistd::geteuid().is_root(), "this needs root: network namespaces, mounts and cgroups");
-    ensure!(cgroups().is_empty(), "a node n1 runs on this machine: scripts/down.sh first");
+    ensure!(
+        nix::unistd::geteuid().is_root(),
+        "run as root: the benchmarks create network namespaces, mounts and cgroups"
+    );
+    ensure!(
+        node_cgroups().is_empty(),
+        "node n1 is already running on this machine: run scripts/down.sh first"
+    );
     let status = Command::new("unshare")
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
-        .arg(env::current_exe().context("a program has a path")?)
+        .arg(env::current_exe().context("cannot find the path of this program")?)
         .args(env::args_os().skip(1))
         .arg("--inside")
         .status()
-        .context("unshare (package util-linux)")?;
-    for tree in cgroups() {
-        remove(&tree);
-        // Other nodes' may be beside it.
+        .context("cannot run unshare: install the package util-linux")?;
+    for tree in node_cgroups() {
+        remove_cgroup(&tree);
+        // This fails if other nodes still have cgroups there.
         let _ = tree.parent().map(fs::remove_dir);
     }
-    ensure!(status.success(), "the run failed");
+    ensure!(status.success(), "the benchmark failed");
     Ok(())
 }
 
-/// The cgroups of a node of the name that ours has, in every hierarchy.
-fn cgroups() -> Vec<PathBuf> {
+/// The cgroups of node `n1` in all hierarchies.
+fn node_cgroups() -> Vec<PathBuf> {
     let trees = fs::read_dir("/sys/fs/cgroup").into_iter().flatten().filter_map(Result::ok);
     let trees = trees.map(|tree| tree.path()).chain([PathBuf::from("/sys/fs/cgroup")]);
     trees.map(|tree| tree.join("xebec/n1")).filter(|tree| tree.is_dir()).collect()
 }
 
-/// Removes a cgroup and those below it; one that is not empty stays.
-fn remove(tree: &Path) {
-    let below = fs::read_dir(tree).into_iter().flatten().filter_map(Result::ok);
-    below.map(|entry| entry.path()).filter(|path| path.is_dir()).for_each(|path| remove(&path));
+/// Removes a cgroup and its descendants, except those that still have processes.
+fn remove_cgroup(tree: &Path) {
+    let children = fs::read_dir(tree).into_iter().flatten().filter_map(Result::ok);
+    children.map(|entry| entry.path()).filter(|path| path.is_dir()).for_each(|path| remove_cgroup(&path));
     let _ = fs::remove_dir(tree);
 }
 
-/// A link with an address and a default route: what a host has.
-///
-/// # Errors
-/// Names the command that failed.
+/// Gives the sandbox an interface with an address and a default route.
 pub(crate) fn set_up_network() -> Result<()> {
-    let address = format!("addr add {ADDRESS}/24 dev eth0");
+    let address = format!("addr add {HOST_ADDRESS}/24 dev eth0");
     let commands = [
         "link set lo up",
         "link add eth0 type bridge",
@@ -62,8 +63,11 @@ pub(crate) fn set_up_network() -> Result<()> {
         "route add default dev eth0",
     ];
     for command in commands {
-        let status = Command::new("ip").args(command.split(' ')).status().context("ip (package iproute2)")?;
-        ensure!(status.success(), "ip {command}");
+        let status = Command::new("ip")
+            .args(command.split(' '))
+            .status()
+            .context("cannot run ip: install the package iproute2")?;
+        ensure!(status.success(), "`ip {command}` failed");
     }
     Ok(())
 }

@@ -1,21 +1,18 @@
-//! Waiting for what was started.
+//! Polling with a timeout.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Looks again and again until it is so.
-///
-/// # Errors
-/// With the last reason, when it takes too long.
-pub(crate) fn eventually(what: &str, mut look: impl FnMut() -> Result<()>) -> Result<()> {
-    let deadline = Instant::now() + PATIENCE;
+/// Retries `check` until it succeeds. After the timeout, returns its last error.
+pub(crate) fn eventually(subject: &str, mut check: impl FnMut() -> Result<()>) -> Result<()> {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        match look() {
+        match check() {
             Ok(()) => return Ok(()),
-            Err(error) if Instant::now() > deadline => bail!("{what}: {error:#}"),
+            Err(error) if Instant::now() > deadline => bail!("timed out waiting for {subject}: {error:#}"),
             Err(_) => std::thread::sleep(Duration::from_millis(20)),
         }
     }

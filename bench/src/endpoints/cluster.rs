@@ -1,5 +1,5 @@
-//! Three masters with 1,000 Services, two nodes' proxies, a name server, an ingress, and one
-//! pod behind two Services, whose status the bench writes in an agent's place.
+//! The cluster under test: three masters with 1,000 Services, two nodes' proxies, a DNS server, an
+//! ingress, and one pod behind two Services. The benchmark writes the pod's status itself.
 
 use std::fs;
 use std::process::Command;
@@ -12,163 +12,173 @@ use tempfile::TempDir;
 use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
+use xebec_api::well_known::SERVICE_NAME;
 use xebec_client::{Cache, Client, Patch, Selection};
 
-use super::PATIENCE;
-use super::look::{DNS, HOST, INGRESS, LOOKS, SERVICE};
-use crate::Options;
-use crate::account::Account;
+use super::TIMEOUT;
+use super::probe::{DNS_ADDRESS, HOST, INGRESS_ADDRESS, PROBES, SERVICE_ADDRESS};
+use crate::BenchOptions;
 use crate::hosts;
-use crate::masters::{Masters, client_address};
+use crate::masters::{MasterGroup, client_address};
 use crate::objects::{create, create_many};
-use crate::process::Process;
-use crate::sandbox::ADDRESS;
+use crate::process::ChildProcess;
+use crate::sandbox::HOST_ADDRESS;
+use crate::service_account::PodCredentials;
 use crate::wait::eventually;
 
 const SERVICES: usize = 1000;
-const SERVICE_NAME: &str = "kubernetes.io/service-name";
-/// Of the pod, which has the address of the masters' own host.
-const PORT: u16 = 9080;
+/// The pod listens on this port of the masters' host.
+const POD_PORT: u16 = 9080;
 const NODES: [(&str, &str); 2] = [("node-1", "10.98.0.31"), ("node-2", "10.98.0.32")];
 
-/// What runs.
-pub(super) struct Cluster {
+/// The running cluster. Dropping this kills its processes.
+pub(super) struct EndpointCluster {
     client: Client,
     /// The slices of the pod's Services.
     slices: Arc<Cache>,
-    // In the order in which they end.
-    _processes: Vec<Process>,
-    _accounts: [Account; 2],
-    _folder: TempDir,
-    _masters: Masters,
+    // Fields are dropped in this order.
+    _processes: Vec<ChildProcess>,
+    _credentials: [PodCredentials; 2],
+    _dir: TempDir,
+    _masters: MasterGroup,
 }
 
-impl Cluster {
-    /// Starts everything, and waits until all of it answers for a pod that is not ready.
-    ///
-    /// # Errors
-    /// When something does not start.
-    pub(super) async fn start(options: &Options) -> Result<Self> {
-        let masters = Masters::boot(&options.xebec, 3).await?;
+impl EndpointCluster {
+    /// Starts all processes and waits until they serve. The pod is left not ready.
+    pub(super) async fn start(options: &BenchOptions) -> Result<Self> {
+        let masters = MasterGroup::boot(&options.xebec, 3).await?;
         let client = masters.client(1)?;
-        create_many(&client, SERVICES, other_service).await?;
-        create_many(&client, SERVICES, other_slice).await?;
+        create_many(&client, SERVICES, background_service).await?;
+        create_many(&client, SERVICES, background_slice).await?;
         for object in [service("bench", None), service("bench-pods", Some("None")), ingress(), pod()] {
             create(&client, &object).await?;
         }
-        let folder = TempDir::with_prefix("xebec-bench-endpoints-")?;
-        let accounts = [Account::of(&client, "kube-proxy").await?, Account::of(&client, "ingress").await?];
-        let mut processes = vec![start_endpoint(&folder)?];
+        let dir = TempDir::with_prefix("xebec-bench-endpoints-")?;
+        let credentials = [
+            PodCredentials::for_account(&client, "kube-proxy").await?,
+            PodCredentials::for_account(&client, "ingress").await?,
+        ];
+        let mut processes = vec![start_backend(&dir)?];
         let servers = [0, 1, 2].map(client_address).join(",");
-        hosts::make(&NODES.map(|(node, _)| node))?;
+        hosts::create(&NODES.map(|(node, _)| node))?;
         for (node, address) in NODES {
             hosts::connect_to_masters(node, address)?;
             let mut command = hosts::command(node, "unshare");
-            accounts[0].pod(&mut command).arg(&options.xebec).arg("proxy").env("NODE_NAME", node);
+            credentials[0].mount_in(&mut command).arg(&options.xebec).arg("proxy").env("NODE_NAME", node);
             command.env("XEBEC_SERVERS", &servers);
-            processes.push(Process::start(&mut command, &folder.path().join(node))?);
+            processes.push(ChildProcess::start(&mut command, &dir.path().join(node))?);
         }
         let mut dns = Command::new(&options.xebec);
-        dns.arg("dns").env("KUBECONFIG", masters.path(0, "log").with_file_name("admin.kubeconfig"));
-        dns.env("XEBEC_DNS_LISTEN", DNS.to_string()).env("XEBEC_DNS_HEALTH", "127.0.0.1:5380");
-        processes.push(Process::start(&mut dns, &folder.path().join("dns"))?);
+        dns.arg("dns").env("KUBECONFIG", masters.kubeconfig_path());
+        dns.env("XEBEC_DNS_LISTEN", DNS_ADDRESS.to_string()).env("XEBEC_DNS_HEALTH", "127.0.0.1:5380");
+        processes.push(ChildProcess::start(&mut dns, &dir.path().join("dns"))?);
         let mut ingress = Command::new("unshare");
-        accounts[1].pod(&mut ingress).arg(&options.xebec).arg("ingress").env("XEBEC_SERVERS", &servers);
-        ingress.env("XEBEC_INGRESS_HTTP", INGRESS.to_string()).env("XEBEC_INGRESS_HTTPS", "127.0.0.1:8441");
-        processes.push(Process::start(&mut ingress, &folder.path().join("ingress"))?);
-        let named = format!("{SERVICE_NAME} in (bench,bench-pods)");
+        credentials[1]
+            .mount_in(&mut ingress)
+            .arg(&options.xebec)
+            .arg("ingress")
+            .env("XEBEC_SERVERS", &servers);
+        ingress
+            .env("XEBEC_INGRESS_HTTP", INGRESS_ADDRESS.to_string())
+            .env("XEBEC_INGRESS_HTTPS", "127.0.0.1:8441");
+        processes.push(ChildProcess::start(&mut ingress, &dir.path().join("ingress"))?);
+        let label_selector = format!("{SERVICE_NAME} in (bench,bench-pods)");
         let selection =
-            Selection { label_selector: named, ..Selection::all(("discovery.k8s.io", "endpointslices")) };
+            Selection { label_selector, ..Selection::all(("discovery.k8s.io", "endpointslices")) };
         let (slices, _) = Cache::start(client.clone(), selection);
         let cluster = Self {
             client,
             slices,
             _processes: processes,
-            _accounts: accounts,
-            _folder: folder,
+            _credentials: credentials,
+            _dir: dir,
             _masters: masters,
         };
-        cluster.settle().await?;
+        cluster.warm_up().await?;
         Ok(cluster)
     }
 
-    /// Each of those who look sees it ready and not ready, once.
-    async fn settle(&self) -> Result<()> {
+    /// Waits until every probe has seen the pod ready, and then not ready.
+    async fn warm_up(&self) -> Result<()> {
         for ready in [true, false] {
             self.set_ready(ready).await?;
-            for look in LOOKS {
+            for probe in PROBES {
                 let wait = move || {
-                    look.enter()?;
-                    eventually(look.name, || {
-                        ensure!(look.is_served()? == ready, "the pod's readiness is not {ready} there");
+                    probe.enter_host()?;
+                    eventually(probe.name, || {
+                        ensure!(probe.is_served()? == ready, "the probe does not see ready={ready}");
                         Ok(())
                     })
                 };
-                let waiting = std::thread::spawn(wait);
-                let waited = tokio::task::spawn_blocking(move || waiting.join()).await?;
-                waited.map_err(|_| anyhow::anyhow!("{} panicked", look.name))??;
+                let thread = std::thread::spawn(wait);
+                let joined = tokio::task::spawn_blocking(move || thread.join()).await?;
+                joined.map_err(|_| anyhow::anyhow!("probe {:?} panicked", probe.name))??;
             }
         }
         Ok(())
     }
 
-    /// Waits until the slices of both Services say so; gives when.
-    pub(super) fn slices_say(&self, ready: bool) -> impl Future<Output = Result<Instant>> + Send + 'static {
+    /// Returns the time at which the slices of both Services show the given readiness.
+    pub(super) fn wait_for_slices(
+        &self,
+        ready: bool,
+    ) -> impl Future<Output = Result<Instant>> + Send + 'static {
         let (slices, mut changes) = (Arc::clone(&self.slices), self.slices.changes());
-        let says = move |slice: &Arc<Object>| {
+        let has_readiness = move |slice: &Arc<Object>| {
             slice.get(&["endpoints"]).and_then(|all| all.pointer("/0/conditions/ready"))
                 == Some(&Value::Bool(ready))
         };
         let wait = async move {
-            while slices.list().iter().filter(|slice| says(slice)).count() < 2 {
+            while slices.list().iter().filter(|slice| has_readiness(slice)).count() < 2 {
                 changes.recv().await?;
             }
             Ok(Instant::now())
         };
-        async { timeout(PATIENCE, wait).await.context("the EndpointSlices never say it")? }
+        async { timeout(TIMEOUT, wait).await.context("timed out waiting for the EndpointSlices")? }
     }
 
     /// Writes the pod's status as its agent would.
     pub(super) async fn set_ready(&self, ready: bool) -> Result<()> {
-        let pods = resource_table::find("", "pods").expect("a built-in kind");
+        let pods = resource_table::find("", "pods").expect("the resource is built in");
         let status = if ready { "True" } else { "False" };
-        let address = ADDRESS.to_string();
+        let address = HOST_ADDRESS.to_string();
         let patch = Patch::Merge(
             json!({"status": {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}],
             "conditions": [{"type": "Ready", "status": status}]}}),
         );
         let patched = self.client.patch_subresource(pods, "default", "bench", "status", &patch).await;
-        patched.context("the pod's status")?;
+        patched.context("cannot update the pod's status")?;
         Ok(())
     }
 }
 
-/// The web server of the pod.
-fn start_endpoint(folder: &TempDir) -> Result<Process> {
+/// Starts the web server that stands in for the pod.
+fn start_backend(dir: &TempDir) -> Result<ChildProcess> {
     let config = format!(
         "daemon off;\nmaster_process off;\npid endpoint.pid;\nerror_log stderr crit;\nevents {{}}\n\
-         http {{ access_log off; server {{ listen {ADDRESS}:{PORT}; location / {{ return 200 \"ok\\n\"; }} }} }}\n"
+         http {{ access_log off; server {{ listen {HOST_ADDRESS}:{POD_PORT}; location / {{ return 200 \"ok\\n\"; }} }} }}\n"
     );
-    let path = folder.path().join("endpoint.conf");
+    let path = dir.path().join("endpoint.conf");
     fs::write(&path, config)?;
     let mut command = Command::new("/usr/sbin/nginx");
-    command.arg("-p").arg(folder.path()).arg("-c").arg(path);
-    Process::start(&mut command, &folder.path().join("endpoint")).context("nginx (package nginx)")
+    command.arg("-p").arg(dir.path()).arg("-c").arg(path);
+    ChildProcess::start(&mut command, &dir.path().join("endpoint"))
+        .context("cannot run nginx: install the package nginx")
 }
 
-/// No scheduler places it and no agent runs it.
+/// A pod that is never scheduled.
 fn pod() -> Value {
     json!({"apiVersion": "v1", "kind": "Pod",
         "metadata": {"namespace": "default", "name": "bench", "labels": {"app": "bench"}},
         "spec": {"schedulerName": "nobody", "containers": [{"name": "main", "image": "none"}]}})
 }
 
-/// Of the pod; with an address of its own, or the given one.
+/// A Service that selects the pod. `address` overrides its ClusterIP.
 fn service(name: &str, address: Option<&str>) -> Value {
-    let address = address.map_or_else(|| SERVICE.ip().to_string(), str::to_owned);
+    let address = address.map_or_else(|| SERVICE_ADDRESS.ip().to_string(), str::to_owned);
     json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "default", "name": name},
         "spec": {"clusterIP": address, "selector": {"app": "bench"},
-            "ports": [{"name": "http", "port": SERVICE.port(), "targetPort": PORT}]}})
+            "ports": [{"name": "http", "port": SERVICE_ADDRESS.port(), "targetPort": POD_PORT}]}})
 }
 
 fn ingress() -> Value {
@@ -178,17 +188,17 @@ fn ingress() -> Value {
             "rules": [{"host": HOST, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}]}})
 }
 
-fn other_service(number: usize) -> Value {
+fn background_service(number: usize) -> Value {
     json!({"apiVersion": "v1", "kind": "Service",
         "metadata": {"namespace": "default", "name": format!("s{number}")},
         "spec": {"ports": [{"name": "http", "port": 80}]}})
 }
 
-/// Two endpoints, at addresses that nobody asks.
-fn other_slice(number: usize) -> Value {
+/// A slice with two endpoints, which get no traffic.
+fn background_slice(number: usize) -> Value {
     let name = format!("s{number}");
-    let endpoint = |last: usize| {
-        let address = format!("10.42.{}.{}", number / 100, number % 100 * 2 + last);
+    let endpoint = |offset: usize| {
+        let address = format!("10.42.{}.{}", number / 100, number % 100 * 2 + offset);
         json!({"addresses": [address], "conditions": {"ready": true}})
     };
     json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",

@@ -1,128 +1,135 @@
-//! Connections: bulk, kept ones with small requests, and new ones.
+//! TCP benchmarks: bulk throughput, small requests on keep-alive connections, and new connections.
 
 use std::time::Duration;
 
 use anyhow::Result;
 
-use super::Path;
-use super::row::{HTTP, IPERF, Row};
-use super::tools::iperf;
-use crate::Options;
-use crate::process::cpu_of_machine;
+use super::TrafficPath;
+use super::iperf::iperf;
+use super::topology::{HTTP_PORT, IPERF_PORT};
+use crate::BenchOptions;
+use crate::hosts;
+use crate::process::machine_cpu_time;
 use crate::report::Report;
 use crate::stats::median;
-use crate::wrk::{Http, wrk};
+use crate::wrk::{HttpStats, wrk};
 
-/// Connections of wrk.
-const CLIENTS: u32 = 64;
+/// The number of concurrent connections of wrk.
+const CONNECTIONS: u32 = 64;
 
-/// One measurement: what it gives, and how many of its units a second are one unit of work
-/// for the CPU figure.
-struct Case {
+/// A measurement and its goals.
+struct TcpCase {
     name: &'static str,
     unit: &'static str,
-    /// The goal, as a ratio to a peer of that name; less is better where `lower`.
+    /// The name of a baseline, and the required ratio of Xebec's result to its result.
     goals: &'static [(&'static str, f64)],
-    lower: bool,
-    run: fn(&Row, &str, u64) -> Result<f64>,
+    lower_is_better: bool,
+    run: fn(&str, u64) -> Result<f64>,
 }
 
-const CASES: [Case; 5] = [
-    Case {
+const CASES: [TcpCase; 5] = [
+    TcpCase {
         name: "bulk, 1 stream",
         unit: "Gbit/s",
         goals: &[("haproxy, tuned", 1.0), ("DNAT", 0.8)],
-        lower: false,
-        run: |row, address, seconds| iperf(row, address, 1, seconds),
+        lower_is_better: false,
+        run: |address, seconds| iperf(address, 1, seconds),
     },
-    Case {
+    TcpCase {
         name: "bulk, 16 streams",
         unit: "Gbit/s",
         goals: &[("haproxy, tuned", 1.0), ("DNAT", 0.8)],
-        lower: false,
-        run: |row, address, seconds| iperf(row, address, 16, seconds),
+        lower_is_better: false,
+        run: |address, seconds| iperf(address, 16, seconds),
     },
-    Case {
-        name: "requests, 64 kept connections",
+    TcpCase {
+        name: "requests, 64 keep-alive connections",
         unit: "1000/s",
         goals: &[("haproxy", 1.2)],
-        lower: false,
-        run: |row, address, seconds| Ok(load(row, address, CLIENTS, false, seconds)?.rate / 1e3),
+        lower_is_better: false,
+        run: |address, seconds| Ok(run_wrk(address, CONNECTIONS, false, seconds)?.rate / 1e3),
     },
-    Case {
+    TcpCase {
         name: "new connections",
         unit: "1000/s",
         goals: &[("haproxy", 1.05)],
-        lower: false,
-        run: |row, address, seconds| Ok(load(row, address, CLIENTS, true, seconds)?.rate / 1e3),
+        lower_is_better: false,
+        run: |address, seconds| Ok(run_wrk(address, CONNECTIONS, true, seconds)?.rate / 1e3),
     },
-    Case {
+    TcpCase {
         name: "p50, one client",
         unit: "µs",
         goals: &[("haproxy", 1.0)],
-        lower: true,
-        run: |row, address, seconds| Ok(load(row, address, 1, false, seconds)?.p50_us),
+        lower_is_better: true,
+        run: |address, seconds| Ok(run_wrk(address, 1, false, seconds)?.p50_us),
     },
 ];
 
-fn load(row: &Row, address: &str, connections: u32, close: bool, seconds: u64) -> Result<Http> {
-    wrk(row.command("client", "wrk"), &format!("http://{address}/"), connections, close, seconds)
+fn run_wrk(address: &str, connections: u32, close: bool, seconds: u64) -> Result<HttpStats> {
+    wrk(hosts::command("client", "wrk"), &format!("http://{address}/"), connections, close, seconds)
 }
 
-/// Measures every case on every path, in turns, and adds the table.
-///
-/// # Errors
-/// When a tool fails.
-pub(crate) fn measure(options: &Options, report: &mut Report, row: &Row, paths: &[Path<'_>]) -> Result<()> {
+/// Measures every case on all paths in alternation, and adds the table to the report.
+pub(crate) fn measure(options: &BenchOptions, report: &mut Report, paths: &[TrafficPath<'_>]) -> Result<()> {
     let headers =
-        ["what", "unit", "path", "seen", "xebec ÷ it", "CPU s of the process", "of the machine", "goal"];
-    report.begin("TCP through a node: medians of the rounds, CPU of one round", &headers);
+        ["case", "unit", "path", "result", "xebec ÷ path", "process CPU s", "machine CPU s", "goal"];
+    report.start_table("TCP through a node: medians of the rounds, CPU of one round", &headers);
     for case in &CASES {
-        let mut seen: Vec<Seen> = paths.iter().map(|_| Seen::default()).collect();
+        let mut samples: Vec<PathSamples> = paths.iter().map(|_| PathSamples::default()).collect();
         for _ in 0..options.rounds {
-            for (path, seen) in paths.iter().zip(&mut seen) {
-                seen.add(path, || (case.run)(row, &(path.address)(case.port()), options.seconds))?;
+            for (path, samples) in paths.iter().zip(&mut samples) {
+                samples.record(path, || (case.run)(&(path.address)(case.port()), options.seconds))?;
             }
         }
-        let own = median(&mut seen[0].values);
-        for (path, seen) in paths.iter().zip(&mut seen) {
-            report.row(cells(case, path, seen, own, options.rounds));
+        let xebec = median(&mut samples[0].values);
+        for (path, samples) in paths.iter().zip(&mut samples) {
+            report.add_row(row_cells(case, path, samples, xebec, options.rounds));
         }
     }
     Ok(())
 }
 
-impl Case {
+impl TcpCase {
     fn port(&self) -> u16 {
-        if self.unit == "Gbit/s" { IPERF } else { HTTP }
+        if self.unit == "Gbit/s" { IPERF_PORT } else { HTTP_PORT }
     }
 }
 
-/// What was seen of one path.
+/// The results of all rounds on one path, and their total CPU time.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct PathSamples {
     pub(super) values: Vec<f64>,
-    pub(super) cpu: Duration,
-    pub(super) machine: Duration,
+    pub(super) process_cpu: Duration,
+    pub(super) machine_cpu: Duration,
 }
 
-impl Seen {
-    pub(super) fn add(&mut self, path: &Path<'_>, run: impl FnOnce() -> Result<f64>) -> Result<()> {
-        let cpu = || path.process.map(crate::process::Process::cpu).unwrap_or_default();
-        let (own, machine) = (cpu(), cpu_of_machine());
+impl PathSamples {
+    pub(super) fn record(&mut self, path: &TrafficPath<'_>, run: impl FnOnce() -> Result<f64>) -> Result<()> {
+        let process_cpu = || path.process.map(crate::process::ChildProcess::cpu_time).unwrap_or_default();
+        let (before, machine_cpu) = (process_cpu(), machine_cpu_time());
         self.values.push(run()?);
-        self.cpu += cpu().saturating_sub(own);
-        self.machine += cpu_of_machine().saturating_sub(machine);
+        self.process_cpu += process_cpu().saturating_sub(before);
+        self.machine_cpu += machine_cpu_time().saturating_sub(machine_cpu);
         Ok(())
     }
 }
 
-fn cells(case: &Case, path: &Path<'_>, seen: &mut Seen, own: f64, rounds: u32) -> [String; 8] {
-    let value = median(&mut seen.values);
-    let ratio = own / value;
-    let goal = case.goals.iter().find(|(peer, _)| *peer == path.name).map(|(_, goal)| {
-        let met = if case.lower { ratio <= *goal } else { ratio >= *goal };
-        format!("{} {goal}: {}", if case.lower { "≤" } else { "≥" }, if met { "met" } else { "missed" })
+fn row_cells(
+    case: &TcpCase,
+    path: &TrafficPath<'_>,
+    samples: &mut PathSamples,
+    xebec: f64,
+    rounds: u32,
+) -> [String; 8] {
+    let value = median(&mut samples.values);
+    let ratio = xebec / value;
+    let goal = case.goals.iter().find(|(baseline, _)| *baseline == path.name).map(|(_, goal)| {
+        let met = if case.lower_is_better { ratio <= *goal } else { ratio >= *goal };
+        format!(
+            "{} {goal}: {}",
+            if case.lower_is_better { "≤" } else { "≥" },
+            if met { "met" } else { "missed" }
+        )
     });
     [
         case.name.to_owned(),
@@ -130,8 +137,11 @@ fn cells(case: &Case, path: &Path<'_>, seen: &mut Seen, own: f64, rounds: u32) -
         path.name.to_owned(),
         format!("{value:.1}"),
         format!("{ratio:.2}"),
-        path.process.map_or_else(|| "–".to_owned(), |_| format!("{:.2}", (seen.cpu / rounds).as_secs_f64())),
-        format!("{:.2}", (seen.machine / rounds).as_secs_f64()),
+        path.process.map_or_else(
+            || "–".to_owned(),
+            |_| format!("{:.2}", (samples.process_cpu / rounds).as_secs_f64()),
+        ),
+        format!("{:.2}", (samples.machine_cpu / rounds).as_secs_f64()),
         goal.unwrap_or_default(),
     ]
 }

@@ -1,4 +1,4 @@
-//! What runs beside the ingress: nginx and haproxy as reverse proxies, and the endpoint.
+//! The baselines for the ingress, nginx and haproxy as reverse proxies, and the shared backend.
 
 use std::fs;
 use std::path::Path;
@@ -7,47 +7,43 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
-use super::service::{Certificate, HOST};
-use super::{OTHER_CORE, PROXY_CORE};
-use crate::process::Process;
-use crate::sandbox::ADDRESS;
+use super::cluster::{Certificate, HOST};
+use super::{LOAD_CORE, PROXY_CORE};
+use crate::process::ChildProcess;
+use crate::sandbox::HOST_ADDRESS;
 
-/// The port of the endpoint.
-pub(crate) const ENDPOINT: u16 = 9080;
-pub(crate) const NGINX_HTTP: u16 = 8082;
-pub(crate) const NGINX_HTTPS: u16 = 8442;
-pub(crate) const HAPROXY_HTTP: u16 = 8083;
-pub(crate) const HAPROXY_HTTPS: u16 = 8443;
+pub(crate) const BACKEND_PORT: u16 = 9080;
+pub(crate) const NGINX_HTTP_PORT: u16 = 8082;
+pub(crate) const NGINX_HTTPS_PORT: u16 = 8442;
+pub(crate) const HAPROXY_HTTP_PORT: u16 = 8083;
+pub(crate) const HAPROXY_HTTPS_PORT: u16 = 8443;
 
-/// Everything that runs; it ends when it is dropped.
-pub(crate) struct Peers {
-    pub(crate) nginx: Process,
-    pub(crate) haproxy: Process,
-    _endpoint: Process,
-    _folder: TempDir,
+/// The running servers. Dropping this kills them.
+pub(crate) struct Baselines {
+    pub(crate) nginx: ChildProcess,
+    pub(crate) haproxy: ChildProcess,
+    _backend: ChildProcess,
+    _dir: TempDir,
 }
 
-impl Peers {
-    /// Starts them.
-    ///
-    /// # Errors
-    /// When one is not installed.
+impl Baselines {
+    /// Starts the backend and both proxies.
     pub(crate) fn start(certificate: &Certificate) -> Result<Self> {
-        let folder = TempDir::with_prefix("xebec-bench-peers-")?;
-        let path = |name: &str| folder.path().join(name).display().to_string();
+        let dir = TempDir::with_prefix("xebec-bench-peers-")?;
+        let path = |name: &str| dir.path().join(name).display().to_string();
         let start = |core: &str, name: &str, program: &str, text: &str, flags: &[&str]| {
-            ensure!(Path::new(program).exists(), "{program} is missing");
+            ensure!(Path::new(program).exists(), "{program} is not installed");
             fs::write(path(name), text)?;
             let mut command = Command::new("taskset");
             command.args(["-c", core, program]).args(flags).arg(path(name));
-            Process::start(&mut command, &folder.path().join("log")).context(program.to_owned())
+            ChildProcess::start(&mut command, &dir.path().join("log")).context(program.to_owned())
         };
-        let prefix = folder.path().display().to_string();
+        let prefix = dir.path().display().to_string();
         let flags = ["-p", &prefix, "-c"];
-        let endpoint = nginx_config("endpoint", &endpoint_config());
+        let backend = nginx_config("endpoint", &backend_config());
         let proxy = nginx_config("proxy", &proxy_config(certificate));
         Ok(Self {
-            _endpoint: start(OTHER_CORE, "endpoint", "/usr/sbin/nginx", &endpoint, &flags)?,
+            _backend: start(LOAD_CORE, "endpoint", "/usr/sbin/nginx", &backend, &flags)?,
             nginx: start(PROXY_CORE, "proxy", "/usr/sbin/nginx", &proxy, &flags)?,
             haproxy: start(
                 PROXY_CORE,
@@ -56,7 +52,7 @@ impl Peers {
                 &haproxy_config(certificate),
                 &["-db", "-f"],
             )?,
-            _folder: folder,
+            _dir: dir,
         })
     }
 }
@@ -68,23 +64,23 @@ fn nginx_config(name: &str, http: &str) -> String {
     )
 }
 
-fn endpoint_config() -> String {
+fn backend_config() -> String {
     format!(
-        "  access_log off;\n  server {{ listen {ADDRESS}:{ENDPOINT} backlog=4096; location / {{ return 200 \"ok\\n\"; }} }}\n"
+        "  access_log off;\n  server {{ listen {HOST_ADDRESS}:{BACKEND_PORT} backlog=4096; location / {{ return 200 \"ok\\n\"; }} }}\n"
     )
 }
 
-/// The log's fields are those of our own.
+/// The access log has the same fields as that of `xebec ingress`.
 fn proxy_config(certificate: &Certificate) -> String {
     let [crt, key] = ["crt", "key"].map(|part| certificate.path(part).display().to_string());
     format!(
         "  log_format ours '$remote_addr \"$request_method $scheme://$http_host$request_uri $server_protocol\" '\n\
          \x20   '$status $body_bytes_sent $request_time $upstream_addr';\n\
          \x20 access_log access.log ours buffer=64k flush=1s;\n\
-         \x20 upstream endpoint {{ server {ADDRESS}:{ENDPOINT}; keepalive 256; keepalive_requests 1000000000; }}\n\
+         \x20 upstream endpoint {{ server {HOST_ADDRESS}:{BACKEND_PORT}; keepalive 256; keepalive_requests 1000000000; }}\n\
          \x20 server {{\n\
-         \x20   listen 127.0.0.1:{NGINX_HTTP} backlog=4096;\n\
-         \x20   listen 127.0.0.1:{NGINX_HTTPS} ssl backlog=4096;\n\
+         \x20   listen 127.0.0.1:{NGINX_HTTP_PORT} backlog=4096;\n\
+         \x20   listen 127.0.0.1:{NGINX_HTTPS_PORT} ssl backlog=4096;\n\
          \x20   server_name {HOST};\n\
          \x20   ssl_protocols TLSv1.3;\n\
          \x20   ssl_certificate {crt};\n\
@@ -109,7 +105,7 @@ fn haproxy_config(certificate: &Certificate) -> String {
         "global\n  maxconn 4000\n  nbthread 1\n  ssl-default-bind-options ssl-min-ver TLSv1.3\n  log ring@access format raw local0\n\
          ring access\n  format raw\n  maxlen 1200\n  size 1048576\n\
          defaults\n  mode http\n  log global\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n\
-         frontend bench\n  bind 127.0.0.1:{HAPROXY_HTTP} backlog 4096\n  bind 127.0.0.1:{HAPROXY_HTTPS} ssl crt {pem} backlog 4096\n\
+         frontend bench\n  bind 127.0.0.1:{HAPROXY_HTTP_PORT} backlog 4096\n  bind 127.0.0.1:{HAPROXY_HTTPS_PORT} ssl crt {pem} backlog 4096\n\
          \x20 log-format '%ci \"%HM %[ssl_fc,iif(https,http)]://%[capture.req.hdr(0)]%HU %HV\" %ST %B %Ta %si:%sp'\n\
          \x20 declare capture request len 64\n  http-request capture req.hdr(Host) id 0\n\
          \x20 http-request set-header X-Real-IP %[src]\n\
@@ -117,6 +113,6 @@ fn haproxy_config(certificate: &Certificate) -> String {
          \x20 http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]\n\
          \x20 http-request set-header X-Forwarded-Host %[req.hdr(Host)]\n\
          \x20 acl ours hdr(host),field(1,:) {HOST}\n  use_backend endpoint if ours\n\
-         backend endpoint\n  http-reuse always\n  server e {ADDRESS}:{ENDPOINT} pool-max-conn 256\n"
+         backend endpoint\n  http-reuse always\n  server e {HOST_ADDRESS}:{BACKEND_PORT} pool-max-conn 256\n"
     )
 }

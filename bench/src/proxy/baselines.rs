@@ -1,5 +1,5 @@
-//! What runs beside the proxy: on the node haproxy as it comes and tuned, nginx's stream
-//! module and a DNAT; on the server iperf3, nginx and what echoes datagrams.
+//! The baselines for the proxy, and the backends. The node runs haproxy (default and tuned), nginx's
+//! stream module and DNAT rules. The server runs iperf3, nginx and a UDP echo server.
 
 use std::fs;
 use std::net::TcpStream;
@@ -8,59 +8,58 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
-use super::row::{ECHO, HTTP, IPERF, PORTS, Row, server_address};
-use super::udp::Echo;
-use crate::process::Process;
+use super::topology::{ECHO_PORT, HTTP_PORT, IPERF_PORT, PORTS, server_address};
+use super::udp::EchoServer;
+use crate::hosts;
+use crate::process::ChildProcess;
 use crate::wait::eventually;
 
-/// Added to the server's port, for each way through the node.
-const HAPROXY: u16 = 10_000;
-const TUNED: u16 = 20_000;
-const DNAT: u16 = 30_000;
-const NGINX: u16 = 40_000;
+/// Each baseline listens on the server's port plus its offset.
+const HAPROXY_OFFSET: u16 = 10_000;
+const TUNED_OFFSET: u16 = 20_000;
+const DNAT_OFFSET: u16 = 30_000;
+const NGINX_OFFSET: u16 = 40_000;
 
-/// Everything that runs; it ends when it is dropped.
-pub(crate) struct Peers {
-    pub(crate) haproxy: Process,
-    pub(crate) tuned: Process,
-    pub(crate) nginx: Process,
-    _servers: [Process; 2],
-    _echo: Echo,
-    _folder: TempDir,
+/// The running servers. Dropping this kills them.
+pub(crate) struct Baselines {
+    pub(crate) haproxy: ChildProcess,
+    pub(crate) tuned: ChildProcess,
+    pub(crate) nginx: ChildProcess,
+    _servers: [ChildProcess; 2],
+    _echo: EchoServer,
+    _dir: TempDir,
 }
 
 pub(crate) fn haproxy_address(port: u16) -> String {
-    format!("10.60.0.1:{}", port + HAPROXY)
+    format!("10.60.0.1:{}", port + HAPROXY_OFFSET)
 }
 
 pub(crate) fn tuned_address(port: u16) -> String {
-    format!("10.60.0.1:{}", port + TUNED)
+    format!("10.60.0.1:{}", port + TUNED_OFFSET)
 }
 
 pub(crate) fn dnat_address(port: u16) -> String {
-    format!("10.60.0.1:{}", port + DNAT)
+    format!("10.60.0.1:{}", port + DNAT_OFFSET)
 }
 
 pub(crate) fn nginx_address(port: u16) -> String {
-    format!("10.60.0.1:{}", port + NGINX)
+    format!("10.60.0.1:{}", port + NGINX_OFFSET)
 }
 
-impl Peers {
-    /// Starts them and waits until the web server answers.
-    ///
-    /// # Errors
-    /// When one does not start.
-    pub(crate) fn start(row: &Row) -> Result<Self> {
-        let folder = TempDir::with_prefix("xebec-bench-peers-")?;
+impl Baselines {
+    /// Starts all servers and waits until the web server is reachable.
+    pub(crate) fn start() -> Result<Self> {
+        let dir = TempDir::with_prefix("xebec-bench-peers-")?;
         let file = |name: &str, text: &str| -> Result<String> {
-            let path = folder.path().join(name);
+            let path = dir.path().join(name);
             fs::write(&path, text)?;
             Ok(path.display().to_string())
         };
-        let log = folder.path().join("log");
+        let log = dir.path().join("log");
         let start = |host, program: &str, arguments: &[&str]| {
-            ensure!(Path::new(program).exists(), "{program} is missing");
-            Process::start(row.command(host, program).args(arguments), &log).context(program.to_owned())
+            ensure!(Path::new(program).exists(), "{program} is not installed");
+            ChildProcess::start(hosts::command(host, program).args(arguments), &log)
+                .context(program.to_owned())
         };
         let haproxy = |name, offset, tuning| {
             let config = file(name, &haproxy_config(offset, tuning))?;
@@ -68,25 +67,27 @@ impl Peers {
         };
         let nginx = |host, name, body: String| {
             let config = file(name, &nginx_config(name, &body))?;
-            start(host, "/usr/sbin/nginx", &["-c", &config, "-p", &folder.path().display().to_string()])
+            start(host, "/usr/sbin/nginx", &["-c", &config, "-p", &dir.path().display().to_string()])
         };
         let rules = file("nft", &dnat_rules())?;
-        let loaded = row.command("node", "nft").args(["-f", &rules]).status()?;
-        ensure!(loaded.success(), "nft -f {rules}");
+        let loaded = hosts::command("node", "nft").args(["-f", &rules]).status()?;
+        ensure!(loaded.success(), "`nft -f {rules}` failed");
         let web = nginx("server", "web", web_config())?;
-        let iperf = start("server", "/usr/bin/iperf3", &["-s", "-p", &IPERF.to_string()])?;
-        let peers = Self {
-            haproxy: haproxy("haproxy", HAPROXY, "")?,
-            tuned: haproxy("tuned", TUNED, "option splice-request\n  option splice-response")?,
+        let iperf = start("server", "/usr/bin/iperf3", &["-s", "-p", &IPERF_PORT.to_string()])?;
+        let baselines = Self {
+            haproxy: haproxy("haproxy", HAPROXY_OFFSET, "")?,
+            tuned: haproxy("tuned", TUNED_OFFSET, "option splice-request\n  option splice-response")?,
             nginx: nginx("node", "stream", stream_config())?,
             _servers: [web, iperf],
-            _echo: Echo::start(ECHO)?,
-            _folder: folder,
+            _echo: EchoServer::start(ECHO_PORT)?,
+            _dir: dir,
         };
-        for address in [haproxy_address(HTTP), tuned_address(HTTP), server_address(HTTP)] {
-            eventually(&address, || Ok(row.within("client", || TcpStream::connect(&address).map(drop))??))?;
+        for address in [haproxy_address(HTTP_PORT), tuned_address(HTTP_PORT), server_address(HTTP_PORT)] {
+            eventually(&address, || {
+                Ok(hosts::run_on("client", || TcpStream::connect(&address).map(drop))??)
+            })?;
         }
-        Ok(peers)
+        Ok(baselines)
     }
 }
 
@@ -108,21 +109,21 @@ fn nginx_config(name: &str, body: &str) -> String {
 }
 
 fn web_config() -> String {
-    let listen = format!("listen {HTTP} backlog=4096; keepalive_requests 1000000000;");
+    let listen = format!("listen {HTTP_PORT} backlog=4096; keepalive_requests 1000000000;");
     format!("http {{ access_log off; server {{ {listen} location / {{ return 200 \"ok\\n\"; }} }} }}\n")
 }
 
 fn stream_config() -> String {
-    let server = server_address(ECHO);
+    let server = server_address(ECHO_PORT);
     format!(
         "stream {{ server {{ listen {} udp; proxy_pass {server}; proxy_timeout 10s; }} }}\n",
-        ECHO + NGINX
+        ECHO_PORT + NGINX_OFFSET
     )
 }
 
 fn dnat_rules() -> String {
     let rule = |port: &u16| {
-        let (from, to) = (port + DNAT, server_address(*port));
+        let (from, to) = (port + DNAT_OFFSET, server_address(*port));
         format!("    tcp dport {from} dnat to {to}\n    udp dport {from} dnat to {to}\n")
     };
     let rules: String = PORTS.iter().map(rule).collect();
