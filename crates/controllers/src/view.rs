@@ -90,8 +90,6 @@ pub struct ClusterSettings {
     pub ca_pem: String,
     /// The image of the system's pods, such as `xebec.local/system:0.1.0`.
     pub system_image: String,
-    /// The DNS domain of Services.
-    pub cluster_domain: String,
 }
 
 impl Default for ClusterSettings {
@@ -104,7 +102,6 @@ impl Default for ClusterSettings {
             eviction_timeout: Duration::from_secs(10),
             ca_pem: String::new(),
             system_image: concat!("xebec.local/system:", env!("CARGO_PKG_VERSION")).to_owned(),
-            cluster_domain: "cluster.local".to_owned(),
         }
     }
 }
