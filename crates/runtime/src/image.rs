@@ -6,12 +6,14 @@
 //! therefore complete and verified.
 
 mod archive;
+mod decode;
 mod digest;
+mod encode;
 mod import;
 mod layer;
-mod manifest;
 mod name;
 mod pack;
+mod process_config;
 mod rooted_dir;
 mod store;
 mod system;
@@ -19,9 +21,9 @@ mod system;
 mod tests;
 
 pub use digest::Digest;
-pub use manifest::{ImageConfig, ProcessConfig};
 pub use name::{ImageName, NameError};
 pub use pack::{PackOptions, pack};
+pub use process_config::ProcessConfig;
 pub(crate) use rooted_dir::{RootedDir, c_string, openat2};
 pub(crate) use store::private_dir;
 pub use store::{Image, ImageStore};

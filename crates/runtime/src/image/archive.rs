@@ -78,7 +78,7 @@ fn normal_name(path: &Path) -> String {
 }
 
 /// Creates an unnamed temporary file. It is deleted with its last descriptor.
-fn unnamed_file(dir: &Path) -> io::Result<File> {
+pub(super) fn unnamed_file(dir: &Path) -> io::Result<File> {
     use std::os::unix::fs::OpenOptionsExt;
     File::options().read(true).write(true).custom_flags(libc::O_TMPFILE).mode(0o600).open(dir)
 }

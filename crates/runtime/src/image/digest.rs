@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::{self, Read, Write};
 use std::str::FromStr;
 
+use oci_spec::image::Descriptor;
 use ring::digest::{Context, SHA256};
 
 /// `sha256:` and 64 lower-case hex digits. [`Digest::hex`] is safe to use as a file name.
@@ -19,6 +20,11 @@ impl Digest {
         Digest::from_hasher(hasher)
     }
 
+    /// The digest of the blob that a descriptor refers to. Fails for other algorithms than SHA-256.
+    pub(super) fn from_descriptor(descriptor: &Descriptor) -> io::Result<Digest> {
+        descriptor.digest().as_ref().parse().map_err(io::Error::other)
+    }
+
     /// The 64 hex digits.
     pub fn hex(&self) -> &str {
         &self.0
@@ -26,6 +32,12 @@ impl Digest {
 
     fn from_hasher(hasher: Context) -> Digest {
         Digest(hex::encode(hasher.finish()))
+    }
+}
+
+impl From<&Digest> for oci_spec::image::Digest {
+    fn from(digest: &Digest) -> Self {
+        digest.to_string().parse().expect("a SHA-256 digest is a valid OCI digest")
     }
 }
 

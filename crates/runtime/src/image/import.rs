@@ -4,19 +4,21 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use oci_spec::image::{ANNOTATION_REF_NAME, Arch, Descriptor, MediaType, Os};
+use serde::Deserialize;
+
 use super::archive::Archive;
+use super::encode::ANNOTATION_IMAGE_NAME;
 use super::layer::unpack;
-use super::manifest::{
-    ANNOTATION_NAME, ANNOTATION_REF, Descriptor, DockerManifest, ImageIndex, ImageManifest, MEDIA_CONFIG,
-    MEDIA_LAYER, architecture,
-};
-use super::pack::{blob_path, to_json};
-use super::{Digest, ImageConfig, ImageName, ImageStore};
+use super::pack::blob_path;
+use super::{Digest, ImageName, ImageStore, decode, encode};
 use crate::RuntimeError;
 use crate::durable::rename_durably;
 
 /// The maximum nesting of indexes.
 const INDEX_DEPTH: usize = 4;
+/// Docker's media type of an index.
+const DOCKER_MANIFEST_LIST: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 
 impl ImageStore {
     /// Imports all images of an OCI or Docker archive, and returns their normalized names. `name`
@@ -66,20 +68,14 @@ impl ImageStore {
     }
 
     fn import_one(&self, archive: &Archive, candidate: &ArchiveImage) -> io::Result<()> {
-        let config: ImageConfig = serde_json::from_slice(&candidate.config)?;
-        let diff_ids = &config.rootfs.diff_ids;
+        let diff_ids = decode::diff_ids(&decode::config(&candidate.config)?)?;
         if diff_ids.len() != candidate.layers.len() {
             return Err(io::Error::other("its config and its manifest disagree about the layers"));
         }
-        for (layer, diff_id) in candidate.layers.iter().zip(diff_ids) {
+        for (layer, diff_id) in candidate.layers.iter().zip(&diff_ids) {
             self.import_layer(archive, layer, diff_id)?;
         }
-        let stored = (|| {
-            self.put_blob(&candidate.config)?;
-            let digest = self.put_blob(&candidate.manifest)?;
-            candidate.names.iter().try_for_each(|name| self.put_reference(name, &digest))
-        })();
-        stored.map_err(io::Error::other)
+        self.put_image(&candidate.config, &candidate.manifest, &candidate.names).map_err(io::Error::other)
     }
 
     fn import_layer(&self, archive: &Archive, layer: &ArchiveLayer, diff_id: &Digest) -> io::Result<()> {
@@ -125,6 +121,15 @@ struct ArchiveLayer {
     digest: Option<Digest>,
 }
 
+/// An entry of a Docker archive's `manifest.json`, which is not an OCI document.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct DockerManifest {
+    config: String,
+    repo_tags: Option<Vec<String>>,
+    layers: Vec<String>,
+}
+
 fn apply_name(mut found: Vec<ArchiveImage>, name: Option<&str>) -> io::Result<Vec<ArchiveImage>> {
     if let Some(name) = name {
         let name = name.parse::<ImageName>().map_err(io::Error::other)?;
@@ -146,9 +151,9 @@ fn apply_name(mut found: Vec<ArchiveImage>, name: Option<&str>) -> io::Result<Ve
 }
 
 fn oci_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
-    let index: ImageIndex = serde_json::from_slice(&archive.document("index.json")?)?;
+    let index = decode::index(&archive.document("index.json")?)?;
     let mut found = Vec::new();
-    for entry in &index.manifests {
+    for entry in index.manifests() {
         if let Some(descriptor) = manifest_for_platform(archive, entry, INDEX_DEPTH)? {
             found.push(oci_image(archive, entry, &descriptor)?);
         }
@@ -165,54 +170,56 @@ fn manifest_for_platform(
 ) -> io::Result<Option<Descriptor>> {
     let fits = |entry: &Descriptor| {
         entry
-            .platform
+            .platform()
             .as_ref()
-            .is_none_or(|platform| platform.os == "linux" && platform.architecture == architecture())
+            .is_none_or(|platform| *platform.os() == Os::Linux && *platform.architecture() == Arch::default())
     };
     if !fits(entry) {
         return Ok(None);
     }
-    if !entry.is_index() {
+    if ![MediaType::ImageIndex, DOCKER_MANIFEST_LIST.into()].contains(entry.media_type()) {
         return Ok(Some(entry.clone()));
     }
     if depth == 0 {
         return Err(io::Error::other("its indexes are nested too deeply"));
     }
-    let index: ImageIndex = serde_json::from_slice(&blob(archive, &entry.digest)?)?;
-    for inner in index.manifests.iter().filter(|inner| fits(inner)) {
-        if archive.contains(&blob_path(&inner.digest)) {
+    let index = decode::index(&blob(archive, entry)?)?;
+    for inner in index.manifests().iter().filter(|inner| fits(inner)) {
+        if archive.contains(&blob_path(&Digest::from_descriptor(inner)?)) {
             return manifest_for_platform(archive, inner, depth - 1);
         }
     }
-    Err(io::Error::other(format!("it has no image for linux/{}", architecture())))
+    Err(io::Error::other(format!("it has no image for linux/{}", Arch::default())))
 }
 
 fn oci_image(archive: &Archive, entry: &Descriptor, descriptor: &Descriptor) -> io::Result<ArchiveImage> {
-    let bytes = blob(archive, &descriptor.digest)?;
-    let manifest: ImageManifest = serde_json::from_slice(&bytes)?;
-    let config = blob(archive, &manifest.config.digest)?;
-    let layer = |layer: &Descriptor| ArchiveLayer {
-        file: blob_path(&layer.digest),
-        digest: Some(layer.digest.clone()),
+    let bytes = blob(archive, descriptor)?;
+    let manifest = decode::manifest(&bytes)?;
+    let config = blob(archive, manifest.config())?;
+    let layer = |layer: &Descriptor| {
+        let digest = Digest::from_descriptor(layer)?;
+        Ok(ArchiveLayer { file: blob_path(&digest), digest: Some(digest) })
     };
-    let layers = manifest.layers.iter().map(layer).collect();
+    let layers = manifest.layers().iter().map(layer).collect::<io::Result<_>>()?;
     Ok(ArchiveImage { names: oci_names(entry)?, manifest: bytes, config, layers })
 }
 
 fn oci_names(entry: &Descriptor) -> io::Result<Vec<ImageName>> {
+    let annotation = |key: &str| entry.annotations().as_ref()?.get(key);
     // Some tools write only a tag into the reference annotation, which is not a name.
-    let full = entry.annotations.get(ANNOTATION_NAME);
-    let short = entry.annotations.get(ANNOTATION_REF).filter(|name| name.contains(['/', ':']));
+    let full = annotation(ANNOTATION_IMAGE_NAME);
+    let short = annotation(ANNOTATION_REF_NAME).filter(|name| name.contains(['/', ':']));
     match full.or(short) {
         Some(name) => Ok(vec![name.parse().map_err(io::Error::other)?]),
         None => Ok(Vec::new()),
     }
 }
 
-fn blob(archive: &Archive, digest: &Digest) -> io::Result<Vec<u8>> {
-    let bytes = archive.document(&blob_path(digest))?;
+fn blob(archive: &Archive, descriptor: &Descriptor) -> io::Result<Vec<u8>> {
+    let digest = Digest::from_descriptor(descriptor)?;
+    let bytes = archive.document(&blob_path(&digest))?;
     let found = Digest::from_bytes(&bytes);
-    if found == *digest {
+    if found == digest {
         Ok(bytes)
     } else {
         Err(io::Error::other(format!("blob {digest} has the digest {found}")))
@@ -226,18 +233,15 @@ fn docker_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
 
 fn docker_image(archive: &Archive, entry: DockerManifest) -> io::Result<ArchiveImage> {
     let config = archive.document(&entry.config)?;
-    let parsed: ImageConfig = serde_json::from_slice(&config)?;
+    let diff_ids = decode::diff_ids(&decode::config(&config)?)?;
     let tags = entry.repo_tags.unwrap_or_default();
     let names = tags.iter().map(|tag| tag.parse::<ImageName>().map_err(io::Error::other));
     // A Docker archive has no OCI manifest, so this creates one for its layers.
-    let described = parsed.rootfs.diff_ids.iter().zip(&entry.layers).map(|(diff_id, file)| Descriptor {
-        media_type: MEDIA_LAYER.into(),
-        digest: diff_id.clone(),
-        size: archive.size(file),
-        platform: None,
-        annotations: Default::default(),
-    });
-    let manifest = to_json(&ImageManifest::new(Descriptor::new(MEDIA_CONFIG, &config), described.collect()));
+    let descriptors = diff_ids
+        .iter()
+        .zip(&entry.layers)
+        .map(|(diff_id, file)| Descriptor::new(MediaType::ImageLayer, archive.size(file), diff_id));
+    let manifest = encode::manifest(&config, descriptors.collect());
     let layers = entry.layers.iter().map(|file| ArchiveLayer { file: file.clone(), digest: None }).collect();
     Ok(ArchiveImage { names: names.collect::<Result<_, _>>()?, manifest, config, layers })
 }

@@ -9,14 +9,11 @@ use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use serde::Serialize;
+use oci_spec::image::{Descriptor, MediaType};
 
+use super::archive::unnamed_file;
 use super::digest::HashingStream;
-use super::manifest::{
-    ANNOTATION_NAME, ANNOTATION_REF, Descriptor, ImageIndex, ImageManifest, MEDIA_CONFIG, MEDIA_INDEX,
-    MEDIA_LAYER_GZIP, MEDIA_MANIFEST, Platform, architecture,
-};
-use super::{Digest, ImageConfig, ImageName, ProcessConfig};
+use super::{Digest, ImageName, ProcessConfig, encode};
 use crate::RuntimeError;
 
 /// The input and settings of an image.
@@ -51,47 +48,31 @@ pub fn pack(options: &PackOptions, output: &Path) -> Result<Digest, RuntimeError
 
 fn write_archive(options: &PackOptions, name: &ImageName, partial: &Path) -> io::Result<Digest> {
     let mut layer = tempfile_beside(partial)?;
-    let (diff_id, digest, size) = write_layer(&options.dir, &mut layer)?;
+    let (diff_id, layer_digest, size) = write_layer(&options.dir, &mut layer)?;
     layer.rewind()?;
-    let layer_descriptor = Descriptor {
-        media_type: MEDIA_LAYER_GZIP.into(),
-        digest,
-        size,
-        platform: None,
-        annotations: Default::default(),
-    };
-    let config = to_json(&ImageConfig::new(options.process.clone(), vec![diff_id]));
+    let config = encode::config(options.process.clone(), &diff_id);
     let manifest =
-        to_json(&ImageManifest::new(Descriptor::new(MEDIA_CONFIG, &config), vec![layer_descriptor.clone()]));
-    let mut described = Descriptor::new(MEDIA_MANIFEST, &manifest);
-    described.platform = Some(Platform { architecture: architecture().into(), os: "linux".into() });
-    described.annotations.insert(ANNOTATION_REF.into(), name.to_string());
-    described.annotations.insert(ANNOTATION_NAME.into(), name.to_string());
-    let digest = described.digest.clone();
-    let index = to_json(&ImageIndex {
-        schema_version: 2,
-        media_type: MEDIA_INDEX.into(),
-        manifests: vec![described],
-    });
+        encode::manifest(&config, vec![Descriptor::new(MediaType::ImageLayerGzip, size, &layer_digest)]);
+    let index = encode::index(&manifest, name);
+    let digest = Digest::from_bytes(&manifest);
 
     let mut tar = tar::Builder::new(BufWriter::new(File::create(partial)?));
     append(&mut tar, "oci-layout", br#"{"imageLayoutVersion":"1.0.0"}"#)?;
     append(&mut tar, "index.json", &index)?;
-    append(&mut tar, &blob_path(&Digest::from_bytes(&manifest)), &manifest)?;
+    append(&mut tar, &blob_path(&digest), &manifest)?;
     append(&mut tar, &blob_path(&Digest::from_bytes(&config)), &config)?;
     let mut header = file_header(size, 0o644);
-    tar.append_data(&mut header, blob_path(&layer_descriptor.digest), layer)?;
+    tar.append_data(&mut header, blob_path(&layer_digest), layer)?;
     tar.into_inner()?.into_inner().map_err(|error| error.into_error())?.sync_all()?;
     Ok(digest)
 }
 
 fn tempfile_beside(path: &Path) -> io::Result<File> {
-    use std::os::unix::fs::OpenOptionsExt;
     let dir = match path.parent() {
         Some(dir) if !dir.as_os_str().is_empty() => dir,
         _ => Path::new("."),
     };
-    File::options().read(true).write(true).custom_flags(libc::O_TMPFILE).mode(0o600).open(dir)
+    unnamed_file(dir)
 }
 
 /// Writes the directory as a gzip layer. Returns the digest of the tar, and the digest and size of
@@ -147,8 +128,4 @@ pub(super) fn file_header(size: u64, mode: u32) -> tar::Header {
 
 pub(super) fn blob_path(digest: &Digest) -> String {
     format!("blobs/sha256/{}", digest.hex())
-}
-
-pub(super) fn to_json(document: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(document).expect("these types have only string keys")
 }

@@ -23,8 +23,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 
-use super::manifest::ImageManifest;
-use super::{Digest, ImageConfig, ImageName};
+use super::{Digest, ImageName, ProcessConfig, decode};
 use crate::durable::replace_durably;
 use crate::{ImageInfo, RuntimeError};
 
@@ -39,8 +38,10 @@ pub struct ImageStore {
 pub struct Image {
     /// Its manifest's digest.
     pub digest: Digest,
-    /// Its config.
-    pub config: ImageConfig,
+    /// The default settings of its containers.
+    pub process: ProcessConfig,
+    /// The digests of its uncompressed layers, lowest first.
+    pub diff_ids: Vec<Digest>,
     /// Its unpacked layers, lowest first.
     pub layers: Vec<PathBuf>,
     /// The total size of its compressed layers in bytes.
@@ -134,7 +135,7 @@ impl ImageStore {
         if !image.layers.iter().all(|layer| layer.is_dir()) {
             return Ok(false);
         }
-        let bytes = serde_json::to_vec(&image.config.rootfs.diff_ids).expect("digests are strings");
+        let bytes = serde_json::to_vec(&image.diff_ids).expect("digests are strings");
         self.write(&self.root.join("leases").join(owner), &bytes)?;
         Ok(true)
     }
@@ -185,13 +186,25 @@ impl ImageStore {
         Ok(())
     }
 
-    pub(super) fn put_blob(&self, bytes: &[u8]) -> Result<Digest, RuntimeError> {
+    /// Stores an image whose layers are unpacked. Its names are written last, so they never dangle.
+    pub(super) fn put_image(
+        &self,
+        config: &[u8],
+        manifest: &[u8],
+        names: &[ImageName],
+    ) -> Result<(), RuntimeError> {
+        self.put_blob(config)?;
+        let digest = self.put_blob(manifest)?;
+        names.iter().try_for_each(|name| self.put_reference(name, &digest))
+    }
+
+    fn put_blob(&self, bytes: &[u8]) -> Result<Digest, RuntimeError> {
         let digest = Digest::from_bytes(bytes);
         self.write(&self.root.join("blobs").join(digest.hex()), bytes)?;
         Ok(digest)
     }
 
-    pub(super) fn put_reference(&self, name: &ImageName, manifest: &Digest) -> Result<(), RuntimeError> {
+    fn put_reference(&self, name: &ImageName, manifest: &Digest) -> Result<(), RuntimeError> {
         let reference = ImageReference { name: name.to_string(), manifest: manifest.clone() };
         let bytes = serde_json::to_vec(&reference).expect("two strings");
         self.write(&self.reference_path(&reference.name), &bytes)
@@ -229,23 +242,25 @@ impl ImageStore {
 
     /// Reads an image. `None` if a part of it is missing.
     fn load(&self, digest: &Digest, name: &str) -> Result<Option<Image>, RuntimeError> {
-        let Some(manifest) = self.document::<ImageManifest>(digest, name)? else { return Ok(None) };
-        let Some(config) = self.document::<ImageConfig>(&manifest.config.digest, name)? else {
+        let Some((config, size_bytes)) = self.document(digest, name, config_digest_and_size)? else {
             return Ok(None);
         };
-        let layers: Vec<PathBuf> = config.rootfs.diff_ids.iter().map(|id| self.layer_path(id)).collect();
+        let Some((process, diff_ids)) = self.document(&config, name, process_and_diff_ids)? else {
+            return Ok(None);
+        };
+        let layers: Vec<PathBuf> = diff_ids.iter().map(|id| self.layer_path(id)).collect();
         if !layers.iter().all(|layer| layer.is_dir()) {
             return Ok(None);
         }
-        let size_bytes = manifest.layers.iter().map(|layer| layer.size).sum();
-        Ok(Some(Image { digest: digest.clone(), config, layers, size_bytes }))
+        Ok(Some(Image { digest: digest.clone(), process, diff_ids, layers, size_bytes }))
     }
 
-    /// Reads a blob and verifies its digest.
-    fn document<T: serde::de::DeserializeOwned>(
+    /// Reads a blob, verifies its digest and parses it.
+    fn document<T>(
         &self,
         digest: &Digest,
         name: &str,
+        parse: fn(&[u8]) -> io::Result<T>,
     ) -> Result<Option<T>, RuntimeError> {
         let path = self.root.join("blobs").join(digest.hex());
         let fail = |message: String| RuntimeError::Image { image: name.into(), message };
@@ -257,7 +272,7 @@ impl ImageStore {
         if Digest::from_bytes(&bytes) != *digest {
             return Err(fail(format!("{} is damaged; import the image again", path.display())));
         }
-        serde_json::from_slice(&bytes).map(Some).map_err(|error| fail(error.to_string()))
+        parse(&bytes).map(Some).map_err(|error| fail(error.to_string()))
     }
 
     /// Removes unused blobs and layers. Returns whether there were any. The caller holds the lock.
@@ -265,12 +280,14 @@ impl ImageStore {
         let mut kept = BTreeSet::new();
         for reference in self.references()? {
             kept.insert(reference.manifest.hex().to_owned());
-            let Some(manifest) = self.document::<ImageManifest>(&reference.manifest, &reference.name)? else {
+            let Some((config, _)) =
+                self.document(&reference.manifest, &reference.name, config_digest_and_size)?
+            else {
                 continue;
             };
-            kept.insert(manifest.config.digest.hex().to_owned());
-            if let Some(config) = self.document::<ImageConfig>(&manifest.config.digest, &reference.name)? {
-                kept.extend(config.rootfs.diff_ids.iter().map(|id| id.hex().to_owned()));
+            kept.insert(config.hex().to_owned());
+            if let Some((_, diff_ids)) = self.document(&config, &reference.name, process_and_diff_ids)? {
+                kept.extend(diff_ids.iter().map(|id| id.hex().to_owned()));
             }
         }
         let leases = self.lock_file("leases.lock")?;
@@ -306,6 +323,19 @@ impl ImageStore {
         fs::rename(path, &renamed).map_err(fail)?;
         Ok(renamed)
     }
+}
+
+/// Parses a manifest. Returns the digest of its config and the total size of its layers.
+fn config_digest_and_size(manifest: &[u8]) -> io::Result<(Digest, u64)> {
+    let manifest = decode::manifest(manifest)?;
+    let size_bytes = manifest.layers().iter().map(|layer| layer.size()).sum();
+    Ok((Digest::from_descriptor(manifest.config())?, size_bytes))
+}
+
+fn process_and_diff_ids(config: &[u8]) -> io::Result<(ProcessConfig, Vec<Digest>)> {
+    let config = decode::config(config)?;
+    let process = config.config().as_ref().map(ProcessConfig::from).unwrap_or_default();
+    Ok((process, decode::diff_ids(&config)?))
 }
 
 /// Creates a directory that only root can access. Images can contain setuid programs, and container

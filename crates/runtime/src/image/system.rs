@@ -9,11 +9,12 @@ use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
+use oci_spec::image::{Descriptor, MediaType};
+
 use super::digest::HashingStream;
 use super::import::sync_file_system;
-use super::manifest::{Descriptor, ImageManifest, MEDIA_CONFIG, MEDIA_LAYER};
-use super::pack::{file_header, to_json};
-use super::{Digest, ImageConfig, ImageName, ImageStore, ProcessConfig};
+use super::pack::file_header;
+use super::{Digest, ImageName, ImageStore, ProcessConfig, encode};
 use crate::RuntimeError;
 use crate::durable::rename_durably;
 
@@ -50,21 +51,10 @@ impl ImageStore {
             working_dir: "/".into(),
             ..ProcessConfig::default()
         };
-        let config = to_json(&ImageConfig::new(process, vec![diff_id.clone()]));
-        let layer = Descriptor {
-            media_type: MEDIA_LAYER.into(),
-            digest: diff_id,
-            size,
-            platform: None,
-            annotations: Default::default(),
-        };
-        let manifest = to_json(&ImageManifest::new(Descriptor::new(MEDIA_CONFIG, &config), vec![layer]));
-        let stored = (|| {
-            self.put_blob(&config)?;
-            let digest = self.put_blob(&manifest)?;
-            self.put_reference(&parsed, &digest)
-        })();
-        stored.map_err(io::Error::other)?;
+        let config = encode::config(process, &diff_id);
+        let manifest =
+            encode::manifest(&config, vec![Descriptor::new(MediaType::ImageLayer, size, &diff_id)]);
+        self.put_image(&config, &manifest, &[parsed]).map_err(io::Error::other)?;
         fs::write(self.tmp().join("system.stamp"), stamp)
     }
 

@@ -1,6 +1,8 @@
 //! Tests for packing, importing, listing and removing images, with whiteouts and with malicious or
 //! damaged archives.
 
+mod compatibility;
+
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, symlink};
 use std::path::Path;

@@ -80,7 +80,7 @@ impl NodeRuntime {
             spec,
             image_digest: image.digest.to_string(),
             layers: image.layers,
-            process: image.config.config.unwrap_or_default(),
+            process: image.process,
         };
         let request = Request::Start(Box::new(request));
         let lack =
