@@ -1,14 +1,13 @@
-//! Real containers from busybox, in a network namespace of their own.
-//!
-//! This binary is also the shim (`shim --dir …`) and an agent to be killed (`agent …`), because the runtime starts its
-//! own executable. It has no test harness: a shim must not have threads.
-#![allow(clippy::print_stderr, reason = "it is its own test harness")]
+//! Real containers from busybox, in a network namespace of their own. The runtime starts its own
+//! executable, so this binary is also the shim (`shim --dir …`), an agent that a test kills (`agent …`)
+//! and the program of the system image (`greet`). It has its own `main`, since a shim must start
+//! without threads.
+#![allow(clippy::print_stderr, reason = "`greet` and the timing tests print to stderr")]
 
 mod cases;
-mod world;
+mod test_node;
 
-use std::time::Instant;
-
+use libtest_mimic::Arguments;
 use nix::sched::{CloneFlags, unshare};
 use xebec_tests::skips::root_or_skip;
 
@@ -18,31 +17,24 @@ fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match words.first().map(String::as_str) {
         Some("shim") => std::process::exit(xebec_runtime::shim_main(args.skip(1), || ())),
-        Some("agent") => return world::run(cases::agent(words[1].clone().into())),
+        Some("agent") => return test_node::block_on(cases::agent(words[1].clone().into())),
         Some("greet") => return eprintln!("hello from {}", std::env::args().next().unwrap_or_default()),
         _ => {}
     }
-    if !root_or_skip("containers") {
-        return;
+    // The tests share a network namespace, so they run one at a time.
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    if !arguments.list {
+        if !root_or_skip("containers") {
+            return;
+        }
+        enter_network_namespace();
     }
-    unshare(CloneFlags::CLONE_NEWNET).expect("a network namespace of our own");
-    // The node's own address.
-    for line in ["link set lo up", "address add 10.88.0.1/32 dev lo"] {
-        let done =
-            std::process::Command::new("ip").args(line.split(' ')).status().expect("iproute2 is installed");
-        assert!(done.success(), "ip {line}");
-    }
-    let wanted = |name: &str| {
-        let mut filters = words.iter().filter(|word| !word.starts_with('-')).peekable();
-        filters.peek().is_none() || filters.any(|filter| name.contains(filter.as_str()))
-    };
-    let mut failed = 0;
-    for (name, case) in cases::all().into_iter().filter(|(name, _)| wanted(name)) {
-        let started = Instant::now();
-        let result = std::panic::catch_unwind(|| world::run(case()));
-        let verdict = if result.is_ok() { "ok" } else { "FAILED" };
-        eprintln!("test {name} ... {verdict} ({} ms)", started.elapsed().as_millis());
-        failed += i32::from(result.is_err());
-    }
-    std::process::exit(failed);
+    libtest_mimic::run(&arguments, cases::all()).exit();
+}
+
+/// Moves this thread into a new network namespace that has only the node's address.
+fn enter_network_namespace() {
+    unshare(CloneFlags::CLONE_NEWNET).expect("network namespace is created");
+    test_node::ip("link set lo up");
+    test_node::ip("address add 10.88.0.1/32 dev lo");
 }

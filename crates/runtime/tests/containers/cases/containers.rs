@@ -1,4 +1,4 @@
-//! What containers are, do and may, and why some do not start.
+//! The lifecycle, privileges and mounts of containers, and start errors.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -6,45 +6,48 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use expect_test::expect;
 use xebec_runtime::{ContainerSecurity, Mount, MountSource, Resources, Runtime};
 
-use super::survival::is_dead;
-use crate::world::{World, eventually};
+use super::recovery::is_dead;
+use crate::test_node::{TestNode, eventually};
 
 pub(super) async fn run_logs_and_exit_codes() {
-    let world = World::new().await;
-    let sandbox = world.node.run_sandbox(world.sandbox("u1")).await.expect("runs");
-    assert_eq!(sandbox, world.node.run_sandbox(world.sandbox("u1")).await.expect("is there already"));
+    let node = TestNode::new().await;
+    let sandbox = node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    assert_eq!(
+        sandbox,
+        node.runtime.run_sandbox(node.sandbox("u1")).await.expect("run_sandbox is idempotent")
+    );
     let script = "echo out; echo err >&2; hostname; cat /etc/resolv.conf; exit 7";
-    world.node.start_container("u1", world.container("a-0", script)).await.expect("starts");
-    assert_eq!(world.ended("u1", "a-0").await, (7, None, false));
-    let mut log: Vec<String> = world.log("a-0").lines().map(str::to_owned).collect();
+    node.runtime.start_container("u1", node.container("a-0", script)).await.expect("starts");
+    assert_eq!(node.wait_for_exit("u1", "a-0").await, (7, None, false));
+    let mut log: Vec<String> = node.log("a-0").lines().map(str::to_owned).collect();
     log.sort();
-    let wanted = ["stderr F err", "stdout F host-u1", "stdout F nameserver 10.43.0.10", "stdout F out"];
-    assert_eq!(log, wanted);
+    let expected = ["stderr F err", "stdout F host-u1", "stdout F nameserver 10.43.0.10", "stdout F out"];
+    assert_eq!(log, expected);
 
-    // In the foreground: a shell that waits for its child does not handle the signal before that has ended.
+    // `sleep` runs in the background, since a shell delays traps until its foreground child exits.
     let script = "trap 'exit 3' TERM; sleep 1000 & wait";
-    world.node.start_container("u1", world.container("b-0", script)).await.expect("starts");
-    world.node.signal_container("u1", "b-0", libc::SIGTERM).await.expect("signals");
-    world.node.start_container("u1", world.container("c-0", "exec sleep 1000")).await.expect("starts");
-    world.node.signal_container("u1", "c-0", libc::SIGKILL).await.expect("signals");
-    assert_eq!(world.ended("u1", "c-0").await, (137, Some(9), false));
-    world.node.remove_container("u1", "b-0").await.expect("removes what may still run");
-    world.node.remove_container("u1", "b-0").await.expect("once more");
-    assert_eq!(world.state("u1", "b-0").await, None);
-    world.node.remove_sandbox("u1").await.expect("removes");
-    world.node.remove_sandbox("u1").await.expect("once more");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    node.runtime.start_container("u1", node.container("b-0", script)).await.expect("starts");
+    node.runtime.signal_container("u1", "b-0", libc::SIGTERM).await.expect("signals");
+    node.runtime.start_container("u1", node.container("c-0", "exec sleep 1000")).await.expect("starts");
+    node.runtime.signal_container("u1", "c-0", libc::SIGKILL).await.expect("signals");
+    assert_eq!(node.wait_for_exit("u1", "c-0").await, (137, Some(9), false));
+    node.runtime.remove_container("u1", "b-0").await.expect("a running container can be removed");
+    node.runtime.remove_container("u1", "b-0").await.expect("removal is idempotent");
+    assert_eq!(node.state("u1", "b-0").await, None);
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    node.runtime.remove_sandbox("u1").await.expect("removal is idempotent");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
 
-pub(super) async fn what_cannot_start_says_why() {
-    let world = World::new().await;
-    world.node.run_sandbox(world.sandbox("u1")).await.expect("runs");
+pub(super) async fn failed_start_reports_its_cause() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     let mut errors = Vec::new();
     let mut start = async |spec| {
-        let error = world.node.start_container("u1", spec).await.expect_err("does not start");
+        let error = node.runtime.start_container("u1", spec).await.expect_err("does not start");
         errors.push(format!("{}: {error}\n", error.reason()));
     };
-    let base = world.container("a-0", "true");
+    let base = node.container("a-0", "true");
     start(xebec_runtime::ContainerSpec { image: "nothere:1".into(), ..base.clone() }).await;
     start(xebec_runtime::ContainerSpec { command: vec!["/nothere".into()], ..base.clone() }).await;
     start(xebec_runtime::ContainerSpec { command: vec!["/etc/passwd".into()], ..base.clone() }).await;
@@ -65,39 +68,39 @@ pub(super) async fn what_cannot_start_says_why() {
         CreateContainerConfigError: the mount at /x: /nothere/at/all is not there
     "#]]
     .assert_eq(&errors.concat());
-    world.node.start_container("u1", base.clone()).await.expect("the same id still starts");
-    let error = world.node.start_container("u1", base).await.expect_err("it is there");
+    node.runtime.start_container("u1", base.clone()).await.expect("the same id still starts");
+    let error = node.runtime.start_container("u1", base).await.expect_err("the id is in use");
     assert_eq!(error.to_string(), "container \"a-0\" already exists");
     let error =
-        world.node.start_container("u2", world.container("a-0", "true")).await.expect_err("no sandbox");
+        node.runtime.start_container("u2", node.container("a-0", "true")).await.expect_err("no sandbox");
     assert_eq!(error.to_string(), "no sandbox for pod u2");
-    world.node.remove_sandbox("u1").await.expect("removes");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
 
-pub(super) async fn identity_and_rights() {
-    let world = World::new().await;
-    world.node.run_sandbox(world.sandbox("u1")).await.expect("runs");
+pub(super) async fn user_and_privileges() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     let script = "id; grep -E 'Cap(Eff|Bnd)|NoNewPrivs|Seccomp:' /proc/self/status; echo umask $(umask)";
     let probe = format!("{script}; mount -t tmpfs x /bin 2>&1; echo $HOME; exec sleep 1000");
-    let mut spec = world.container("a-0", &probe);
+    let mut spec = node.container("a-0", &probe);
     spec.security = ContainerSecurity {
         run_as_user: Some(33),
         supplemental_groups: vec![9],
         ..ContainerSecurity::default()
     };
-    world.node.start_container("u1", spec).await.expect("starts");
-    let mut spec = world.container("b-0", &probe);
+    node.runtime.start_container("u1", spec).await.expect("starts");
+    let mut spec = node.container("b-0", &probe);
     spec.security =
         ContainerSecurity { no_new_privileges: true, read_only_root: true, ..ContainerSecurity::default() };
     spec.security.drop_capabilities = vec!["ALL".into()];
-    world.node.start_container("u1", spec).await.expect("starts");
+    node.runtime.start_container("u1", spec).await.expect("starts");
     let mut text = String::new();
     for id in ["a-0", "b-0"] {
-        let lines = eventually(async || Some(world.log(id)).filter(|log| log.lines().count() >= 8)).await;
+        let lines = eventually(async || Some(node.log(id)).filter(|log| log.lines().count() >= 8)).await;
         text += &lines.replace("stdout F ", "");
         text += "-- exec\n";
-        text += &world.exec("u1", id, script).await.1;
+        text += &node.exec("u1", id, script).await.1;
     }
     expect![[r#"
         uid=33(web) gid=34 groups=9
@@ -132,19 +135,19 @@ pub(super) async fn identity_and_rights() {
         umask 0022
     "#]]
     .assert_eq(&text);
-    let (code, _) = world.exec("u1", "b-0", "echo x > /file").await;
+    let (code, _) = node.exec("u1", "b-0", "echo x > /file").await;
     assert_ne!(code, 0, "the root is read-only");
-    world.node.remove_sandbox("u1").await.expect("removes");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
 
 pub(super) async fn mounts_and_limits() {
-    let world = World::new().await;
-    world.node.run_sandbox(world.sandbox("u1")).await.expect("runs");
-    let volume = world.dir.join("volume");
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let volume = node.dir.join("volume");
     fs::create_dir(&volume).expect("mkdir");
     fs::write(volume.join("file"), "shared\n").expect("writes");
-    let mut spec = world
+    let mut spec = node
         .container("a-0", "exec 2>&1; cat /v/file; echo new > /v/made; echo no > /r/made; exec sleep 1000");
     let tmpfs = MountSource::Tmpfs { size_bytes: Some(1 << 20) };
     spec.mounts = vec![
@@ -160,14 +163,14 @@ pub(super) async fn mounts_and_limits() {
         pids_limit: Some(50),
         oom_score_adj: Some(900),
     };
-    world.node.start_container("u1", spec.clone()).await.expect("starts");
-    let log = eventually(async || Some(world.log("a-0")).filter(|log| log.lines().count() >= 2)).await;
+    node.runtime.start_container("u1", spec.clone()).await.expect("starts");
+    let log = eventually(async || Some(node.log("a-0")).filter(|log| log.lines().count() >= 2)).await;
     expect![[r#"
         stdout F shared
         stdout F sh: can't create /r/made: Read-only file system
     "#]]
     .assert_eq(&log);
-    let (_, text) = world
+    let (_, text) = node
         .exec(
             "u1",
             "a-0",
@@ -177,24 +180,21 @@ pub(super) async fn mounts_and_limits() {
     assert!(text.starts_with("shared\n900\n900\n"), "{text}");
     assert_eq!(fs::read_to_string(volume.join("made")).expect("reads"), "new\n");
     let mounts = fs::read_to_string("/proc/self/mounts").expect("reads");
-    assert!(
-        !mounts.contains(&*world.dir.to_string_lossy()),
-        "its root is mounted nowhere but in the pod: {mounts}"
-    );
+    assert!(!mounts.contains(&*node.dir.to_string_lossy()), "the root is mounted only in the pod: {mounts}");
 
     spec.id = "b-0".into();
     spec.command = ["sh", "-c", "x=x; while true; do x=$x$x; done"].map(String::from).to_vec();
-    world.node.start_container("u1", spec).await.expect("starts");
-    assert_eq!(world.ended("u1", "b-0").await, (137, Some(9), true));
-    world.node.remove_sandbox("u1").await.expect("removes");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    node.runtime.start_container("u1", spec).await.expect("starts");
+    assert_eq!(node.wait_for_exit("u1", "b-0").await, (137, Some(9), true));
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
     assert_eq!(fs::read_to_string(volume.join("file")).expect("volumes stay"), "shared\n");
 }
 
-pub(super) async fn parts_of_volumes() {
-    let world = World::new().await;
-    world.node.run_sandbox(world.sandbox("u1")).await.expect("runs");
-    let (volume, host) = (world.dir.join("volume"), world.dir.join("host"));
+pub(super) async fn sub_path_mounts() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let (volume, host) = (node.dir.join("volume"), node.dir.join("host"));
     for folder in [&volume, &host] {
         fs::create_dir(folder).expect("mkdir");
     }
@@ -208,100 +208,100 @@ pub(super) async fn parts_of_volumes() {
         Mount::from_source(source, target, false)
     };
     for path in ["trap/etc", "../host/etc", "/etc"] {
-        let mut spec = world.container("a-0", "true");
+        let mut spec = node.container("a-0", "true");
         spec.mounts = vec![below("made/first", "/m"), below(path, "/v")];
-        let error = world.node.start_container("u1", spec).await.expect_err("it leads out");
+        let error = node.runtime.start_container("u1", spec).await.expect_err("the path leaves the volume");
         assert_eq!(error.to_string(), "subPath \"$(PART)\" must stay inside its volume", "{path}");
     }
     assert_eq!(fs::read_dir(&host).expect("reads").count(), 0, "nothing is made outside");
 
     let script = "exec 2>&1; cat /l; echo two > /l; echo x > /m/new && ls /m; exec sleep 1000";
-    let mut spec = world.container("a-0", script);
+    let mut spec = node.container("a-0", script);
     spec.security.run_as_user = Some(33);
     spec.security.run_as_group = Some(34);
     spec.mounts = vec![below("made/deep", "/m"), below("link", "/l")];
     fs::set_permissions(volume.join("file"), fs::Permissions::from_mode(0o666)).expect("set");
-    world.node.start_container("u1", spec).await.expect("starts");
-    let log = eventually(async || Some(world.log("a-0")).filter(|log| log.lines().count() >= 2)).await;
+    node.runtime.start_container("u1", spec).await.expect("starts");
+    let log = eventually(async || Some(node.log("a-0")).filter(|log| log.lines().count() >= 2)).await;
     assert_eq!(log, "stdout F one\nstdout F new\n");
     assert_eq!(fs::read_to_string(volume.join("file")).expect("reads"), "two\n");
-    // What it has stays what it is, whatever the names lead to by now; nothing else is left mounted.
+    // The mount keeps its directory when the path is replaced, and no staging mount is left.
     fs::rename(volume.join("made"), volume.join("moved")).expect("renames");
     symlink(&host, volume.join("made")).expect("symlink");
-    assert_eq!(world.exec("u1", "a-0", "echo y > /m/later && ls /m").await, (0, "later\nnew\n".into()));
-    assert_eq!(world.exec("u1", "a-0", "cat /proc/self/mounts").await.1.matches(" /m ").count(), 1);
-    assert!(!world.dir.join("run/u1/v").join("a-0").exists());
-    world.node.remove_container("u1", "a-0").await.expect("removes");
-    world.node.remove_sandbox("u1").await.expect("removes");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    assert_eq!(node.exec("u1", "a-0", "echo y > /m/later && ls /m").await, (0, "later\nnew\n".into()));
+    assert_eq!(node.exec("u1", "a-0", "cat /proc/self/mounts").await.1.matches(" /m ").count(), 1);
+    assert!(!node.dir.join("run/u1/v").join("a-0").exists());
+    node.runtime.remove_container("u1", "a-0").await.expect("removes");
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
     assert_eq!(fs::read_to_string(volume.join("moved/deep/later")).expect("volumes stay"), "y\n");
 }
 
 pub(super) async fn host_network_and_privileged() {
-    let world = World::new().await;
-    let mut sandbox = world.sandbox("u1");
+    let node = TestNode::new().await;
+    let mut sandbox = node.sandbox("u1");
     sandbox.host_network = true;
-    let sandbox = world.node.run_sandbox(sandbox).await.expect("runs");
+    let sandbox = node.runtime.run_sandbox(sandbox).await.expect("runs");
     assert_eq!(sandbox.ips, Vec::<std::net::IpAddr>::new());
-    let mut spec = world.container("a-0", "exec sleep 1000");
+    let mut spec = node.container("a-0", "exec sleep 1000");
     spec.security.privileged = true;
-    world.node.start_container("u1", spec).await.expect("starts");
+    node.runtime.start_container("u1", spec).await.expect("starts");
     let script =
         "echo 0 > /proc/sys/net/ipv4/ip_forward && echo wrote; mount -t tmpfs x /bin && echo mounted";
-    assert_eq!(world.exec("u1", "a-0", script).await, (0, "wrote\nmounted\n".into()));
-    // Its network is the node's: here, the test's own.
+    assert_eq!(node.exec("u1", "a-0", script).await, (0, "wrote\nmounted\n".into()));
+    // The pod shares the network namespace of the test.
     assert_eq!(fs::read_to_string("/proc/sys/net/ipv4/ip_forward").expect("reads"), "0\n");
     fs::write("/proc/sys/net/ipv4/ip_forward", "1").expect("writes");
-    world.node.remove_sandbox("u1").await.expect("removes");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
 
 pub(super) async fn host_processes() {
-    let world = World::new().await;
-    let mut sandbox = world.sandbox("u1");
+    let node = TestNode::new().await;
+    let mut sandbox = node.sandbox("u1");
     (sandbox.host_pid, sandbox.host_ipc) = (true, true);
-    world.node.run_sandbox(sandbox).await.expect("runs");
-    // Without a process namespace, what it started would outlive it.
+    node.runtime.run_sandbox(sandbox).await.expect("runs");
+    // Without a PID namespace, child processes would outlive the container.
     let script = "sleep 1000 & echo $!; sleep 0.1; exit 3";
-    world.node.start_container("u1", world.container("a-0", script)).await.expect("starts");
-    assert_eq!(world.ended("u1", "a-0").await, (3, None, false));
-    let child: u32 = world.log("a-0").trim_start_matches("stdout F ").trim().parse().expect("a process id");
+    node.runtime.start_container("u1", node.container("a-0", script)).await.expect("starts");
+    assert_eq!(node.wait_for_exit("u1", "a-0").await, (3, None, false));
+    let child: u32 = node.log("a-0").trim_start_matches("stdout F ").trim().parse().expect("a process id");
     eventually(async || is_dead(child).then_some(())).await;
-    let sleeper = world.container("b-0", "sleep 1000 & exec sleep 1000");
-    world.node.start_container("u1", sleeper).await.expect("starts");
-    world.node.remove_sandbox("u1").await.expect("removes");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    let sleeper = node.container("b-0", "sleep 1000 & exec sleep 1000");
+    node.runtime.start_container("u1", sleeper).await.expect("starts");
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
 
 pub(super) async fn system_image() {
-    let world = World::new().await;
+    let node = TestNode::new().await;
     let executable = std::env::current_exe().expect("a path");
     for _ in 0..2 {
-        let name = world.node.images().add_system_image(&executable, "test").expect("packs itself");
+        let name = node.runtime.images().add_system_image(&executable, "test").expect("packs itself");
         assert_eq!(name, "xebec.local/system:test");
     }
-    world.node.run_sandbox(world.sandbox("u1")).await.expect("runs");
-    let mut spec = world.container("a-0", "");
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let mut spec = node.container("a-0", "");
     spec.image = "xebec.local/system:test".into();
     spec.command = Vec::new();
     spec.args = vec!["greet".into()];
-    world.node.start_container("u1", spec).await.expect("starts");
-    assert_eq!(world.ended("u1", "a-0").await, (0, None, false));
-    assert_eq!(world.log("a-0"), "stderr F hello from /xebec\n");
-    // Whatever may run as this executable in a container, the file on the host cannot be written through it.
-    let sandbox = world.node.list().await.expect("lists").remove(0);
+    node.runtime.start_container("u1", spec).await.expect("starts");
+    assert_eq!(node.wait_for_exit("u1", "a-0").await, (0, None, false));
+    assert_eq!(node.log("a-0"), "stderr F hello from /xebec\n");
+    // A container cannot overwrite the host's executable through /proc/self/exe.
+    let sandbox = node.runtime.list().await.expect("lists").remove(0);
     let read_only = |pid: u32| {
         let found = nix::sys::statvfs::statvfs(format!("/proc/{pid}/exe").as_str()).expect("reads");
         found.flags().contains(nix::sys::statvfs::FsFlags::ST_RDONLY)
     };
     assert!(read_only(sandbox.pid) && !read_only(std::process::id()));
-    let mut spec = world.container("b-0", "");
+    let mut spec = node.container("b-0", "");
     spec.command = ["/proc/self/exe", "greet"].map(String::from).to_vec();
-    world.node.start_container("u1", spec).await.expect("starts");
-    assert_eq!(world.ended("u1", "b-0").await, (0, None, false));
-    let images = world.node.list_images().await.expect("lists");
+    node.runtime.start_container("u1", spec).await.expect("starts");
+    assert_eq!(node.wait_for_exit("u1", "b-0").await, (0, None, false));
+    let images = node.runtime.list_images().await.expect("lists");
     let names: Vec<&str> = images.iter().flat_map(|image| &image.names).map(String::as_str).collect();
     assert_eq!(names, ["docker.io/library/busybox:latest", "xebec.local/system:test"]);
-    world.node.remove_all().await.expect("removes everything");
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    node.runtime.remove_all().await.expect("removes everything");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }

@@ -8,18 +8,12 @@ use nix::sched::{CloneFlags, unshare};
 use tokio::sync::oneshot;
 use xebec_runtime::{NodeNetwork, Runtime};
 
-use crate::world::{World, eventually};
+use crate::test_node::{TestNode, eventually, ip};
 
-/// More than fits into one packet, or into the first window.
+/// Larger than a packet and than the initial TCP window.
 const BODY_BYTES: usize = 300_000;
 
-fn ip(line: &str) -> String {
-    let output = Command::new("ip").args(line.split(' ')).output().expect("iproute2 is installed");
-    assert!(output.status.success(), "ip {line}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
-/// The router between both nodes, a network namespace. Dropping it takes it away.
+/// The router between both nodes, a network namespace. Dropping it deletes the namespace.
 struct Router(String);
 
 impl Router {
@@ -44,7 +38,7 @@ impl Router {
 
 impl Drop for Router {
     fn drop(&mut self) {
-        // Its links go with it, the nodes' ends too.
+        // This also deletes both ends of its links.
         let _ = Command::new("ip").args(["netns", "del", &self.0]).status();
     }
 }
@@ -54,60 +48,60 @@ fn network(own: u8, peer: u8) -> NodeNetwork {
     NodeNetwork { pod_cidrs: vec![format!("10.77.{own}.0/24")], peers, cluster_cidr: None }
 }
 
-/// Node 2, on a thread in a network namespace of its own, with a pod that serves a file.
-/// Gives the pod's address, and ends when told to.
-fn far_node(router: String) -> (JoinHandle<()>, String, oneshot::Sender<()>) {
-    let (tell, told) = mpsc::channel();
+/// Runs node 2 in its own network namespace, with a pod that serves a file. Returns its thread, the
+/// pod's address and a channel that stops it.
+fn spawn_remote_node(router: String) -> (JoinHandle<()>, String, oneshot::Sender<()>) {
+    let (address_sender, address_receiver) = mpsc::channel();
     let (stop, stopped) = oneshot::channel();
     let thread = std::thread::spawn(move || {
         unshare(CloneFlags::CLONE_NEWNET).expect("a network namespace");
         ip("link set lo up");
-        // Not this thread's to remove.
+        // The test's thread owns the router.
         let router = std::mem::ManuallyDrop::new(Router(router));
         router.link(2);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime.block_on(async {
-            let world = World::new().await;
-            world.node.set_network(network(2, 1)).await.expect("sets the network");
-            let pod = world.node.run_sandbox(world.sandbox("far")).await.expect("runs");
+            let node = TestNode::new().await;
+            node.runtime.set_network(network(2, 1)).await.expect("sets the network");
+            let pod = node.runtime.run_sandbox(node.sandbox("far")).await.expect("runs");
             let serve = format!(
                 "busybox mkdir /w; busybox head -c {BODY_BYTES} /dev/zero > /w/index.html; exec httpd -f -p 80 -h /w"
             );
-            world.node.start_container("far", world.container("web-0", &serve)).await.expect("starts");
-            tell.send(pod.ips[0].to_string()).expect("the test waits");
-            // It ends with the test when the test failed.
+            node.runtime.start_container("far", node.container("web-0", &serve)).await.expect("starts");
+            address_sender.send(pod.ips[0].to_string()).expect("the test waits");
+            // The channel also closes if the test fails.
             let _ = stopped.await;
-            world.node.remove_sandbox("far").await.expect("removes");
+            node.runtime.remove_sandbox("far").await.expect("removes");
         });
     });
-    let address = told.recv().expect("node 2 runs a pod");
+    let address = address_receiver.recv().expect("node 2 runs a pod");
     (thread, address, stop)
 }
 
 pub(super) async fn pods_behind_a_router() {
     let router = Router::new();
     router.link(1);
-    let (thread, address, stop) = far_node(router.0.clone());
-    let world = World::new().await;
-    world.node.set_network(network(1, 2)).await.expect("sets the network");
+    let (thread, address, stop) = spawn_remote_node(router.0.clone());
+    let node = TestNode::new().await;
+    node.runtime.set_network(network(1, 2)).await.expect("sets the network");
     assert_eq!(
         ip("route show proto 118").replace(' ', ""),
         "unreachable10.77.1.0/24\n10.77.2.0/24via10.77.2.0devxebec.vxlanonlink\n"
     );
-    world.node.run_sandbox(world.sandbox("near")).await.expect("runs");
-    world.node.start_container("near", world.container("ask-0", "exec sleep 1000")).await.expect("starts");
-    let ask = format!("wget -q -O - http://{address}/ | busybox wc -c");
+    node.runtime.run_sandbox(node.sandbox("near")).await.expect("runs");
+    node.runtime.start_container("near", node.container("ask-0", "exec sleep 1000")).await.expect("starts");
+    let script = format!("wget -q -O - http://{address}/ | busybox wc -c");
     let body = eventually(async || {
-        let (_, output) = world.exec("near", "ask-0", &ask).await;
+        let (_, output) = node.exec("near", "ask-0", &script).await;
         output.trim().parse::<usize>().ok().filter(|bytes| *bytes > 0)
     });
     assert_eq!(body.await, BODY_BYTES);
-    world.node.remove_sandbox("near").await.expect("removes");
+    node.runtime.remove_sandbox("near").await.expect("removes");
     stop.send(()).expect("node 2 waits");
-    thread.join().expect("node 2 ends well");
-    // Nobody is left at the other end: neither is the tunnel.
+    thread.join().expect("node 2 does not panic");
+    // The tunnel is removed with its last peer.
     let alone = NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], peers: Vec::new(), cluster_cidr: None };
-    world.node.set_network(alone).await.expect("sets the network");
+    node.runtime.set_network(alone).await.expect("sets the network");
     assert!(!ip("-o link").contains("vxlan"));
-    assert_eq!(world.left_behind(), Vec::<String>::new());
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }

@@ -1,4 +1,4 @@
-//! A node in a folder of its own: its runtime, its images, and the check that nothing is left of it.
+//! A runtime in a temporary directory, with a busybox image and a check for leaked resources.
 
 use std::fs;
 use std::future::Future;
@@ -15,29 +15,37 @@ use xebec_runtime::{
     SandboxSpec,
 };
 
-/// How long anything may take here.
-const LIMIT: Duration = Duration::from_secs(20);
+/// The timeout of each wait.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs a case on a runtime as the agent has one.
-pub(crate) fn run(case: impl Future<Output = ()>) {
+/// Runs `ip` with these space-separated arguments, and returns its output.
+pub(crate) fn ip(line: &str) -> String {
+    let output =
+        std::process::Command::new("ip").args(line.split(' ')).output().expect("iproute2 is installed");
+    assert!(output.status.success(), "ip {line}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Runs a test on a multi-threaded tokio runtime, as the agent uses.
+pub(crate) fn block_on(case: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()
         .expect("a tokio runtime");
-    runtime.block_on(async { tokio::time::timeout(LIMIT * 3, case).await.expect("a case ends") });
+    runtime.block_on(async { tokio::time::timeout(TIMEOUT * 3, case).await.expect("test finishes in time") });
 }
 
-pub(crate) struct World {
-    pub(crate) node: NodeRuntime,
+pub(crate) struct TestNode {
+    pub(crate) runtime: NodeRuntime,
     pub(crate) dir: PathBuf,
     /// Removes the folder at the end.
     _dir: Option<TempDir>,
 }
 
-impl World {
+impl TestNode {
     /// A new node with the image `busybox`.
-    pub(crate) async fn new() -> World {
+    pub(crate) async fn new() -> TestNode {
         let dir = tempfile::Builder::new().prefix("xbrt").tempdir_in("/var/tmp").expect("a folder");
         let root = dir.path().join("root");
         fs::create_dir_all(root.join("bin")).expect("mkdir");
@@ -58,26 +66,26 @@ impl World {
         };
         let archive = dir.path().join("busybox.tar");
         pack(&options, &archive).expect("packs");
-        let mut world = World::open(dir.path()).await;
-        world.node.images().import(&archive, None).expect("imports");
-        world._dir = Some(dir);
-        world
+        let mut node = TestNode::open(dir.path()).await;
+        node.runtime.images().import(&archive, None).expect("imports");
+        node._dir = Some(dir);
+        node
     }
 
     /// The node in this folder, as a restarted agent finds it.
-    pub(crate) async fn open(dir: &Path) -> World {
+    pub(crate) async fn open(dir: &Path) -> TestNode {
         let name = dir.file_name().expect("a name").to_string_lossy();
-        let node = NodeRuntime::open(RuntimeConfig {
+        let runtime = NodeRuntime::open(RuntimeConfig {
             data_dir: dir.join("data"),
             run_dir: dir.join("run"),
             cgroup_root: format!("/xebec-test/{name}"),
             system_version: None,
         });
-        let node = node.await.expect("opens");
+        let runtime = runtime.await.expect("opens");
         let network =
             NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], peers: Vec::new(), cluster_cidr: None };
-        node.set_network(network).await.expect("sets the network");
-        World { node, dir: dir.to_owned(), _dir: None }
+        runtime.set_network(network).await.expect("sets the network");
+        TestNode { runtime, dir: dir.to_owned(), _dir: None }
     }
 
     pub(crate) fn sandbox(&self, uid: &str) -> SandboxSpec {
@@ -107,20 +115,20 @@ impl World {
         self.dir.join("logs").join(format!("{id}.log"))
     }
 
-    /// What a container wrote, without the times.
+    /// A container's log without timestamps.
     pub(crate) fn log(&self, id: &str) -> String {
         let text = fs::read_to_string(self.log_path(id)).unwrap_or_default();
         text.lines().map(|line| format!("{}\n", line.split_once(' ').expect("a time").1)).collect()
     }
 
     pub(crate) async fn state(&self, uid: &str, id: &str) -> Option<ContainerState> {
-        let list = self.node.list().await.expect("lists");
+        let list = self.runtime.list().await.expect("lists");
         let sandbox = list.into_iter().find(|sandbox| sandbox.pod_uid == uid)?;
         sandbox.containers.into_iter().find(|container| container.id == id)
     }
 
-    /// Waits for a container's end: code, signal, killed for memory.
-    pub(crate) async fn ended(&self, uid: &str, id: &str) -> (i32, Option<i32>, bool) {
+    /// Waits until a container exits. Returns its exit code, its signal and whether it was OOM-killed.
+    pub(crate) async fn wait_for_exit(&self, uid: &str, id: &str) -> (i32, Option<i32>, bool) {
         let found = eventually(async || match self.state(uid, id).await?.phase {
             ContainerPhase::Exited { code, signal, oom_killed, .. } => Some((code, signal, oom_killed)),
             ContainerPhase::Running => None,
@@ -128,15 +136,15 @@ impl World {
         found.await
     }
 
-    /// Runs a line in a container: exit code and output.
+    /// Runs a script in a container. Returns its exit code and output.
     pub(crate) async fn exec(&self, uid: &str, id: &str, script: &str) -> (i32, String) {
         let command = vec!["sh".into(), "-c".into(), script.into()];
-        let outcome = self.node.exec_sync(uid, id, command, LIMIT).await.expect("runs");
+        let outcome = self.runtime.exec_sync(uid, id, command, TIMEOUT).await.expect("runs");
         (outcome.exit_code, String::from_utf8_lossy(&outcome.output).into_owned())
     }
 
-    /// What is left of the node's pods anywhere: empty when all is well.
-    pub(crate) fn left_behind(&self) -> Vec<String> {
+    /// The processes, mounts, cgroups, links and files of this node's pods.
+    pub(crate) fn leaked_resources(&self) -> Vec<String> {
         let name = self.dir.file_name().expect("a name").to_string_lossy().into_owned();
         let mut found = Vec::new();
         for process in fs::read_dir("/proc").expect("reads").flatten() {
@@ -162,10 +170,8 @@ impl World {
         }
         found
     }
-}
 
-impl World {
-    /// A case that failed must not leave its pods running. Their containers die with them.
+    /// Cleans up after a failed test. Containers die with their shim.
     fn kill_shims(&self) {
         for process in fs::read_dir("/proc").expect("reads").flatten() {
             let line = fs::read(process.path().join("cmdline")).unwrap_or_default();
@@ -187,7 +193,7 @@ impl World {
     }
 }
 
-impl Drop for World {
+impl Drop for TestNode {
     fn drop(&mut self) {
         let Some(dir) = &self._dir else { return };
         let name = dir.path().file_name().expect("a name").to_owned();
@@ -195,14 +201,14 @@ impl Drop for World {
             self.kill_shims();
         }
         for hierarchy in hierarchies() {
-            // The node's own cgroup outlives its pods; a test's goes with the test.
+            // The runtime keeps the node's cgroup after its last pod.
             let _ = fs::remove_dir(hierarchy.join("xebec-test").join(&name));
             let _ = fs::remove_dir(hierarchy.join("xebec-test"));
         }
     }
 }
 
-/// Where cgroups may be: the v2 hierarchy, or the v1 hierarchies beside one another.
+/// The roots of the v1 hierarchies and of the v2 hierarchy.
 fn hierarchies() -> Vec<PathBuf> {
     let root = PathBuf::from("/sys/fs/cgroup");
     let below = fs::read_dir(&root).into_iter().flatten().flatten().map(|entry| entry.path());
@@ -211,11 +217,11 @@ fn hierarchies() -> Vec<PathBuf> {
     all
 }
 
-/// Removes the cgroups of nodes whose own test could not see them.
+/// Removes the cgroups that tests in another mount namespace could not see.
 pub(crate) fn remove_empty_cgroups() {
     for root in hierarchies() {
         for node in fs::read_dir(root.join("xebec-test")).into_iter().flatten().flatten() {
-            // Files, and nodes that have pods, stay.
+            // Fails for files and for nodes that still have pods.
             let _ = fs::remove_dir(node.path());
         }
         let _ = fs::remove_dir(root.join("xebec-test"));
@@ -233,14 +239,14 @@ pub(crate) fn pod_cgroups() -> Vec<PathBuf> {
         .collect()
 }
 
-/// Asks until there is an answer, for as long as anything may take.
-pub(crate) async fn eventually<T>(mut ask: impl AsyncFnMut() -> Option<T>) -> T {
+/// Polls until `poll` returns a value. Panics after [`TIMEOUT`].
+pub(crate) async fn eventually<T>(mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     let started = Instant::now();
     loop {
-        if let Some(answer) = ask().await {
-            return answer;
+        if let Some(value) = poll().await {
+            return value;
         }
-        assert!(started.elapsed() < LIMIT, "it did not happen in time");
+        assert!(started.elapsed() < TIMEOUT, "condition was not met in time");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
