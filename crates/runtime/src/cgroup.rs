@@ -75,10 +75,10 @@ impl CgroupHierarchies {
     }
 
     pub(crate) fn folders(&self, path: &str) -> Vec<PathBuf> {
-        let below = path.trim_start_matches('/');
+        let relative = path.trim_start_matches('/');
         match self {
-            CgroupHierarchies::Unified(it) => vec![it.root.join(below)],
-            CgroupHierarchies::Legacy(all) => all.iter().map(|it| it.root.join(below)).collect(),
+            CgroupHierarchies::Unified(it) => vec![it.root.join(relative)],
+            CgroupHierarchies::Legacy(all) => all.iter().map(|it| it.root.join(relative)).collect(),
         }
     }
 
@@ -92,8 +92,8 @@ impl CgroupHierarchies {
     /// `cpu,cpuacct`. Empty on v2.
     pub(crate) fn legacy_folders(&self, path: &str) -> Vec<(String, PathBuf)> {
         let CgroupHierarchies::Legacy(all) = self else { return Vec::new() };
-        let below = path.trim_start_matches('/');
-        all.iter().map(|it| (it.controllers.join(","), it.root.join(below))).collect()
+        let relative = path.trim_start_matches('/');
+        all.iter().map(|it| (it.controllers.join(","), it.root.join(relative))).collect()
     }
 
     /// Creates a pod's cgroup with its limits. Returns a warning for each limit that the host does
@@ -106,17 +106,17 @@ impl CgroupHierarchies {
             // would be the weight of a full core.
             resources.cpu_request_millis.get_or_insert(0);
         }
-        let mut note = |what: String, done: io::Result<()>| {
-            if let Err(error) = done {
-                warnings.push(format!("{what}: {error}"));
+        let mut warn_on_error = |setting: String, result: io::Result<()>| {
+            if let Err(error) = result {
+                warnings.push(format!("{setting}: {error}"));
             }
         };
         match self {
             CgroupHierarchies::Unified(it) => {
-                note("cgroup controllers".into(), create_with_controllers(&it.root, path));
+                warn_on_error("cgroup controllers".into(), create_with_controllers(&it.root, path));
                 let folder = &self.folders(path)[0];
                 for (file, value) in unified_limits(&resources) {
-                    note(format!("cgroup {file}"), fs::write(folder.join(file), value));
+                    warn_on_error(format!("cgroup {file}"), fs::write(folder.join(file), value));
                 }
             }
             CgroupHierarchies::Legacy(..) => {
@@ -127,7 +127,7 @@ impl CgroupHierarchies {
                         }
                         None => Err(io::Error::other("the host has no such controller")),
                     };
-                    note(format!("cgroup {file}"), written);
+                    warn_on_error(format!("cgroup {file}"), written);
                 }
             }
         }
@@ -138,7 +138,7 @@ impl CgroupHierarchies {
     pub(crate) fn kill(&self, path: &str) {
         for folder in self.folders(path) {
             if fs::write(folder.join("cgroup.kill"), "1").is_err() {
-                cgroup_tree(&folder).iter().for_each(|folder| kill_in(folder));
+                cgroup_tree(&folder).iter().for_each(|folder| kill_processes(folder));
             }
         }
     }
@@ -170,20 +170,20 @@ impl CgroupHierarchies {
                 None => return 0,
             },
         };
-        field(&file, "oom_kill").unwrap_or(0)
+        read_stat(&file, "oom_kill").unwrap_or(0)
     }
 }
 
 /// Reads a value from a cgroup file with lines of the form `name number`.
-pub(crate) fn field(file: &Path, name: &str) -> Option<u64> {
+pub(crate) fn read_stat(file: &Path, name: &str) -> Option<u64> {
     let text = fs::read_to_string(file).ok()?;
     let mut lines = text.lines().filter_map(|line| line.split_once(' '));
     lines.find(|(key, _)| *key == name)?.1.trim().parse().ok()
 }
 
 fn find_mounted(root: &Path) -> Option<CgroupHierarchies> {
-    let is = |path: &Path, magic| statfs(path).is_ok_and(|found| found.filesystem_type() == magic);
-    if is(root, V2_MAGIC) {
+    let has_type = |path: &Path, magic| statfs(path).is_ok_and(|found| found.filesystem_type() == magic);
+    if has_type(root, V2_MAGIC) {
         let unified = CgroupHierarchy { controllers: Vec::new(), root: root.to_owned(), _mount: None };
         return Some(CgroupHierarchies::Unified(unified));
     }
@@ -194,7 +194,7 @@ fn find_mounted(root: &Path) -> Option<CgroupHierarchies> {
         // A named hierarchy without controllers, such as systemd's, belongs to its creator.
         let is_named = names.iter().any(|known| known.strip_prefix("name=") == Some(&name));
         // `cpu` may be a symbolic link to `cpu,cpuacct`.
-        if !is_named && entry.file_type().is_ok_and(|kind| kind.is_dir()) && is(&path, V1_MAGIC) {
+        if !is_named && entry.file_type().is_ok_and(|kind| kind.is_dir()) && has_type(&path, V1_MAGIC) {
             let controllers = name.split(',').map(str::to_owned).collect();
             found.push(CgroupHierarchy { controllers, root: path, _mount: None });
         }
@@ -319,7 +319,7 @@ fn cgroup_tree(folder: &Path) -> Vec<PathBuf> {
     walk.filter(|entry| entry.file_type().is_dir()).map(walkdir::DirEntry::into_path).collect()
 }
 
-fn kill_in(folder: &Path) {
+fn kill_processes(folder: &Path) {
     let processes = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
     for pid in processes.lines().filter_map(|line| line.parse().ok()) {
         // The process may have exited already.

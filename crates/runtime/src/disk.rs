@@ -8,7 +8,7 @@ use std::path::Path;
 /// The kernel's unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
 /// The maximum number of files to count, which limits the duration of a scan.
-const MOST_FILES: usize = 1_000_000;
+const MAX_FILES: usize = 1_000_000;
 
 /// The disk usage of a directory.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,9 +20,9 @@ pub struct DiskUsage {
 }
 
 impl std::ops::AddAssign for DiskUsage {
-    fn add_assign(&mut self, more: DiskUsage) {
-        self.bytes += more.bytes;
-        self.inodes += more.inodes;
+    fn add_assign(&mut self, other: DiskUsage) {
+        self.bytes += other.bytes;
+        self.inodes += other.inodes;
     }
 }
 
@@ -33,12 +33,12 @@ pub fn disk_usage(root: &Path) -> DiskUsage {
     while let Some(folder) = folders.pop() {
         // Files that disappear during the scan do not count.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let Ok(found) = entry.metadata() else { continue };
-            if found.is_dir() {
+            let Ok(metadata) = entry.metadata() else { continue };
+            if metadata.is_dir() {
                 folders.push(entry.path());
             }
-            if seen.len() < MOST_FILES && seen.insert((found.dev(), found.ino())) {
-                used += DiskUsage { bytes: found.blocks() * BLOCK_BYTES, inodes: 1 };
+            if seen.len() < MAX_FILES && seen.insert((metadata.dev(), metadata.ino())) {
+                used += DiskUsage { bytes: metadata.blocks() * BLOCK_BYTES, inodes: 1 };
             }
         }
     }
@@ -50,9 +50,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tree_takes_what_its_files_take_once() {
-        let dir = tempfile::tempdir().expect("a folder");
-        fs::create_dir(dir.path().join("below")).expect("made");
+    fn hard_links_count_once() {
+        let dir = tempfile::tempdir().expect("tempdir succeeds");
+        fs::create_dir(dir.path().join("below")).expect("create_dir succeeds");
         let before = disk_usage(dir.path());
         assert_eq!(before.inodes, 1);
         fs::write(dir.path().join("below/file"), vec![1; 100_000]).expect("written");

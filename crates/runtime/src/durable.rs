@@ -33,8 +33,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_replaced_whole() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn file_is_replaced_atomically() {
+        let dir = tempfile::tempdir().expect("tempdir succeeds");
         let path = dir.path().join("file");
         // A leftover from an interrupted write.
         fs::write(dir.path().join("file.partial"), "a longer part").expect("written");

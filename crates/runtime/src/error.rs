@@ -78,7 +78,7 @@ pub enum RuntimeError {
         message: String,
     },
     /// The shim did not respond in time. The request may still succeed.
-    #[error("shim of pod {pod_uid}: no answer in time")]
+    #[error("shim of pod {pod_uid}: timed out waiting for a response")]
     NoAnswer {
         /// The pod's uid.
         pod_uid: String,

@@ -26,7 +26,7 @@ use crate::{
 /// How the containers of an image behave.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Behaviour {
-    /// Runs until it is signalled. SIGTERM ends it with exit code 143.
+    /// Runs until it is signaled. SIGTERM ends it with exit code 143.
     Run,
     /// Runs, and ignores all signals except SIGKILL.
     IgnoreSignals,
@@ -76,9 +76,9 @@ impl FakeRuntime {
         }
     }
 
-    /// Adds an image with this behaviour. Adding it again affects only containers that start later.
-    pub fn add_image(&self, name: &str, behaviour: Behaviour) {
-        self.lock().images.insert(name.to_owned(), behaviour);
+    /// Adds an image with this behavior. Adding it again affects only containers that start later.
+    pub fn add_image(&self, name: &str, behavior: Behaviour) {
+        self.lock().images.insert(name.to_owned(), behavior);
     }
 
     /// Removes an image.
@@ -139,7 +139,7 @@ impl FakeRuntime {
     }
 
     fn lock(&self) -> MutexGuard<'_, FakeState> {
-        self.state.lock().expect("no holder of this lock panics")
+        self.state.lock().expect("lock is not poisoned")
     }
 
     fn now(&self) -> Timestamp {

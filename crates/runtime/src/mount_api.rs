@@ -26,42 +26,44 @@ pub(crate) struct FilesystemContext {
 
 impl FilesystemContext {
     pub(crate) fn open(kind: &CStr) -> io::Result<FilesystemContext> {
-        // SAFETY: the string lives through the call.
-        let fd = unsafe { owned(libc::syscall(libc::SYS_fsopen, kind.as_ptr(), FSOPEN_CLOEXEC)) }?;
+        // SAFETY: the string outlives the call.
+        let fd = unsafe { owned_fd(libc::syscall(libc::SYS_fsopen, kind.as_ptr(), FSOPEN_CLOEXEC)) }?;
         Ok(FilesystemContext { fd })
     }
 
     pub(crate) fn set(&self, key: &str, value: &OsStr) -> io::Result<()> {
-        self.call(FSCONFIG_SET_STRING, Some(&c_string(key.as_ref())?), Some(&c_string(value)?))
+        self.fsconfig(FSCONFIG_SET_STRING, Some(&c_string(key.as_ref())?), Some(&c_string(value)?))
     }
 
     pub(crate) fn flag(&self, key: &str) -> io::Result<()> {
-        self.call(FSCONFIG_SET_FLAG, Some(&c_string(key.as_ref())?), None)
+        self.fsconfig(FSCONFIG_SET_FLAG, Some(&c_string(key.as_ref())?), None)
     }
 
     /// Creates a detached mount. It is unmounted with its descriptor, unless it is attached. Device
     /// files are disabled unless `has_devices` is set.
     pub(crate) fn mount(self, has_devices: bool) -> io::Result<OwnedFd> {
-        self.call(FSCONFIG_CMD_CREATE, None, None)?;
+        self.fsconfig(FSCONFIG_CMD_CREATE, None, None)?;
         let attributes = if has_devices { 0 } else { MOUNT_ATTR_NODEV };
         // SAFETY: the descriptor is open.
-        unsafe { owned(libc::syscall(libc::SYS_fsmount, self.fd.as_raw_fd(), FSMOUNT_CLOEXEC, attributes)) }
+        unsafe {
+            owned_fd(libc::syscall(libc::SYS_fsmount, self.fd.as_raw_fd(), FSMOUNT_CLOEXEC, attributes))
+        }
     }
 
-    fn call(&self, command: u32, key: Option<&CString>, value: Option<&CString>) -> io::Result<()> {
+    fn fsconfig(&self, command: u32, key: Option<&CString>, value: Option<&CString>) -> io::Result<()> {
         let pointer = |text: Option<&CString>| text.map_or(std::ptr::null(), |text| text.as_ptr());
-        // SAFETY: the descriptor is open and both strings live through the call.
-        let done = unsafe {
+        // SAFETY: the descriptor is open and both strings outlive the call.
+        let result = unsafe {
             libc::syscall(libc::SYS_fsconfig, self.fd.as_raw_fd(), command, pointer(key), pointer(value), 0)
         };
-        if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+        if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
     }
 }
 
 /// Attaches a mount to a path.
 pub(crate) fn attach(mount: &OwnedFd, target: &Path) -> io::Result<()> {
     let target = c_string(target.as_os_str())?;
-    // SAFETY: the descriptor is open and both strings live through the call.
+    // SAFETY: the descriptor is open and both strings outlive the call.
     let moved = unsafe {
         libc::syscall(
             libc::SYS_move_mount,
@@ -78,10 +80,11 @@ pub(crate) fn attach(mount: &OwnedFd, target: &Path) -> io::Result<()> {
 /// Clones a file as a detached read-only mount.
 pub(crate) fn read_only_clone(path: &CStr) -> io::Result<OwnedFd> {
     let flags = OPEN_TREE_CLONE | libc::O_CLOEXEC as u32;
-    // SAFETY: the string lives through the call.
-    let mount = unsafe { owned(libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags)) }?;
+    // SAFETY: the string outlives the call.
+    let mount =
+        unsafe { owned_fd(libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags)) }?;
     let attributes = MountAttributes { set: MOUNT_ATTR_RDONLY, ..MountAttributes::default() };
-    // SAFETY: the descriptor is open, both pointers live through the call, and the size is the struct's.
+    // SAFETY: the descriptor is open, both pointers outlive the call, and the size is the struct's.
     let set = unsafe {
         libc::syscall(
             libc::SYS_mount_setattr,
@@ -106,8 +109,8 @@ struct MountAttributes {
 }
 
 /// # Safety
-/// `fd` is what a call that makes a descriptor has just returned.
-unsafe fn owned(fd: libc::c_long) -> io::Result<OwnedFd> {
+/// `fd` must be the result of a system call that has just created a descriptor.
+unsafe fn owned_fd(fd: libc::c_long) -> io::Result<OwnedFd> {
     if fd < 0 {
         return Err(io::Error::last_os_error());
     }

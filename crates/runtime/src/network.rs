@@ -1,7 +1,7 @@
 //! The pod network of a node. It is routed and has no bridge.
 //!
 //! A pod has a /32 address on a veth pair, and a default route through 169.254.1.1. No interface
-//! has this address: a permanent neighbour entry maps it to the host end of the pair. The host has
+//! has this address: a permanent neighbor entry maps it to the host end of the pair. The host has
 //! a /32 route to each pod, and a route to the pod CIDR of each other node, either through that
 //! node's address if it is on-link, or else through a VXLAN tunnel. All changes use rtnetlink in
 //! the agent's network namespace. Existing interfaces are found by name, and routes by their
@@ -23,7 +23,7 @@ use self::addresses::PodAddresses;
 use crate::{NodeNetwork, RuntimeError};
 
 /// The fix for a Node with an unusable pod CIDR.
-const ADVICE: &str = "delete that Node, and it is given another range when its agent registers it again";
+const INVALID_CIDR_ADVICE: &str = "delete the Node, so that its agent registers it again with a new CIDR";
 
 /// The node's pod network and the addresses of its pods.
 pub(crate) struct PodNetwork {
@@ -43,16 +43,18 @@ impl PodNetwork {
         for text in network.pod_cidrs.iter().filter(|range| !range.contains(':')) {
             match pod_range::parse(text) {
                 Ok(range) => own.push(range),
-                Err(why) => tracing::error!(why, "this node's own range for pods cannot be used: {ADVICE}"),
+                Err(reason) => {
+                    tracing::error!(reason, "this node's pod CIDR is invalid: {INVALID_CIDR_ADVICE}")
+                }
             }
         }
         let cluster = network.cluster_cidr.as_ref().and_then(|text| pod_range::parse(text).ok());
         let peers = peer_ranges::select_routable(&own, cluster, &network.peers);
-        for why in &peers.rejected {
-            tracing::error!(why, "a node's pods are not reached from here: {ADVICE}");
+        for reason in &peers.rejected {
+            tracing::error!(reason, "cannot route to the pods of another node: {INVALID_CIDR_ADVICE}");
         }
         self.lock().set_ranges(own.clone());
-        routes::forward_packets();
+        routes::enable_forwarding();
         routes::set(&own, &peers.routed).await
     }
 
@@ -78,7 +80,7 @@ impl PodNetwork {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, PodAddresses> {
-        self.addresses.lock().expect("no holder of this lock panics")
+        self.addresses.lock().expect("lock is not poisoned")
     }
 }
 
@@ -90,8 +92,8 @@ fn connect() -> Result<(rtnetlink::Handle, tokio::task::JoinHandle<()>), Runtime
 }
 
 /// Adds the failed operation to an error.
-fn network_error(what: &str) -> impl Fn(rtnetlink::Error) -> RuntimeError + '_ {
-    move |error| RuntimeError::Network(format!("{what}: {error}"))
+fn network_error(operation: &str) -> impl Fn(rtnetlink::Error) -> RuntimeError + '_ {
+    move |error| RuntimeError::Network(format!("{operation}: {error}"))
 }
 
 /// The errno of a netlink error, as a positive number.

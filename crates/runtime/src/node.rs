@@ -49,10 +49,10 @@ pub struct RuntimeConfig {
 /// The real [`Runtime`]. Clones share their state.
 #[derive(Clone)]
 pub struct NodeRuntime {
-    inner: Arc<RuntimeInner>,
+    shared: Arc<SharedState>,
 }
 
-struct RuntimeInner {
+struct SharedState {
     config: RuntimeConfig,
     store: ImageStore,
     network: PodNetwork,
@@ -75,7 +75,7 @@ impl NodeRuntime {
         check_cgroup(&config.cgroup_root)?;
         for dir in [config.data_dir.join("pods"), config.run_dir.clone()] {
             private_dir(&dir)
-                .map_err(|error| RuntimeError::io(format!("making {}", dir.display()), error))?;
+                .map_err(|error| RuntimeError::io(format!("creating {}", dir.display()), error))?;
         }
         let config = RuntimeConfig {
             data_dir: absolute(&config.data_dir)?,
@@ -88,7 +88,7 @@ impl NodeRuntime {
             run_blocking(move || store.add_system_image(Path::new("/proc/self/exe"), &version)).await?;
         }
         let runtime = NodeRuntime {
-            inner: Arc::new(RuntimeInner {
+            shared: Arc::new(SharedState {
                 network: PodNetwork::open(&config.data_dir),
                 config,
                 store,
@@ -97,7 +97,7 @@ impl NodeRuntime {
                 locks: Mutex::default(),
                 warned: Mutex::default(),
                 events: broadcast::channel(256).0,
-                connecting: Semaphore::new(connect::CONNECTING),
+                connecting: Semaphore::new(connect::MAX_CONCURRENT_CONNECTS),
                 stop: CancellationToken::new(),
                 tasks: TaskTracker::new(),
             }),
@@ -108,14 +108,14 @@ impl NodeRuntime {
 
     /// The node's image store.
     pub fn images(&self) -> &ImageStore {
-        &self.inner.store
+        &self.shared.store
     }
 
     /// Stops watching the shims. Pods continue to run, and the next runtime adopts them.
     pub async fn close(&self) {
-        self.inner.stop.cancel();
-        self.inner.tasks.close();
-        self.inner.tasks.wait().await;
+        self.shared.stop.cancel();
+        self.shared.tasks.close();
+        self.shared.tasks.wait().await;
     }
 
     /// Removes all sandboxes and the node's cgroup, to decommission the node.
@@ -127,7 +127,7 @@ impl NodeRuntime {
             failed = failed.and(self.remove_sandbox(&uid).await);
         }
         failed?;
-        let (hierarchies, root) = (self.inner.hierarchies.clone(), self.inner.config.cgroup_root.clone());
+        let (hierarchies, root) = (self.shared.hierarchies.clone(), self.shared.config.cgroup_root.clone());
         run_blocking(move || {
             hierarchies.remove(&root).map_err(|error| RuntimeError::io("removing the node's cgroup", error))
         })
@@ -135,15 +135,15 @@ impl NodeRuntime {
     }
 
     fn run_dir(&self, pod_uid: &str) -> PathBuf {
-        self.inner.config.run_dir.join(pod_uid)
+        self.shared.config.run_dir.join(pod_uid)
     }
 
     fn work_dir(&self, pod_uid: &str) -> PathBuf {
-        self.inner.config.data_dir.join("pods").join(pod_uid)
+        self.shared.config.data_dir.join("pods").join(pod_uid)
     }
 
     fn cgroup(&self, pod_uid: &str) -> String {
-        format!("{}/pod{pod_uid}", self.inner.config.cgroup_root)
+        format!("{}/pod{pod_uid}", self.shared.config.cgroup_root)
     }
 
     fn client(&self, pod_uid: &str) -> ShimClient {
@@ -152,19 +152,19 @@ impl NodeRuntime {
 
     fn notify(&self, pod_uid: &str) {
         // Events are hints, so it is fine if nobody receives them.
-        let _ = self.inner.events.send(RuntimeEvent { pod_uid: pod_uid.to_owned() });
+        let _ = self.shared.events.send(RuntimeEvent { pod_uid: pod_uid.to_owned() });
     }
 
     fn sandboxes(&self) -> MutexGuard<'_, BTreeMap<String, SandboxEntry>> {
-        self.inner.sandboxes.lock().expect("no holder of this lock panics")
+        self.shared.sandboxes.lock().expect("lock is not poisoned")
     }
 
     /// Logs each distinct warning once.
     fn warn(&self, warnings: Vec<String>) {
-        let mut warned = self.inner.warned.lock().expect("no holder of this lock panics");
+        let mut warned = self.shared.warned.lock().expect("lock is not poisoned");
         for warning in warnings {
             if warned.len() < 1000 && warned.insert(warning.clone()) {
-                tracing::warn!(warning, "this host does not permit everything that was asked for");
+                tracing::warn!(warning, "this host does not support a requested setting");
             }
         }
     }
@@ -172,7 +172,7 @@ impl NodeRuntime {
     /// Acquires the lock of a pod.
     async fn lock(&self, pod_uid: &str) -> tokio::sync::OwnedMutexGuard<()> {
         let lock = {
-            let mut locks = self.inner.locks.lock().expect("no holder of this lock panics");
+            let mut locks = self.shared.locks.lock().expect("lock is not poisoned");
             locks.retain(|uid, lock| uid == pod_uid || Arc::strong_count(lock) > 1);
             locks.entry(pod_uid.to_owned()).or_default().clone()
         };
@@ -180,13 +180,13 @@ impl NodeRuntime {
     }
 
     /// Sends a request to the shim, and then updates the state of its containers.
-    async fn ask(&self, pod_uid: &str, request: Request) -> Result<(), RuntimeError> {
+    async fn call_shim(&self, pod_uid: &str, request: Request) -> Result<(), RuntimeError> {
         let mut channel = self.client(pod_uid).connect().await?;
-        let answered = channel.call(&request).await;
+        let response = channel.call(&request).await;
         if let Ok(Response::State { revision, containers }) = channel.call(&Request::State).await {
             self.update(pod_uid, revision, containers);
         }
-        match answered? {
+        match response? {
             Response::Done { warnings } => {
                 self.warn(warnings);
                 Ok(())
@@ -236,9 +236,9 @@ impl Runtime for NodeRuntime {
     }
 
     async fn signal_container(&self, pod_uid: &str, id: &str, signal: i32) -> Result<(), RuntimeError> {
-        self.require(pod_uid)?;
-        let asked = self.ask(pod_uid, Request::Signal { id: id.to_owned(), signal }).await;
-        asked.map_err(|error| error.with_container(id))
+        self.require_sandbox(pod_uid)?;
+        let result = self.call_shim(pod_uid, Request::Signal { id: id.to_owned(), signal }).await;
+        result.map_err(|error| error.with_container(id))
     }
 
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError> {
@@ -253,17 +253,17 @@ impl Runtime for NodeRuntime {
         command: Vec<String>,
         options: ExecOptions,
     ) -> Result<ExecHandle, RuntimeError> {
-        self.require(pod_uid)?;
+        self.require_sandbox(pod_uid)?;
         self.run_command(pod_uid, id, command, options).await
     }
 
     async fn attach(&self, pod_uid: &str, id: &str, stdin: bool) -> Result<ExecHandle, RuntimeError> {
-        self.require(pod_uid)?;
-        self.join_streams(pod_uid, id, stdin).await
+        self.require_sandbox(pod_uid)?;
+        self.attach_streams(pod_uid, id, stdin).await
     }
 
     async fn connect(&self, pod_uid: &str, port: u16) -> Result<TcpStream, RuntimeError> {
-        self.require(pod_uid)?;
+        self.require_sandbox(pod_uid)?;
         self.connect_inside(pod_uid, port).await
     }
 
@@ -277,15 +277,15 @@ impl Runtime for NodeRuntime {
     }
 
     fn events(&self) -> broadcast::Receiver<RuntimeEvent> {
-        self.inner.events.subscribe()
+        self.shared.events.subscribe()
     }
 
     async fn set_network(&self, network: NodeNetwork) -> Result<(), RuntimeError> {
-        self.inner.network.set(&network).await
+        self.shared.network.set(&network).await
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
-        let (store, name) = (self.inner.store.clone(), image.to_owned());
+        let (store, name) = (self.shared.store.clone(), image.to_owned());
         let found = run_blocking(move || store.find(&name)).await?;
         Ok(found.map(|found| ImageInfo {
             names: vec![image.to_owned()],
@@ -295,13 +295,13 @@ impl Runtime for NodeRuntime {
     }
 
     async fn list_images(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
-        let store = self.inner.store.clone();
+        let store = self.shared.store.clone();
         run_blocking(move || store.ls()).await
     }
 
     async fn usage(&self) -> Result<Vec<crate::ContainerUsage>, RuntimeError> {
         let sandboxes = self.list().await?;
-        let hierarchies = self.inner.hierarchies.clone();
+        let hierarchies = self.shared.hierarchies.clone();
         let runtime = self.clone();
         run_blocking(move || {
             let all =
@@ -319,7 +319,7 @@ impl Runtime for NodeRuntime {
 
     async fn pod_usage(&self) -> Result<Vec<crate::PodUsage>, RuntimeError> {
         let sandboxes = self.list().await?;
-        let (hierarchies, runtime) = (self.inner.hierarchies.clone(), self.clone());
+        let (hierarchies, runtime) = (self.shared.hierarchies.clone(), self.clone());
         run_blocking(move || {
             let usage = sandboxes.iter().filter(|sandbox| sandbox.alive).filter_map(|sandbox| {
                 let path = runtime.cgroup(&sandbox.pod_uid);
@@ -348,7 +348,7 @@ impl Runtime for NodeRuntime {
     }
 
     async fn reclaim_images(&self) -> Result<bool, RuntimeError> {
-        let store = self.inner.store.clone();
+        let store = self.shared.store.clone();
         run_blocking(move || store.reclaim()).await
     }
 }
@@ -361,7 +361,7 @@ fn check_file_name(what: &str, id: &str) -> Result<(), RuntimeError> {
         return Ok(());
     }
     Err(RuntimeError::Invalid(format!(
-        "{what} {id:?} must be letters, digits, '-', '_' and '.', at most 128"
+        "{what} {id:?} must be letters, digits, '-', '_' and '.' (at most 128)"
     )))
 }
 
@@ -398,14 +398,4 @@ async fn run_blocking<T: Send + 'static>(
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_node_owns_a_cgroup_of_its_own() {
-        for root in ["", "/", "xebec", "/xebec/", "/a/../b", "//"] {
-            assert!(check_cgroup(root).is_err(), "{root:?}");
-        }
-        assert!(check_cgroup("/xebec/n1").is_ok());
-    }
-}
+mod tests;

@@ -11,20 +11,20 @@ const SYSTEMD_RESOLVED_FILE: &str = "/run/systemd/resolve/resolv.conf";
 
 /// Returns the resolv.conf for pods. Empty if the host has none.
 pub fn host_resolv_conf() -> String {
-    let own = fs::read_to_string(HOST_FILE).unwrap_or_default();
-    choose(own, || fs::read_to_string(SYSTEMD_RESOLVED_FILE).ok())
+    let host = fs::read_to_string(HOST_FILE).unwrap_or_default();
+    choose(host, || fs::read_to_string(SYSTEMD_RESOLVED_FILE).ok())
 }
 
-fn choose(own: String, uplinks: impl FnOnce() -> Option<String>) -> String {
+fn choose(host: String, upstream: impl FnOnce() -> Option<String>) -> String {
     let loopback_only = |text: &str| {
         let mut found = nameservers(text).peekable();
         found.peek().is_some() && found.all(|address| address.is_loopback())
     };
-    if !loopback_only(&own) {
-        return own;
+    if !loopback_only(&host) {
+        return host;
     }
-    let uplinks = uplinks().filter(|text| nameservers(text).any(|address| !address.is_loopback()));
-    uplinks.unwrap_or(own)
+    let upstream = upstream().filter(|text| nameservers(text).any(|address| !address.is_loopback()));
+    upstream.unwrap_or(host)
 }
 
 fn nameservers(text: &str) -> impl Iterator<Item = IpAddr> + '_ {
@@ -41,16 +41,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stub_on_loopback_gives_way_to_what_it_asks() {
+    fn loopback_stub_is_replaced_by_its_upstreams() {
         let stub = "# by systemd-resolved\nnameserver 127.0.0.53\noptions edns0\nsearch a.test\n";
-        let uplinks = "nameserver 192.0.2.53\nnameserver fe80::1%eth0\nsearch a.test\n";
-        let chosen = |own: &str, other: Option<&str>| choose(own.to_owned(), || other.map(str::to_owned));
-        assert_eq!(chosen(stub, Some(uplinks)), uplinks);
+        let upstream = "nameserver 192.0.2.53\nnameserver fe80::1%eth0\nsearch a.test\n";
+        let chosen = |host: &str, other: Option<&str>| choose(host.to_owned(), || other.map(str::to_owned));
+        assert_eq!(chosen(stub, Some(upstream)), upstream);
         for useless in [None, Some(""), Some("nameserver ::1\n")] {
             assert_eq!(chosen(stub, useless), stub);
         }
-        for own in ["nameserver 127.0.0.1\nnameserver 192.0.2.1\n", "search a.test\n", "nameserver x\n", ""] {
-            assert_eq!(choose(own.to_owned(), || panic!("it is not asked for")), own);
+        for host in ["nameserver 127.0.0.1\nnameserver 192.0.2.1\n", "search a.test\n", "nameserver x\n", ""]
+        {
+            assert_eq!(choose(host.to_owned(), || panic!("the upstream file must not be read")), host);
         }
     }
 }

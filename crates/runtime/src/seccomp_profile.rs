@@ -10,7 +10,7 @@ use libcontainer::oci_spec::runtime::{LinuxSeccomp, LinuxSeccompAction};
 use serde_json::Value;
 
 /// The maximum size of a profile. Docker's default profile has 17 KB.
-const PROFILE_BYTES: u64 = 1 << 20;
+const MAX_PROFILE_BYTES: u64 = 1 << 20;
 
 /// Reads a profile.
 ///
@@ -19,17 +19,17 @@ const PROFILE_BYTES: u64 = 1 << 20;
 /// contain the file name.
 pub fn read_seccomp_profile(path: &Path) -> Result<Value, String> {
     let mut text = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(PROFILE_BYTES + 1).read_to_end(&mut text));
+    let read = File::open(path).and_then(|file| file.take(MAX_PROFILE_BYTES + 1).read_to_end(&mut text));
     read.map_err(|error| error.to_string())?;
-    if text.len() as u64 > PROFILE_BYTES {
-        return Err(format!("it has more than {PROFILE_BYTES} bytes"));
+    if text.len() as u64 > MAX_PROFILE_BYTES {
+        return Err(format!("the file is larger than {MAX_PROFILE_BYTES} bytes"));
     }
     parse(&text)
 }
 
 fn parse(text: &[u8]) -> Result<Value, String> {
     let profile: LinuxSeccomp =
-        serde_json::from_slice(text).map_err(|error| format!("it is no seccomp profile: {error}"))?;
+        serde_json::from_slice(text).map_err(|error| format!("invalid seccomp profile: {error}"))?;
     let rules = profile.syscalls().iter().flatten();
     let mut actions = rules.map(|rule| rule.action()).chain([profile.default_action()]);
     if profile.listener_path().is_some() || actions.any(|it| it == LinuxSeccompAction::ScmpActNotify) {
@@ -44,7 +44,7 @@ mod tests {
     use expect_test::expect;
 
     #[test]
-    fn a_profile_is_taken_whole_or_refused() {
+    fn invalid_or_unsupported_profiles_are_rejected() {
         let texts = [
             r#"{"defaultAction": "SCMP_ACT_LOG"}"#,
             r#"{"defaultAction": "SCMP_ACT_ERRNO", "architectures": ["SCMP_ARCH_X86_64"],
@@ -63,25 +63,25 @@ mod tests {
         expect![[r#"
             {"defaultAction":"SCMP_ACT_LOG"}
             {"architectures":["SCMP_ARCH_X86_64"],"defaultAction":"SCMP_ACT_ERRNO","syscalls":[{"action":"SCMP_ACT_ALLOW","names":["read","write"]}]}
-            it is no seccomp profile: unknown variant `SCMP_ACT_NOPE`, expected one of `SCMP_ACT_KILL`, `SCMP_ACT_KILL_THREAD`, `SCMP_ACT_KILL_PROCESS`, `SCMP_ACT_TRAP`, `SCMP_ACT_ERRNO`, `SCMP_ACT_NOTIFY`, `SCMP_ACT_TRACE`, `SCMP_ACT_LOG`, `SCMP_ACT_ALLOW` at line 1 column 33
-            it is no seccomp profile: missing field `defaultAction` at line 1 column 16
+            invalid seccomp profile: unknown variant `SCMP_ACT_NOPE`, expected one of `SCMP_ACT_KILL`, `SCMP_ACT_KILL_THREAD`, `SCMP_ACT_KILL_PROCESS`, `SCMP_ACT_TRAP`, `SCMP_ACT_ERRNO`, `SCMP_ACT_NOTIFY`, `SCMP_ACT_TRACE`, `SCMP_ACT_LOG`, `SCMP_ACT_ALLOW` at line 1 column 33
+            invalid seccomp profile: missing field `defaultAction` at line 1 column 16
             listenerPath and SCMP_ACT_NOTIFY are not supported: use another action
             listenerPath and SCMP_ACT_NOTIFY are not supported: use another action
-            it is no seccomp profile: expected value at line 1 column 1
-            it is no seccomp profile: EOF while parsing a value at line 1 column 0
+            invalid seccomp profile: expected value at line 1 column 1
+            invalid seccomp profile: EOF while parsing a value at line 1 column 0
         "#]]
         .assert_eq(&texts.map(show).concat());
     }
 
     #[test]
-    fn a_file_that_is_not_there_or_too_large_is_refused() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn missing_or_oversized_file_is_rejected() {
+        let dir = tempfile::tempdir().expect("tempdir succeeds");
         let path = dir.path().join("profile.json");
-        let missing = read_seccomp_profile(&path).expect_err("nothing is there");
+        let missing = read_seccomp_profile(&path).expect_err("the file is missing");
         assert_eq!(missing, "No such file or directory (os error 2)");
-        let spaces = " ".repeat(PROFILE_BYTES as usize);
+        let spaces = " ".repeat(MAX_PROFILE_BYTES as usize);
         std::fs::write(&path, format!("{{}}{spaces}")).expect("written");
         let large = read_seccomp_profile(&path).expect_err("it is too large");
-        assert_eq!(large, "it has more than 1048576 bytes");
+        assert_eq!(large, "the file is larger than 1048576 bytes");
     }
 }

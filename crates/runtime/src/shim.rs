@@ -88,7 +88,7 @@ fn launch(dir: &Path, warnings: Vec<String>, on_idle: fn()) -> io::Result<String
             File::from(read).read_to_string(&mut report)?;
             match report.strip_prefix(READY) {
                 Some(warnings) => Ok(warnings.to_owned()),
-                None if report.is_empty() => Err(io::Error::other("the shim died while it started")),
+                None if report.is_empty() => Err(io::Error::other("the shim exited during startup")),
                 None => Err(io::Error::other(report)),
             }
         }
@@ -121,7 +121,7 @@ fn serve(dir: &Path, ready: OwnedFd, mut warnings: Vec<String>, on_idle: fn()) -
 }
 
 fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<String>)> {
-    let mut warnings = sandbox::become_parent()?;
+    let mut warnings = sandbox::become_subreaper()?;
     detach_stdio()?;
     let config: ShimConfig = serde_json::from_slice(&fs::read(dir.join(CONFIG))?)?;
     warnings.extend(sandbox::enter(&config)?);

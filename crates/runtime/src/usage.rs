@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::DiskUsage;
-use crate::cgroup::{CgroupHierarchies, field};
+use crate::cgroup::{CgroupHierarchies, read_stat};
 
 /// A usage sample.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -54,7 +54,7 @@ impl CgroupHierarchies {
     /// does not exist or the host has no controller for it.
     pub(crate) fn processes(&self, path: &str) -> Option<u64> {
         let folder = if self.unified() { self.folders(path).pop() } else { self.legacy_folder("pids", path) };
-        number(&folder?.join("pids.current"))
+        read_number(&folder?.join("pids.current"))
     }
 
     /// The usage of a cgroup and its descendants. `None` if the cgroup does not exist or the host
@@ -68,20 +68,23 @@ impl CgroupHierarchies {
 }
 
 fn unified(folder: &Path) -> Option<CgroupUsage> {
-    let micros = field(&folder.join("cpu.stat"), "usage_usec")?;
-    let held = number(&folder.join("memory.current")).unwrap_or_default();
-    let idle = field(&folder.join("memory.stat"), "inactive_file").unwrap_or_default();
-    Some(CgroupUsage { cpu_ns: micros.saturating_mul(1000), working_set_bytes: held.saturating_sub(idle) })
+    let micros = read_stat(&folder.join("cpu.stat"), "usage_usec")?;
+    let used = read_number(&folder.join("memory.current")).unwrap_or_default();
+    let inactive = read_stat(&folder.join("memory.stat"), "inactive_file").unwrap_or_default();
+    Some(CgroupUsage {
+        cpu_ns: micros.saturating_mul(1000),
+        working_set_bytes: used.saturating_sub(inactive),
+    })
 }
 
 fn legacy(cpu: &Path, memory: &Path) -> Option<CgroupUsage> {
-    let cpu_ns = number(&cpu.join("cpuacct.usage"))?;
-    let held = number(&memory.join("memory.usage_in_bytes")).unwrap_or_default();
-    let idle = field(&memory.join("memory.stat"), "total_inactive_file").unwrap_or_default();
-    Some(CgroupUsage { cpu_ns, working_set_bytes: held.saturating_sub(idle) })
+    let cpu_ns = read_number(&cpu.join("cpuacct.usage"))?;
+    let used = read_number(&memory.join("memory.usage_in_bytes")).unwrap_or_default();
+    let inactive = read_stat(&memory.join("memory.stat"), "total_inactive_file").unwrap_or_default();
+    Some(CgroupUsage { cpu_ns, working_set_bytes: used.saturating_sub(inactive) })
 }
 
-fn number(file: &Path) -> Option<u64> {
+fn read_number(file: &Path) -> Option<u64> {
     fs::read_to_string(file).ok()?.trim().parse().ok()
 }
 
@@ -91,7 +94,7 @@ mod tests {
 
     #[test]
     fn both_kinds_of_cgroups_are_read() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("tempdir succeeds");
         let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).expect("written");
         assert_eq!((unified(folder.path()), legacy(folder.path(), folder.path())), (None, None));
         write("cpu.stat", "usage_usec 1500\nuser_usec 1000\n");

@@ -36,7 +36,7 @@ pub(super) struct FakeSandbox {
     pub(super) spec: SandboxSpec,
     pub(super) sandbox: Sandbox,
     pub(super) specs: BTreeMap<String, ContainerSpec>,
-    behaviours: BTreeMap<String, Behaviour>,
+    behaviors: BTreeMap<String, Behaviour>,
     /// Containers that will start later.
     late: Vec<ContainerState>,
 }
@@ -66,8 +66,8 @@ impl FakeState {
             stopped: false,
             containers: Vec::new(),
         };
-        let (specs, behaviours, late) = Default::default();
-        let entry = FakeSandbox { sandbox: sandbox.clone(), specs, behaviours, late, spec };
+        let (specs, behaviors, late) = Default::default();
+        let entry = FakeSandbox { sandbox: sandbox.clone(), specs, behaviors, late, spec };
         self.sandboxes.insert(sandbox.pod_uid.clone(), entry);
         Ok(sandbox)
     }
@@ -80,8 +80,8 @@ impl FakeState {
         now: Timestamp,
     ) -> Result<Option<Duration>, RuntimeError> {
         self.calls.push(format!("start_container {pod_uid} {} {}", spec.id, spec.image));
-        let behaviour = self.images.get(&spec.image).cloned();
-        let behaviour = behaviour.ok_or(RuntimeError::ImageNotFound { image: spec.image.clone() })?;
+        let behavior = self.images.get(&spec.image).cloned();
+        let behavior = behavior.ok_or(RuntimeError::ImageNotFound { image: spec.image.clone() })?;
         self.pids += 1;
         let pid = 1000 + self.pids;
         let missing = || RuntimeError::NoSandbox { pod_uid: pod_uid.into() };
@@ -89,11 +89,11 @@ impl FakeState {
         if entry.specs.contains_key(&spec.id) {
             return Err(RuntimeError::Exists { what: format!("container {:?}", spec.id) });
         }
-        if let Behaviour::FailStart { message } = &behaviour {
+        if let Behaviour::FailStart { message } = &behavior {
             let command = spec.command.first().cloned().unwrap_or_default();
             return Err(RuntimeError::Start { command, message: message.clone(), exit_code: 127 });
         }
-        let ends_after = match &behaviour {
+        let ends_after = match &behavior {
             Behaviour::Exit { after, .. } => Some(*after),
             _ => None,
         };
@@ -105,8 +105,8 @@ impl FakeState {
             started_at: now,
             phase: ContainerPhase::Running,
         };
-        let late = if let Behaviour::StartLate { after } = &behaviour { Some(*after) } else { None };
-        entry.behaviours.insert(spec.id.clone(), behaviour);
+        let late = if let Behaviour::StartLate { after } = &behavior { Some(*after) } else { None };
+        entry.behaviors.insert(spec.id.clone(), behavior);
         entry.specs.insert(spec.id.clone(), spec);
         if let Some(after) = late {
             entry.late.push(ContainerState { started_at: now + after, ..state });
@@ -126,8 +126,8 @@ impl FakeState {
         self.calls.push(format!("signal_container {pod_uid} {id} {signal}"));
         let missing = || RuntimeError::NoContainer { pod_uid: pod_uid.into(), id: id.into() };
         let entry = self.sandboxes.get(pod_uid).ok_or_else(missing)?;
-        let behaviour = entry.behaviours.get(id).ok_or_else(missing)?;
-        if signal == libc::SIGKILL || *behaviour != Behaviour::IgnoreSignals {
+        let behavior = entry.behaviors.get(id).ok_or_else(missing)?;
+        if signal == libc::SIGKILL || *behavior != Behaviour::IgnoreSignals {
             self.end(pod_uid, id, 128 + signal, Some(signal), false, now);
         }
         Ok(())
@@ -148,7 +148,7 @@ impl FakeState {
         if let Some(entry) = self.sandboxes.get_mut(pod_uid) {
             entry.sandbox.containers.retain(|container| container.id != id);
             entry.specs.remove(id);
-            entry.behaviours.remove(id);
+            entry.behaviors.remove(id);
         }
     }
 
@@ -198,7 +198,7 @@ impl FakeState {
         let mut ended = Vec::new();
         for (uid, entry) in &self.sandboxes {
             for container in &entry.sandbox.containers {
-                if let Some(Behaviour::Exit { code, after }) = entry.behaviours.get(&container.id)
+                if let Some(Behaviour::Exit { code, after }) = entry.behaviors.get(&container.id)
                     && container.started_at + *after <= now
                 {
                     ended.push((uid.clone(), container.id.clone(), *code, container.started_at + *after));

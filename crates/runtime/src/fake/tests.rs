@@ -28,21 +28,31 @@ async fn scripted_containers_run_exit_and_fail() {
     fake.add_image("broken", Behaviour::FailStart { message: "no such file".into() });
     fake.on_exec("true", 0, "fine");
     let mut events = fake.events();
-    fake.run_sandbox(sandbox()).await.expect("works");
-    fake.start_container("u1", container("a-0", "run")).await.expect("works");
-    fake.start_container("u1", container("b-0", "once")).await.expect("works");
+    fake.run_sandbox(sandbox()).await.expect("run_sandbox succeeds");
+    fake.start_container("u1", container("a-0", "run")).await.expect("start_container succeeds");
+    fake.start_container("u1", container("b-0", "once")).await.expect("start_container succeeds");
     for (id, image) in [("c-0", "broken"), ("d-0", "absent")] {
         let error = fake.start_container("u1", container(id, image)).await.expect_err("fails");
         fake.lock().calls.push(format!("  {}: {error}", error.reason()));
     }
     for _ in 0..4 {
-        events.recv().await.expect("works");
+        events.recv().await.expect("recv succeeds");
     }
-    let exec = fake.exec_sync("u1", "a-0", vec!["true".into()], Duration::from_secs(1)).await.expect("works");
+    let exec = fake
+        .exec_sync("u1", "a-0", vec!["true".into()], Duration::from_secs(1))
+        .await
+        .expect("exec_sync succeeds");
     assert_eq!((exec.exit_code, exec.output.as_slice()), (0, b"fine".as_slice()));
-    fake.signal_container("u1", "a-0", libc::SIGTERM).await.expect("works");
-    let phases: Vec<ContainerPhase> =
-        fake.list().await.expect("works").remove(0).containers.into_iter().map(|found| found.phase).collect();
+    fake.signal_container("u1", "a-0", libc::SIGTERM).await.expect("signal_container succeeds");
+    let phases: Vec<ContainerPhase> = fake
+        .list()
+        .await
+        .expect("list succeeds")
+        .remove(0)
+        .containers
+        .into_iter()
+        .map(|found| found.phase)
+        .collect();
     expect![[r#"
         [
             Exited {
@@ -62,11 +72,11 @@ async fn scripted_containers_run_exit_and_fail() {
         ]
     "#]]
     .assert_debug_eq(&phases);
-    fake.stop_sandbox("u1").await.expect("works");
-    let stopped = fake.list().await.expect("works").remove(0);
+    fake.stop_sandbox("u1").await.expect("stop_sandbox succeeds");
+    let stopped = fake.list().await.expect("list succeeds").remove(0);
     assert_eq!((stopped.alive, stopped.stopped, stopped.containers.len()), (false, true, 2));
-    fake.remove_sandbox("u1").await.expect("works");
-    assert!(fake.list().await.expect("works").is_empty());
+    fake.remove_sandbox("u1").await.expect("remove_sandbox succeeds");
+    assert!(fake.list().await.expect("list succeeds").is_empty());
     expect![[r#"
         run_sandbox default/web u1
         start_container u1 a-0 run

@@ -9,7 +9,7 @@ use std::path::{Component, Path};
 use super::layer::decompress;
 
 /// The maximum size of a JSON document (index, manifest, config).
-const DOCUMENT_BYTES: u64 = 8 << 20;
+const MAX_DOCUMENT_BYTES: u64 = 8 << 20;
 
 pub(super) struct Archive {
     file: File,
@@ -23,7 +23,7 @@ impl Archive {
     pub(super) fn open(path: &Path, scratch: &Path) -> io::Result<Archive> {
         let mut file = File::open(path)?;
         if file.metadata()?.is_dir() {
-            return Err(io::Error::other("it is a folder, not an archive"));
+            return Err(io::Error::other("expected an archive, found a directory"));
         }
         let mut magic = [0; 4];
         let read = file.read_at(&mut magic, 0)?;
@@ -56,15 +56,16 @@ impl Archive {
     /// Opens a file of the archive.
     pub(super) fn reader(&self, name: &str) -> io::Result<ArchiveFile<'_>> {
         let found = self.files.get(name);
-        let &(offset, size) = found.ok_or_else(|| io::Error::other(format!("it has no file {name:?}")))?;
+        let &(offset, size) =
+            found.ok_or_else(|| io::Error::other(format!("the archive has no file {name:?}")))?;
         Ok(ArchiveFile { file: &self.file, offset, left: size })
     }
 
     /// Reads a JSON document.
     pub(super) fn document(&self, name: &str) -> io::Result<Vec<u8>> {
         let mut reader = self.reader(name)?;
-        if reader.left > DOCUMENT_BYTES {
-            return Err(io::Error::other(format!("{name:?} is larger than {DOCUMENT_BYTES} bytes")));
+        if reader.left > MAX_DOCUMENT_BYTES {
+            return Err(io::Error::other(format!("{name:?} is larger than {MAX_DOCUMENT_BYTES} bytes")));
         }
         let mut bytes = Vec::new();
         reader.read_to_end(&mut bytes)?;
@@ -92,13 +93,13 @@ pub(super) struct ArchiveFile<'a> {
 
 impl Read for ArchiveFile<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let want = buffer.len().min(usize::try_from(self.left).unwrap_or(usize::MAX));
-        if want == 0 {
+        let length = buffer.len().min(usize::try_from(self.left).unwrap_or(usize::MAX));
+        if length == 0 {
             return Ok(0);
         }
-        let read = self.file.read_at(&mut buffer[..want], self.offset)?;
+        let read = self.file.read_at(&mut buffer[..length], self.offset)?;
         if read == 0 {
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive is cut short"));
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive is truncated"));
         }
         self.offset += read as u64;
         self.left -= read as u64;

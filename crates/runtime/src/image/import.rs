@@ -16,7 +16,7 @@ use crate::RuntimeError;
 use crate::durable::rename_durably;
 
 /// The maximum nesting of indexes.
-const INDEX_DEPTH: usize = 4;
+const MAX_INDEX_DEPTH: usize = 4;
 /// Docker's media type of an index.
 const DOCKER_MANIFEST_LIST: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 
@@ -36,12 +36,12 @@ impl ImageStore {
         } else if archive.contains("manifest.json") {
             docker_images(&archive)
         } else {
-            Err(io::Error::other("it has neither index.json (OCI) nor manifest.json (Docker)"))
+            Err(io::Error::other("the archive has neither index.json (OCI) nor manifest.json (Docker)"))
         };
         let found = apply_name(found.map_err(fail)?, name).map_err(fail)?;
         let mut names = Vec::new();
         for candidate in &found {
-            self.import_one(&archive, candidate).map_err(fail)?;
+            self.import_image(&archive, candidate).map_err(fail)?;
             names.extend(candidate.names.iter().map(ImageName::to_string));
         }
         Ok(names)
@@ -67,10 +67,10 @@ impl ImageStore {
             .collect()
     }
 
-    fn import_one(&self, archive: &Archive, candidate: &ArchiveImage) -> io::Result<()> {
+    fn import_image(&self, archive: &Archive, candidate: &ArchiveImage) -> io::Result<()> {
         let diff_ids = decode::diff_ids(&decode::config(&candidate.config)?)?;
         if diff_ids.len() != candidate.layers.len() {
-            return Err(io::Error::other("its config and its manifest disagree about the layers"));
+            return Err(io::Error::other("the config and the manifest list different numbers of layers"));
         }
         for (layer, diff_id) in candidate.layers.iter().zip(&diff_ids) {
             self.import_layer(archive, layer, diff_id)?;
@@ -137,7 +137,7 @@ fn apply_name(mut found: Vec<ArchiveImage>, name: Option<&str>) -> io::Result<Ve
             [one] => one.names = vec![name],
             several => {
                 return Err(io::Error::other(format!(
-                    "it holds {} images: one name fits one",
+                    "cannot give one name to the {} images in the archive",
                     several.len()
                 )));
             }
@@ -145,7 +145,7 @@ fn apply_name(mut found: Vec<ArchiveImage>, name: Option<&str>) -> io::Result<Ve
     }
     found.retain(|candidate| !candidate.names.is_empty());
     if found.is_empty() {
-        return Err(io::Error::other("it holds no image with a name: give one with --name"));
+        return Err(io::Error::other("the archive has no named image: export the image by name and tag"));
     }
     Ok(found)
 }
@@ -154,7 +154,7 @@ fn oci_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
     let index = decode::index(&archive.document("index.json")?)?;
     let mut found = Vec::new();
     for entry in index.manifests() {
-        if let Some(descriptor) = manifest_for_platform(archive, entry, INDEX_DEPTH)? {
+        if let Some(descriptor) = manifest_for_platform(archive, entry, MAX_INDEX_DEPTH)? {
             found.push(oci_image(archive, entry, &descriptor)?);
         }
     }
@@ -168,28 +168,28 @@ fn manifest_for_platform(
     entry: &Descriptor,
     depth: usize,
 ) -> io::Result<Option<Descriptor>> {
-    let fits = |entry: &Descriptor| {
+    let matches_platform = |entry: &Descriptor| {
         entry
             .platform()
             .as_ref()
             .is_none_or(|platform| *platform.os() == Os::Linux && *platform.architecture() == Arch::default())
     };
-    if !fits(entry) {
+    if !matches_platform(entry) {
         return Ok(None);
     }
     if ![MediaType::ImageIndex, DOCKER_MANIFEST_LIST.into()].contains(entry.media_type()) {
         return Ok(Some(entry.clone()));
     }
     if depth == 0 {
-        return Err(io::Error::other("its indexes are nested too deeply"));
+        return Err(io::Error::other("the archive's indexes are nested too deeply"));
     }
     let index = decode::index(&blob(archive, entry)?)?;
-    for inner in index.manifests().iter().filter(|inner| fits(inner)) {
+    for inner in index.manifests().iter().filter(|inner| matches_platform(inner)) {
         if archive.contains(&blob_path(&Digest::from_descriptor(inner)?)) {
             return manifest_for_platform(archive, inner, depth - 1);
         }
     }
-    Err(io::Error::other(format!("it has no image for linux/{}", Arch::default())))
+    Err(io::Error::other(format!("the archive has no image for linux/{}", Arch::default())))
 }
 
 fn oci_image(archive: &Archive, entry: &Descriptor, descriptor: &Descriptor) -> io::Result<ArchiveImage> {

@@ -54,14 +54,14 @@ pub(super) fn unpack(source: impl Read, dir: &Path) -> io::Result<UnpackedLayer>
 pub(super) fn decompress<'a>(source: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
     let mut source = BufReader::with_capacity(256 << 10, source);
     let mut magic = [0; 4];
-    let mut have = 0;
-    while have < magic.len() {
-        match source.read(&mut magic[have..])? {
+    let mut filled = 0;
+    while filled < magic.len() {
+        match source.read(&mut magic[filled..])? {
             0 => break,
-            read => have += read,
+            read => filled += read,
         }
     }
-    let whole = io::Cursor::new(magic).take(have as u64).chain(source);
+    let whole = io::Cursor::new(magic).take(filled as u64).chain(source);
     Ok(match magic {
         [0x1f, 0x8b, ..] => Box::new(flate2::read::MultiGzDecoder::new(whole)),
         [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::stream::read::Decoder::new(whole)?),
@@ -190,7 +190,7 @@ fn create(
 }
 
 fn link_target(entry: &Entry<'_, impl Read>) -> io::Result<PathBuf> {
-    let target = entry.link_name()?.ok_or_else(|| io::Error::other("a link to nothing"))?;
+    let target = entry.link_name()?.ok_or_else(|| io::Error::other("the link has no target"))?;
     Ok(target.into_owned())
 }
 
@@ -198,7 +198,7 @@ fn link_target(entry: &Entry<'_, impl Read>) -> io::Result<PathBuf> {
 fn new_file(parent: &OwnedFd, name: &std::ffi::CStr) -> io::Result<File> {
     let flags = OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_WRONLY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
     let fd = nix::fcntl::openat(Some(parent.as_raw_fd()), name, flags, Mode::S_IRUSR | Mode::S_IWUSR)?;
-    // SAFETY: the kernel has just made this descriptor for us.
+    // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
     Ok(unsafe { File::from_raw_fd(fd) })
 }
 

@@ -44,7 +44,7 @@ impl FromStr for ImageName {
             None => (path, None),
         };
         if tag.as_deref().is_some_and(|tag| !is_tag(tag)) {
-            return Err(fail("the tag must be letters, digits, '_', '.' and '-', at most 128"));
+            return Err(fail("the tag must be letters, digits, '_', '.' and '-' (at most 128)"));
         }
         if path.is_empty() || !path.split('/').all(is_component) {
             return Err(fail(

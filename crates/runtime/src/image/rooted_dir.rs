@@ -13,7 +13,7 @@ use nix::errno::Errno;
 use nix::sys::stat::{Mode, mkdirat};
 
 /// The maximum number of dangling links to follow.
-const LINK_DEPTH: usize = 8;
+const MAX_LINK_DEPTH: usize = 8;
 
 /// A directory that acts as the root for all paths.
 #[derive(Debug)]
@@ -34,16 +34,16 @@ impl RootedDir {
     /// Returns the parent directory of `path`, and the file name. Creates missing directories.
     pub(crate) fn parent(&self, path: &Path) -> io::Result<(OwnedFd, CString)> {
         let clean = clean(path);
-        let name = clean.file_name().ok_or_else(|| io::Error::other("a path without a name"))?;
+        let name = clean.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
         Ok((self.dir(clean.parent().unwrap_or(Path::new("")))?, c_string(name)?))
     }
 
     /// Opens a directory below this one. Creates it if it is missing.
     pub(crate) fn dir(&self, path: &Path) -> io::Result<OwnedFd> {
-        self.dir_through(path, LINK_DEPTH)
+        self.dir_following_links(path, MAX_LINK_DEPTH)
     }
 
-    fn dir_through(&self, path: &Path, links: usize) -> io::Result<OwnedFd> {
+    fn dir_following_links(&self, path: &Path, links: usize) -> io::Result<OwnedFd> {
         let clean = clean(path);
         match self.openat2(&clean, libc::O_PATH | libc::O_DIRECTORY) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -56,7 +56,7 @@ impl RootedDir {
             Err(Errno::EEXIST) if links > 0 => {
                 let target = nix::fcntl::readlinkat(Some(parent.as_raw_fd()), name.as_c_str())?;
                 let base = clean.parent().unwrap_or(Path::new(""));
-                self.dir_through(&base.join(target), links - 1)
+                self.dir_following_links(&base.join(target), links - 1)
             }
             Err(error) => Err(error.into()),
         }
@@ -75,7 +75,7 @@ pub(crate) fn openat2(dir: &OwnedFd, path: &Path, flags: i32, resolve: u64) -> i
     let mut how: libc::open_how = unsafe { std::mem::zeroed() };
     how.flags = (flags | libc::O_CLOEXEC) as u64;
     how.resolve = resolve;
-    // SAFETY: the string and the struct live through the call, and the size is the struct's.
+    // SAFETY: the string and the struct outlive the call, and the size is the struct's.
     let fd = unsafe {
         libc::syscall(
             libc::SYS_openat2,
@@ -88,7 +88,7 @@ pub(crate) fn openat2(dir: &OwnedFd, path: &Path, flags: i32, resolve: u64) -> i
     if fd < 0 {
         return Err(io::Error::last_os_error());
     }
-    // SAFETY: the kernel has just made this descriptor for us.
+    // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
 }
 
@@ -108,16 +108,16 @@ pub(super) fn clean(path: &Path) -> PathBuf {
 }
 
 pub(crate) fn c_string(text: &OsStr) -> io::Result<CString> {
-    CString::new(text.as_bytes()).map_err(|_| io::Error::other("a path with a zero byte"))
+    CString::new(text.as_bytes()).map_err(|_| io::Error::other("the path contains a NUL byte"))
 }
 
 /// Sets an extended attribute of a file without following links.
 pub(crate) fn set_xattr(parent: &OwnedFd, name: &CString, key: &str, value: &[u8]) -> io::Result<()> {
     let mut path = format!("/proc/self/fd/{}/", parent.as_raw_fd()).into_bytes();
     path.extend_from_slice(name.as_bytes());
-    let path = CString::new(path).map_err(|_| io::Error::other("a path with a zero byte"))?;
-    let key = CString::new(key).map_err(|_| io::Error::other("an attribute with a zero byte"))?;
-    // SAFETY: both strings and the value live through the call, and the length is the value's.
+    let path = CString::new(path).map_err(|_| io::Error::other("the path contains a NUL byte"))?;
+    let key = CString::new(key).map_err(|_| io::Error::other("the attribute name contains a NUL byte"))?;
+    // SAFETY: both strings and the value outlive the call, and the length is the value's.
     let set = unsafe { libc::lsetxattr(path.as_ptr(), key.as_ptr(), value.as_ptr().cast(), value.len(), 0) };
     if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }

@@ -60,11 +60,11 @@ impl ImageStore {
     pub fn open(data_dir: &Path) -> Result<ImageStore, RuntimeError> {
         let store = ImageStore { root: data_dir.join("images") };
         private_dir(&store.root)
-            .map_err(|error| RuntimeError::io(format!("making {}", store.root.display()), error))?;
+            .map_err(|error| RuntimeError::io(format!("creating {}", store.root.display()), error))?;
         for dir in ["blobs", "layers", "refs", "leases", "tmp"] {
             let path = store.root.join(dir);
             fs::create_dir_all(&path)
-                .map_err(|error| RuntimeError::io(format!("making {}", path.display()), error))?;
+                .map_err(|error| RuntimeError::io(format!("creating {}", path.display()), error))?;
         }
         Ok(store)
     }
@@ -206,7 +206,7 @@ impl ImageStore {
 
     fn put_reference(&self, name: &ImageName, manifest: &Digest) -> Result<(), RuntimeError> {
         let reference = ImageReference { name: name.to_string(), manifest: manifest.clone() };
-        let bytes = serde_json::to_vec(&reference).expect("two strings");
+        let bytes = serde_json::to_vec(&reference).expect("all keys are strings");
         self.write(&self.reference_path(&reference.name), &bytes)
     }
 

@@ -15,7 +15,7 @@ use super::layer::unpack;
 use super::pack::{append, file_header};
 use super::{Digest, ImageName, ImageStore, PackOptions, ProcessConfig, pack};
 
-fn tree(dir: &Path) {
+fn create_test_tree(dir: &Path) {
     fs::create_dir_all(dir.join("bin")).expect("mkdir");
     fs::write(dir.join("bin/tool"), "#!/bin/sh\n").expect("write");
     fs::set_permissions(dir.join("bin/tool"), fs::Permissions::from_mode(0o755)).expect("chmod");
@@ -31,7 +31,7 @@ fn options(dir: &Path) -> PackOptions {
 }
 
 #[test]
-fn names_are_normalised() {
+fn names_are_normalized() {
     let cases = [
         "redis",
         "redis:7",
@@ -62,7 +62,7 @@ fn names_are_normalised() {
         a@sha256:0000000000000000000000000000000000000000000000000000000000000000 -> docker.io/library/a@sha256:0000000000000000000000000000000000000000000000000000000000000000
         invalid image name "Redis": the repository must be lower-case letters, digits, '.', '_' and '-' between '/'
         invalid image name "": the repository must be lower-case letters, digits, '.', '_' and '-' between '/'
-        invalid image name "a:": the tag must be letters, digits, '_', '.' and '-', at most 128
+        invalid image name "a:": the tag must be letters, digits, '_', '.' and '-' (at most 128)
         invalid image name "a//b": the repository must be lower-case letters, digits, '.', '_' and '-' between '/'
         invalid image name "a@sha256:12": digest "sha256:12" is malformed
     "#]]
@@ -73,14 +73,14 @@ fn names_are_normalised() {
 fn packed_image_can_be_imported_listed_and_removed() {
     let scratch = TempDir::new().expect("tempdir");
     let (dir, archive) = (scratch.path().join("root"), scratch.path().join("tool.tar"));
-    tree(&dir);
+    create_test_tree(&dir);
     let digest = pack(&options(&dir), &archive).expect("packs");
     assert_eq!(digest, pack(&options(&dir), &scratch.path().join("again.tar")).expect("packs again"));
     let store = ImageStore::open(scratch.path()).expect("opens");
     let names = store.import(&archive, None).expect("imports");
     assert_eq!(names, ["docker.io/library/tool:1"]);
     store.import(&archive, Some("other/name")).expect("imports again, renamed");
-    let image = store.find("tool:1").expect("reads").expect("is there");
+    let image = store.find("tool:1").expect("reads").expect("exists");
     assert_eq!((image.layers.len(), &image.digest), (1, &digest));
     let tool = fs::metadata(image.layers[0].join("bin/tool")).expect("unpacked");
     assert_eq!((tool.mode() & 0o7777, tool.mtime()), (0o755, 0));
@@ -90,14 +90,14 @@ fn packed_image_can_be_imported_listed_and_removed() {
 
     assert!(store.lease("pod.c", &image).expect("leases"));
     assert!(store.rm("tool:1").expect("removes") && store.rm("other/name").expect("removes"));
-    assert!(!store.reclaim().expect("sweeps"), "nothing is left to take");
+    assert!(!store.reclaim().expect("reclaim succeeds"), "nothing can be reclaimed");
     assert!(image.layers[0].exists(), "a lease keeps the layer");
     store.import(&archive, None).expect("imports once more");
     store.release("pod.").expect("releases");
     assert!(store.rm("tool:1").expect("removes"));
     assert!(!store.rm("tool:1").expect("finds nothing"));
     assert!(!image.layers[0].exists());
-    assert!(!store.lease("pod.c", &image).expect("answers"), "it is too late for a lease");
+    assert!(!store.lease("pod.c", &image).expect("lease succeeds"), "a removed image cannot be leased");
     assert_eq!(store.ls().expect("lists"), []);
 }
 
@@ -105,23 +105,23 @@ fn packed_image_can_be_imported_listed_and_removed() {
 fn reclaim_removes_only_unnamed_unused_images() {
     let scratch = TempDir::new().expect("tempdir");
     let (dir, archive) = (scratch.path().join("root"), scratch.path().join("tool.tar"));
-    tree(&dir);
+    create_test_tree(&dir);
     pack(&options(&dir), &archive).expect("packs");
     let store = ImageStore::open(scratch.path()).expect("opens");
     store.import(&archive, None).expect("imports");
-    let image = store.find("tool:1").expect("reads").expect("is there");
-    assert!(!store.reclaim().expect("sweeps") && image.layers[0].exists(), "nobody could bring it back");
+    let image = store.find("tool:1").expect("reads").expect("exists");
+    assert!(!store.reclaim().expect("reclaim succeeds") && image.layers[0].exists(), "a named image is kept");
     assert!(store.lease("pod.c", &image).expect("leases") && store.rm("tool:1").expect("removes"));
     store.release("pod.").expect("releases");
-    assert!(store.reclaim().expect("sweeps") && !image.layers[0].exists());
-    assert!(!store.reclaim().expect("sweeps"), "once is enough");
+    assert!(store.reclaim().expect("reclaim succeeds") && !image.layers[0].exists());
+    assert!(!store.reclaim().expect("reclaim succeeds"), "the second call finds nothing");
 }
 
 #[test]
 fn damaged_archive_is_rejected_without_leftovers() {
     let scratch = TempDir::new().expect("tempdir");
     let (dir, archive) = (scratch.path().join("root"), scratch.path().join("tool.tar"));
-    tree(&dir);
+    create_test_tree(&dir);
     pack(&options(&dir), &archive).expect("packs");
     let store = ImageStore::open(scratch.path()).expect("opens");
     let whole = fs::read(&archive).expect("reads");
@@ -137,7 +137,10 @@ fn damaged_archive_is_rejected_without_leftovers() {
     let other = scratch.path().join("empty.tar");
     tar::Builder::new(fs::File::create(&other).expect("creates")).finish().expect("finishes");
     let error = store.import(&other, None).expect_err("is refused").to_string();
-    assert!(error.ends_with("it has neither index.json (OCI) nor manifest.json (Docker)"), "{error}");
+    assert!(
+        error.ends_with("the archive has neither index.json (OCI) nor manifest.json (Docker)"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -165,7 +168,7 @@ fn a_docker_archive_is_imported() {
     let store = ImageStore::open(scratch.path()).expect("opens");
     let imported = store.import_dir(scratch.path());
     assert_eq!(imported[0].1.as_ref().expect("imports"), &["docker.io/library/motd:1"]);
-    let image = store.find("motd:1").expect("reads").expect("is there");
+    let image = store.find("motd:1").expect("reads").expect("exists");
     assert_eq!(fs::read_to_string(image.layers[0].join("etc/motd")).expect("unpacked"), "hello");
 }
 
@@ -210,16 +213,17 @@ fn layers_are_unpacked_without_devices_and_within_the_directory() {
 #[test]
 fn the_system_image_is_packed_once_for_each_executable() {
     let dir = TempDir::new().expect("tempdir");
-    let store = ImageStore::open(dir.path()).expect("works");
+    let store = ImageStore::open(dir.path()).expect("open succeeds");
     let executable = dir.path().join("xebec");
     let add = |text: &str| {
         if !text.is_empty() {
             fs::write(&executable, text).expect("write");
         }
-        let name = store.add_system_image(&executable, "1.2.3").expect("works");
-        let references = fs::read_dir(dir.path().join("images/refs")).expect("a folder").map(Result::unwrap);
+        let name = store.add_system_image(&executable, "1.2.3").expect("add_system_image succeeds");
+        let references =
+            fs::read_dir(dir.path().join("images/refs")).expect("read_dir succeeds").map(Result::unwrap);
         let written: Vec<u64> = references.map(|entry| entry.metadata().expect("a file").ino()).collect();
-        (store.find(&name).expect("works").expect("it is there"), written)
+        (store.find(&name).expect("find succeeds").expect("exists"), written)
     };
     let (first, written) = add("one");
     assert_eq!(fs::read_to_string(first.layers[0].join("xebec")).expect("read"), "one");

@@ -36,7 +36,7 @@ impl PodAddresses {
         let read = fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         let assigned = read.unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(path = %path.display(), %error, "the addresses of pods are read from what runs instead");
+                tracing::warn!(path = %path.display(), %error, "cannot read the pod addresses; restoring them from the sandboxes");
             }
             AssignedAddresses::default()
         });
@@ -107,25 +107,31 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_given_in_turn_and_survive() {
+    fn addresses_rotate_and_survive_a_restart() {
         let dir = tempfile::tempdir().expect("tempdir");
         let mut addresses = open(dir.path(), "10.42.1.0/29");
-        let mut give = |uid: &str| addresses.allocate(uid).map(|ip| ip.octets()[3]);
-        assert_eq!(give("a").expect("free"), 2);
-        assert_eq!(give("b").expect("free"), 3);
-        assert_eq!(give("a").expect("its own"), 2);
+        let mut allocate = |uid: &str| addresses.allocate(uid).map(|ip| ip.octets()[3]);
+        assert_eq!(allocate("a").expect("free"), 2);
+        assert_eq!(allocate("b").expect("free"), 3);
+        assert_eq!(allocate("a").expect("the pod keeps its address"), 2);
         addresses.release("a").expect("releases");
         let mut addresses = open(dir.path(), "10.42.1.0/29");
-        let mut give = |uid: &str| addresses.allocate(uid).map(|ip| ip.octets()[3]);
-        assert_eq!(give("b").expect("its own"), 3);
-        assert_eq!([give("c"), give("d"), give("e"), give("f")].map(|ip| ip.expect("free")), [4, 5, 6, 2]);
-        assert_eq!(give("g").expect_err("full").to_string(), "pod network: no free pod address on this node");
+        let mut allocate = |uid: &str| addresses.allocate(uid).map(|ip| ip.octets()[3]);
+        assert_eq!(allocate("b").expect("the pod keeps its address"), 3);
+        assert_eq!(
+            [allocate("c"), allocate("d"), allocate("e"), allocate("f")].map(|ip| ip.expect("free")),
+            [4, 5, 6, 2]
+        );
+        assert_eq!(
+            allocate("g").expect_err("full").to_string(),
+            "pod network: no free pod address on this node"
+        );
         addresses.adopt(&BTreeMap::from([("b".into(), None)])).expect("saves");
         assert_eq!(addresses.allocate("g").expect("free again").octets()[3], 4);
     }
 
     #[test]
-    fn a_damaged_file_is_made_again_from_what_runs() {
+    fn damaged_file_is_restored_from_sandboxes() {
         let dir = tempfile::tempdir().expect("tempdir");
         let path = dir.path().join("addresses.json");
         let ip: Ipv4Addr = "10.42.1.2".parse().expect("an address");
@@ -135,7 +141,7 @@ mod tests {
             let running = [("a".into(), Some(ip)), ("host".into(), None)];
             addresses.adopt(&BTreeMap::from(running)).expect("saves");
             let mut again = open(dir.path(), "10.42.1.0/29");
-            assert_eq!(again.allocate("a").expect("its own"), ip);
+            assert_eq!(again.allocate("a").expect("the pod keeps its address"), ip);
             assert_eq!(again.allocate("b").expect("free").octets()[3], 3);
         }
     }

@@ -40,7 +40,7 @@ pub(super) fn select_routable(
                 taken.insert(range, format!("the node at {node}"));
                 chosen.routed.push((range, *node));
             }
-            Err(why) => chosen.rejected.push(format!("the range of the node at {node}: {why}")),
+            Err(reason) => chosen.rejected.push(format!("the range of the node at {node}: {reason}")),
         }
     }
     chosen
@@ -49,15 +49,13 @@ pub(super) fn select_routable(
 fn check(text: &str, cluster: Option<Ipv4Net>, taken: &BTreeMap<Ipv4Net, String>) -> Result<Ipv4Net, String> {
     let range = pod_range::parse(text)?;
     if let Some(cluster) = cluster.filter(|cluster| !cluster.contains(&range)) {
-        return Err(format!("{range} lies outside of the cluster's range for pods, {cluster}"));
+        return Err(format!("{range} is outside the cluster's pod network {cluster}"));
     }
     // The accepted CIDRs do not overlap, so only the adjacent ones can overlap with this one.
-    let neighbours = taken.range(..=range).next_back().into_iter().chain(taken.range(range..).next());
-    let shares = |other: &Ipv4Net| other.contains(&range) || range.contains(other);
-    match neighbours.into_iter().find(|(other, _)| shares(other)) {
-        Some((other, whose)) => {
-            Err(format!("{range} has addresses of {other}, which is the range of {whose}"))
-        }
+    let adjacent = taken.range(..=range).next_back().into_iter().chain(taken.range(range..).next());
+    let overlaps = |other: &Ipv4Net| other.contains(&range) || range.contains(other);
+    match adjacent.into_iter().find(|(other, _)| overlaps(other)) {
+        Some((other, owner)) => Err(format!("{range} overlaps {other}, the range of {owner}")),
         None => Ok(range),
     }
 }
@@ -78,11 +76,11 @@ mod tests {
             (1..).zip(peers).map(|(host, text)| ((*text).to_owned(), IpAddr::from([192, 0, 2, host])));
         let chosen = select_routable(&own, cluster.map(net), &peers.collect::<Vec<_>>());
         let routed = chosen.routed.iter().map(|(range, node)| format!("{range} via {node}\n"));
-        routed.chain(chosen.rejected.iter().map(|why| format!("{why}\n"))).collect()
+        routed.chain(chosen.rejected.iter().map(|reason| format!("{reason}\n"))).collect()
     }
 
     #[test]
-    fn one_bad_range_costs_only_its_own_node() {
+    fn invalid_range_affects_only_its_node() {
         let peers = [
             "nonsense",
             "10.42.2.0/24",
@@ -100,22 +98,22 @@ mod tests {
             10.42.2.0/24 via 192.0.2.2
             10.42.4.0/24 via 192.0.2.11
             the range of the node at 192.0.2.1: "nonsense" is not an IPv4 range such as 10.42.1.0/24
-            the range of the node at 192.0.2.3: "10.42.3.1/24" has bits beyond its prefix
-            the range of the node at 192.0.2.4: 0.0.0.0/0 lies outside of the cluster's range for pods, 10.42.0.0/16
-            the range of the node at 192.0.2.5: 192.0.2.0/24 lies outside of the cluster's range for pods, 10.42.0.0/16
-            the range of the node at 192.0.2.6: 10.42.1.128/25 has addresses of 10.42.1.0/24, which is the range of this node
-            the range of the node at 192.0.2.7: 10.42.0.0/16 has addresses of 10.42.1.0/24, which is the range of this node
-            the range of the node at 192.0.2.8: 10.42.2.0/24 has addresses of 10.42.2.0/24, which is the range of the node at 192.0.2.2
-            the range of the node at 192.0.2.9: 10.42.2.64/26 has addresses of 10.42.2.0/24, which is the range of the node at 192.0.2.2
+            the range of the node at 192.0.2.3: "10.42.3.1/24" has host bits set
+            the range of the node at 192.0.2.4: 0.0.0.0/0 is outside the cluster's pod network 10.42.0.0/16
+            the range of the node at 192.0.2.5: 192.0.2.0/24 is outside the cluster's pod network 10.42.0.0/16
+            the range of the node at 192.0.2.6: 10.42.1.128/25 overlaps 10.42.1.0/24, the range of this node
+            the range of the node at 192.0.2.7: 10.42.0.0/16 overlaps 10.42.1.0/24, the range of this node
+            the range of the node at 192.0.2.8: 10.42.2.0/24 overlaps 10.42.2.0/24, the range of the node at 192.0.2.2
+            the range of the node at 192.0.2.9: 10.42.2.64/26 overlaps 10.42.2.0/24, the range of the node at 192.0.2.2
         "#]]
         .assert_eq(&show(&["10.42.1.0/24"], Some("10.42.0.0/16"), &peers));
     }
 
     #[test]
-    fn nodes_of_a_range_that_was_changed_still_reach_each_other() {
+    fn old_ranges_stay_routed_after_the_cluster_cidr_changes() {
         let peers = ["10.42.2.0/24", "10.50.0.0/24"];
-        let shown = show(&["10.42.1.0/24"], Some("10.50.0.0/16"), &peers);
-        assert_eq!(shown, "10.42.2.0/24 via 192.0.2.1\n10.50.0.0/24 via 192.0.2.2\n");
-        assert_eq!(show(&["10.42.1.0/24"], None, &peers), shown);
+        let output = show(&["10.42.1.0/24"], Some("10.50.0.0/16"), &peers);
+        assert_eq!(output, "10.42.2.0/24 via 192.0.2.1\n10.50.0.0/24 via 192.0.2.2\n");
+        assert_eq!(show(&["10.42.1.0/24"], None, &peers), output);
     }
 }

@@ -9,7 +9,7 @@ pub(super) fn parse(text: &str) -> Result<Ipv4Net, String> {
     let range =
         text.parse::<Ipv4Net>().map_err(|_| format!("{text:?} is not an IPv4 range such as 10.42.1.0/24"))?;
     if range != range.trunc() {
-        return Err(format!("{text:?} has bits beyond its prefix"));
+        return Err(format!("{text:?} has host bits set"));
     }
     Ok(range)
 }
@@ -31,19 +31,19 @@ mod tests {
             Ok(range) => range.to_string(),
             Err(message) => message,
         };
-        let shown = ["10.42.1.0/24", "0.0.0.0/0", "10.42.1.1/24", "10.42.1.0/33", "x"].map(show);
+        let output = ["10.42.1.0/24", "0.0.0.0/0", "10.42.1.1/24", "10.42.1.0/33", "x"].map(show);
         expect_test::expect![[r#"
             10.42.1.0/24
             0.0.0.0/0
-            "10.42.1.1/24" has bits beyond its prefix
+            "10.42.1.1/24" has host bits set
             "10.42.1.0/33" is not an IPv4 range such as 10.42.1.0/24
             "x" is not an IPv4 range such as 10.42.1.0/24
         "#]]
-        .assert_eq(&(shown.join("\n") + "\n"));
+        .assert_eq(&(output.join("\n") + "\n"));
     }
 
     #[test]
-    fn the_first_the_second_and_the_last_address_are_no_pods() {
+    fn first_second_and_last_address_are_reserved() {
         let addresses = |text: &str| -> Vec<String> {
             pod_addresses(parse(text).expect("a range")).map(|ip| ip.to_string()).collect()
         };

@@ -27,15 +27,15 @@ enum RouteTarget {
 
 /// Enables forwarding and loose reverse path filtering in the agent's network namespace. If the
 /// values are already set, /proc/sys may be read-only.
-pub(super) fn forward_packets() {
+pub(super) fn enable_forwarding() {
     for (name, value) in [
         ("net/ipv4/ip_forward", "1"),
         ("net/ipv4/conf/all/rp_filter", "2"),
         ("net/ipv4/conf/default/rp_filter", "2"),
     ] {
         let path = format!("/proc/sys/{name}");
-        let known = std::fs::read_to_string(&path).unwrap_or_default();
-        if known.trim() != value
+        let current = std::fs::read_to_string(&path).unwrap_or_default();
+        if current.trim() != value
             && let Err(error) = std::fs::write(&path, value)
         {
             tracing::warn!(name, value, %error, "cannot set a sysctl; pods may not reach other nodes");
@@ -46,29 +46,29 @@ pub(super) fn forward_packets() {
 /// Synchronizes the routes: adds missing ones, replaces changed ones and removes obsolete ones.
 pub(super) async fn set(own: &[Ipv4Net], peers: &[(Ipv4Net, Ipv4Addr)]) -> Result<(), RuntimeError> {
     let (handle, connection) = connect()?;
-    let set = set_with(&handle, own, peers).await;
+    let set = sync_routes(&handle, own, peers).await;
     connection.abort();
     set
 }
 
-async fn set_with(
+async fn sync_routes(
     handle: &rtnetlink::Handle,
     own: &[Ipv4Net],
     peers: &[(Ipv4Net, Ipv4Addr)],
 ) -> Result<(), RuntimeError> {
     let mut desired: BTreeMap<Ipv4Net, RouteTarget> =
         own.iter().map(|range| (*range, RouteTarget::Unreachable)).collect();
-    let mut far = Vec::new();
+    let mut tunnel_peers = Vec::new();
     for (range, node) in peers {
         if !tunnel::needs_tunnel(handle, *node).await {
             desired.insert(*range, RouteTarget::Via(*node));
         } else if !own.is_empty() {
             // Without its own CIDR, a node has no tunnel endpoint and no pods.
-            far.push((*range, *node));
+            tunnel_peers.push((*range, *node));
             desired.insert(*range, RouteTarget::Tunnel);
         }
     }
-    let device = tunnel::set(handle, own.first().copied(), &far).await?;
+    let device = tunnel::set(handle, own.first().copied(), &tunnel_peers).await?;
     apply(handle, &desired, device).await
 }
 
@@ -84,7 +84,7 @@ async fn apply(
     let mut first_error = None;
     let mut present = BTreeMap::new();
     for route in routes.into_iter().filter(|route| route.header.protocol == PROTOCOL) {
-        match describe(&route) {
+        match parse_route(&route) {
             // Skip the /32 routes of local pods.
             Some((range, _)) if range.prefix_len() == 32 => {}
             Some((range, target)) if desired.get(&range) == Some(&target) => {
@@ -99,16 +99,16 @@ async fn apply(
         }
     }
     for (range, target) in desired.iter().filter(|(range, _)| !present.contains_key(range)) {
-        let added = handle.route().add(message(*range, *target, tunnel)).replace().execute().await;
+        let added = handle.route().add(route_message(*range, *target, tunnel)).replace().execute().await;
         if let Err(error) = added {
-            let what = format!("adding the route to {range} ({target:?})");
-            first_error.get_or_insert(network_error(&what)(error));
+            let operation = format!("adding the route to {range} ({target:?})");
+            first_error.get_or_insert(network_error(&operation)(error));
         }
     }
     first_error.map_or(Ok(()), Err)
 }
 
-fn message(range: Ipv4Net, target: RouteTarget, tunnel: Option<u32>) -> RouteMessage {
+fn route_message(range: Ipv4Net, target: RouteTarget, tunnel: Option<u32>) -> RouteMessage {
     let builder = RouteMessageBuilder::<Ipv4Addr>::new()
         .destination_prefix(range.network(), range.prefix_len())
         .protocol(PROTOCOL);
@@ -122,7 +122,7 @@ fn message(range: Ipv4Net, target: RouteTarget, tunnel: Option<u32>) -> RouteMes
     }
 }
 
-fn describe(route: &RouteMessage) -> Option<(Ipv4Net, RouteTarget)> {
+fn parse_route(route: &RouteMessage) -> Option<(Ipv4Net, RouteTarget)> {
     let mut base = None;
     let mut target = (route.header.kind == RouteType::Unreachable).then_some(RouteTarget::Unreachable);
     for attribute in &route.attributes {

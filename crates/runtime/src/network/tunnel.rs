@@ -3,7 +3,7 @@
 //!
 //! A node's tunnel endpoint has the first address of its pod CIDR, which no pod uses, and a
 //! hardware address derived from it. Each node can therefore compute all endpoints, and sets
-//! permanent neighbour and forwarding entries. No discovery or learning takes place. The proxy's
+//! permanent neighbor and forwarding entries. No discovery or learning takes place. The proxy's
 //! firewall rules drop packets to the tunnel port from addresses that belong to no node.
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -30,9 +30,9 @@ pub(super) type TunnelPeers<'a> = &'a [(Ipv4Net, Ipv4Addr)];
 /// Whether the route to a node uses a gateway. An unreachable node gets no tunnel, so that adding
 /// its route reports the error.
 pub(super) async fn needs_tunnel(handle: &Handle, node: Ipv4Addr) -> bool {
-    let question = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(node, 32).build();
-    let answer: Result<Vec<RouteMessage>, _> = handle.route().get(question).execute().try_collect().await;
-    let attributes = answer.into_iter().flatten().flat_map(|route| route.attributes);
+    let query = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(node, 32).build();
+    let routes: Result<Vec<RouteMessage>, _> = handle.route().get(query).execute().try_collect().await;
+    let attributes = routes.into_iter().flatten().flat_map(|route| route.attributes);
     attributes.into_iter().any(|attribute| matches!(attribute, RouteAttribute::Gateway(_)))
 }
 
@@ -41,17 +41,17 @@ pub(super) async fn needs_tunnel(handle: &Handle, node: Ipv4Addr) -> bool {
 pub(super) async fn set(
     handle: &Handle,
     own: Option<Ipv4Net>,
-    ends: TunnelPeers<'_>,
+    peers: TunnelPeers<'_>,
 ) -> Result<Option<u32>, RuntimeError> {
-    let (Some(own), false) = (own, ends.is_empty()) else {
+    let (Some(own), false) = (own, peers.is_empty()) else {
         remove(handle).await?;
         return Ok(None);
     };
     let index = device(handle, own).await?;
-    for (range, node) in ends {
+    for (range, node) in peers {
         let end = IpAddr::V4(range.network());
         let entry = handle.neighbours().add(index, end).link_layer_address(&mac(*range));
-        entry.replace().execute().await.map_err(network_error("adding a tunnel's neighbour entry"))?;
+        entry.replace().execute().await.map_err(network_error("adding a tunnel's neighbor entry"))?;
         let entry = handle.neighbours().add_bridge(index, &mac(*range)).destination(IpAddr::V4(*node));
         let entry = entry.flags(NeighbourFlags::Own).replace().execute();
         entry.await.map_err(network_error("adding a tunnel's forwarding entry"))?;
@@ -74,7 +74,7 @@ async fn device(handle: &Handle, own: Ipv4Net) -> Result<u32, RuntimeError> {
         .mtu(MTU)
         .up()
         .build();
-    handle.link().add(link).execute().await.map_err(network_error("making the tunnel"))?;
+    handle.link().add(link).execute().await.map_err(network_error("creating the tunnel"))?;
     let (index, _) = find(handle).await.ok_or_else(|| RuntimeError::Network(format!("finding {NAME}")))?;
     let address = handle.address().add(index, IpAddr::V4(own.network()), 32).execute();
     address.await.map_err(network_error("adding the tunnel's address"))?;

@@ -1,7 +1,7 @@
-//! The veth pair of a pod, with its address, routes and neighbour entries on both sides.
+//! The veth pair of a pod, with its address, routes and neighbor entries on both sides.
 //!
 //! The hardware addresses of both ends are known in advance, and both sides have permanent
-//! neighbour entries. No ARP is necessary.
+//! neighbor entries. No ARP is necessary.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -39,13 +39,13 @@ fn pod_mac(ip: Ipv4Addr) -> [u8; 6] {
 pub(super) async fn attach(name: &str, pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
     detach(name).await?;
     let (handle, connection) = connect()?;
-    let made = async {
+    let created = async {
         handle
             .link()
             .add(pair(name, pid, ip))
             .execute()
             .await
-            .map_err(network_error("making the veth pair"))?;
+            .map_err(network_error("creating the veth pair"))?;
         // Nobody else uses this name.
         let index = nix::net::if_::if_nametoindex(name)
             .map_err(|error| RuntimeError::Network(format!("finding {name}: {error}")))?;
@@ -56,7 +56,7 @@ pub(super) async fn attach(name: &str, pid: i32, ip: Ipv4Addr) -> Result<(), Run
             .replace()
             .execute()
             .await
-            .map_err(network_error("adding the host's neighbour entry"))?;
+            .map_err(network_error("adding the host's neighbor entry"))?;
         let route = RouteMessageBuilder::<Ipv4Addr>::new()
             .destination_prefix(ip, 32)
             .output_interface(index)
@@ -65,10 +65,10 @@ pub(super) async fn attach(name: &str, pid: i32, ip: Ipv4Addr) -> Result<(), Run
             .build();
         handle.route().add(route).replace().execute().await.map_err(network_error("adding the pod's route"))
     };
-    let made = made.await;
+    let created = created.await;
     connection.abort();
-    made?;
-    inside(pid, ip).await
+    created?;
+    configure_pod_end(pid, ip).await
 }
 
 fn pair(name: &str, pid: i32, ip: Ipv4Addr) -> LinkMessage {
@@ -84,7 +84,7 @@ fn pair(name: &str, pid: i32, ip: Ipv4Addr) -> LinkMessage {
         .build()
 }
 
-/// Removes the pair. The kernel removes its routes and neighbour entries. Succeeds if the pair does
+/// Removes the pair. The kernel removes its routes and neighbor entries. Succeeds if the pair does
 /// not exist.
 pub(super) async fn detach(name: &str) -> Result<(), RuntimeError> {
     let Ok(index) = nix::net::if_::if_nametoindex(name) else { return Ok(()) };
@@ -100,14 +100,14 @@ pub(super) async fn detach(name: &str) -> Result<(), RuntimeError> {
 }
 
 /// Configures the pod end on a separate thread, which stays in the pod's network namespace.
-async fn inside(pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
+async fn configure_pod_end(pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let thread = std::thread::Builder::new().name("pod-network".into()).spawn(move || {
-        // The caller may have been cancelled.
+        // The caller may have been canceled.
         let _ = sender.send(enter_and_set_up(pid, ip));
     });
     thread.map_err(|error| RuntimeError::io("starting a thread", error))?;
-    receiver.await.unwrap_or_else(|_| Err(RuntimeError::Network("its thread died".into())))
+    receiver.await.unwrap_or_else(|_| Err(RuntimeError::Network("the setup thread panicked".into())))
 }
 
 fn enter_and_set_up(pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
@@ -132,7 +132,7 @@ async fn set_up(ip: Ipv4Addr) -> Result<(), RuntimeError> {
         .link_layer_address(&HOST_MAC)
         .execute()
         .await
-        .map_err(network_error("adding the pod's neighbour entry"))?;
+        .map_err(network_error("adding the pod's neighbor entry"))?;
     let to_gateway = RouteMessageBuilder::<Ipv4Addr>::new()
         .destination_prefix(GATEWAY, 32)
         .output_interface(index)

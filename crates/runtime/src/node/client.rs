@@ -16,7 +16,7 @@ use crate::shim::protocol::{Request, RequestEnvelope, Response, SOCKET};
 
 /// The timeout for responses. Starting a container takes longest. On a slow disk, it can succeed
 /// after the timeout.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The address of a shim.
 pub(super) struct ShimClient {
@@ -72,13 +72,13 @@ impl ShimConnection {
     /// Sends a request and waits for the response. Returns a failure response as an error.
     pub(super) async fn call(&mut self, request: &Request) -> Result<Response, RuntimeError> {
         self.sender.send(request).await?;
-        let frame = match tokio::time::timeout(ANSWER_TIMEOUT, self.receive()).await {
+        let frame = match tokio::time::timeout(RESPONSE_TIMEOUT, self.receive()).await {
             Ok(received) => received?,
             Err(_) => return Err(RuntimeError::NoAnswer { pod_uid: self.receiver.pod_uid.clone() }),
         };
         match frame {
-            Some(frame) => self.answer(&frame),
-            None => Err(self.receiver.error("it closed the connection")),
+            Some(frame) => self.parse_response(&frame),
+            None => Err(self.receiver.error("connection closed unexpectedly")),
         }
     }
 
@@ -87,9 +87,9 @@ impl ShimConnection {
         self.receiver.receive().await
     }
 
-    /// See [`ShimReceiver::answer`].
-    pub(super) fn answer(&self, frame: &Frame) -> Result<Response, RuntimeError> {
-        self.receiver.answer(frame)
+    /// See [`ShimReceiver::parse_response`].
+    pub(super) fn parse_response(&self, frame: &Frame) -> Result<Response, RuntimeError> {
+        self.receiver.parse_response(frame)
     }
 
     /// Splits the connection. It is closed when both halves are dropped.
@@ -98,7 +98,7 @@ impl ShimConnection {
     }
 
     pub(super) fn unexpected(&self, response: &Response) -> RuntimeError {
-        self.receiver.error(&format!("an answer to something else: {response:?}"))
+        self.receiver.error(&format!("unexpected response: {response:?}"))
     }
 }
 
@@ -137,11 +137,11 @@ impl ShimReceiver {
     }
 
     /// Parses a frame as a response.
-    pub(super) fn answer(&self, frame: &Frame) -> Result<Response, RuntimeError> {
+    pub(super) fn parse_response(&self, frame: &Frame) -> Result<Response, RuntimeError> {
         match serde_json::from_slice(&frame.payload) {
             Ok(Response::Failed(failure)) => Err(failure.into_error(&self.pod_uid)),
             Ok(response) => Ok(response),
-            Err(error) => Err(self.error(&format!("an answer that is none: {error}"))),
+            Err(error) => Err(self.error(&format!("invalid response: {error}"))),
         }
     }
 

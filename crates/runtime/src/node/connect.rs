@@ -15,7 +15,7 @@ use super::sandboxes::live_identity;
 use crate::RuntimeError;
 
 /// The maximum number of concurrent connection attempts. Each one uses a thread.
-pub(super) const CONNECTING: usize = 32;
+pub(super) const MAX_CONCURRENT_CONNECTS: usize = 32;
 /// The timeout of a connection attempt. It only matters if the server's backlog is full.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -25,13 +25,13 @@ impl NodeRuntime {
         uid: &str,
         port: u16,
     ) -> Result<tokio::net::TcpStream, RuntimeError> {
-        let _permit = self.inner.connecting.acquire().await.expect("it is never closed");
+        let _permit = self.shared.connecting.acquire().await.expect("semaphore is never closed");
         let dir = self.run_dir(uid);
         let (done, connected) = oneshot::channel();
         // A separate thread, since it stays in the pod's network namespace until it exits.
         let connect = move || drop(done.send(connect(&dir, port)));
         let thread = std::thread::Builder::new().name("pod-connect".into()).spawn(connect);
-        thread.map_err(|error| RuntimeError::io("making a thread", error))?;
+        thread.map_err(|error| RuntimeError::io("creating a thread", error))?;
         let connected = connected.await.unwrap_or_else(|_| Err(io::Error::other("the thread died")));
         let stream = connected.and_then(|stream| {
             stream.set_nonblocking(true)?;

@@ -12,7 +12,7 @@ use crate::shim::protocol::{Request, Response};
 use crate::{ExecEvent, ExecHandle, ExecInput, ExecOptions, RuntimeError, TerminalSize};
 
 /// The capacity of the channels. A slow reader slows the command down.
-const CHUNKS: usize = 16;
+const CHANNEL_CAPACITY: usize = 16;
 
 impl NodeRuntime {
     pub(super) async fn run_command(
@@ -39,25 +39,24 @@ impl NodeRuntime {
         }
     }
 
-    pub(super) async fn join_streams(
+    pub(super) async fn attach_streams(
         &self,
         uid: &str,
         id: &str,
         stdin: bool,
     ) -> Result<ExecHandle, RuntimeError> {
         let request = Request::Attach { id: id.to_owned(), stdin };
-        let lack =
-            "nobody can attach to: delete the pod, so that a new one takes its place, or use `logs -f`";
-        self.check_version(uid, &request, lack)?;
+        let limitation = "does not support attach: delete the pod to recreate it, or use `logs -f`";
+        self.check_version(uid, &request, limitation)?;
         self.open_streams(uid, &request).await.map_err(|error| error.with_container(id))
     }
 
     async fn open_streams(&self, uid: &str, request: &Request) -> Result<ExecHandle, RuntimeError> {
         let mut channel = self.client(uid).connect().await?;
         channel.call(request).await?;
-        let (input, inputs) = mpsc::channel(CHUNKS);
-        let (outputs, output) = mpsc::channel(CHUNKS);
-        self.inner.tasks.spawn(pump(channel, inputs, outputs, self.inner.stop.clone()));
+        let (input, inputs) = mpsc::channel(CHANNEL_CAPACITY);
+        let (outputs, output) = mpsc::channel(CHANNEL_CAPACITY);
+        self.shared.tasks.spawn(pump(channel, inputs, outputs, self.shared.stop.clone()));
         Ok(ExecHandle { input, output })
     }
 }
@@ -124,7 +123,7 @@ fn event(receiver: &ShimReceiver, frame: Frame) -> Option<ExecEvent> {
         FrameKind::Stdout => Some(ExecEvent::Stdout(Bytes::from(frame.payload))),
         FrameKind::Stderr => Some(ExecEvent::Stderr(Bytes::from(frame.payload))),
         FrameKind::Stdin => None,
-        FrameKind::Json => match receiver.answer(&frame) {
+        FrameKind::Json => match receiver.parse_response(&frame) {
             Ok(Response::Exit(code)) => Some(ExecEvent::Exit(code)),
             _ => None,
         },

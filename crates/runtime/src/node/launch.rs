@@ -20,7 +20,7 @@ impl NodeRuntime {
     /// Creates a sandbox. The caller holds the pod's lock, and cleans up after a failure.
     pub(super) async fn launch(&self, spec: SandboxSpec) -> Result<Sandbox, RuntimeError> {
         let uid = spec.pod_uid.clone();
-        let ip = if spec.host_network { None } else { Some(self.inner.network.allocate(&uid)?) };
+        let ip = if spec.host_network { None } else { Some(self.shared.network.allocate(&uid)?) };
         let config = ShimConfig {
             ips: ip.map(IpAddr::V4).into_iter().collect(),
             cgroup: self.cgroup(&uid),
@@ -28,15 +28,17 @@ impl NodeRuntime {
             work_dir: self.work_dir(&uid),
             spec,
         };
-        prepare(&config).map_err(|error| RuntimeError::io("making the sandbox's folders", error))?;
+        prepare(&config).map_err(|error| RuntimeError::io("creating the sandbox's folders", error))?;
         self.spawn_shim(&config).await?;
-        let identity = live_identity(&config.run_dir)
-            .ok_or_else(|| RuntimeError::Shim { pod_uid: uid.clone(), message: "it died at once".into() })?;
+        let identity = live_identity(&config.run_dir).ok_or_else(|| RuntimeError::Shim {
+            pod_uid: uid.clone(),
+            message: "exited right after its start".into(),
+        })?;
         if let Some(ip) = ip {
-            self.inner.network.attach(&uid, identity.pid, ip).await?;
+            self.shared.network.attach(&uid, identity.pid, ip).await?;
         }
         fs::write(config.run_dir.join(READY), "")
-            .map_err(|error| RuntimeError::io("marking it ready", error))?;
+            .map_err(|error| RuntimeError::io("marking the sandbox as ready", error))?;
         self.add(&config, identity.pid as u32).await
     }
 
@@ -49,7 +51,7 @@ impl NodeRuntime {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
         let ended = tokio::time::timeout(LAUNCH_TIMEOUT, command.output()).await;
         let output = ended
-            .map_err(|_| fail("it was not ready in time".into()))?
+            .map_err(|_| fail("timed out waiting for the sandbox".into()))?
             .map_err(|error| fail(format!("running this executable: {error}")))?;
         let text = String::from_utf8_lossy(&output.stderr);
         if !output.status.success() {
@@ -61,8 +63,8 @@ impl NodeRuntime {
 
     /// Starts a container in an existing sandbox.
     pub(super) async fn start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
-        self.require(uid)?;
-        let (store, name) = (self.inner.store.clone(), spec.image.clone());
+        self.require_sandbox(uid)?;
+        let (store, name) = (self.shared.store.clone(), spec.image.clone());
         let owner = lease_owner(uid, &spec.id);
         let image = run_blocking(move || {
             let missing = || RuntimeError::ImageNotFound { image: name.clone() };
@@ -83,16 +85,15 @@ impl NodeRuntime {
             process: image.process,
         };
         let request = Request::Start(Box::new(request));
-        let lack =
-            "cannot give this container what it asks for: delete the pod, so that a new one takes its place";
-        let started = match self.check_version(uid, &request, lack) {
-            Ok(()) => self.ask(uid, request).await.map_err(|error| error.with_container(&id)),
+        let limitation = "does not support this container's settings: delete the pod to recreate it";
+        let started = match self.check_version(uid, &request, limitation) {
+            Ok(()) => self.call_shim(uid, request).await.map_err(|error| error.with_container(&id)),
             too_old => too_old,
         };
         // If the container exists or may still start, it keeps its lease and files.
         if !matches!(started, Ok(()) | Err(RuntimeError::Exists { .. } | RuntimeError::NoAnswer { .. })) {
             // Report the error of the start. Leftovers are removed with the sandbox.
-            let _ = self.forget_container(uid, &id).await;
+            let _ = self.remove_container_files(uid, &id).await;
         }
         started
     }
@@ -101,18 +102,18 @@ impl NodeRuntime {
     pub(super) async fn remove(&self, uid: &str, id: &str) -> Result<(), RuntimeError> {
         match self.sandbox(uid) {
             Some(sandbox) if sandbox.alive => {
-                self.ask(uid, Request::Remove { id: id.to_owned() })
+                self.call_shim(uid, Request::Remove { id: id.to_owned() })
                     .await
                     .map_err(|error| error.with_container(id))?;
-                self.forget_container(uid, id).await
+                self.remove_container_files(uid, id).await
             }
             // The remaining files are removed with the sandbox.
             _ => Ok(()),
         }
     }
 
-    async fn forget_container(&self, uid: &str, id: &str) -> Result<(), RuntimeError> {
-        let (store, owner) = (self.inner.store.clone(), lease_owner(uid, id));
+    async fn remove_container_files(&self, uid: &str, id: &str) -> Result<(), RuntimeError> {
+        let (store, owner) = (self.shared.store.clone(), lease_owner(uid, id));
         let work = self.work_dir(uid).join(id);
         run_blocking(move || {
             store.release_one(&owner)?;

@@ -19,8 +19,8 @@ use crate::{ContainerState, RuntimeError, Sandbox, SandboxSpec};
 pub(super) const READY: &str = "ready";
 
 /// How often to reconnect to a shim that is alive but does not respond, and the interval.
-const WATCH_TRIES: usize = 10;
-const WATCH_PAUSE: Duration = Duration::from_millis(100);
+const MAX_RECONNECTS: usize = 10;
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A sandbox and the watch of its shim.
 pub(super) struct SandboxEntry {
@@ -35,7 +35,7 @@ impl NodeRuntime {
     /// Adopts all sandboxes that have a directory, and releases addresses that none of them uses.
     pub(super) async fn adopt(&self) -> Result<(), RuntimeError> {
         let mut uids = BTreeSet::new();
-        for dir in [self.inner.config.run_dir.clone(), self.inner.config.data_dir.join("pods")] {
+        for dir in [self.shared.config.run_dir.clone(), self.shared.config.data_dir.join("pods")] {
             uids.extend(folder_names(&dir)?);
         }
         for uid in &uids {
@@ -45,7 +45,7 @@ impl NodeRuntime {
                 // know this sandbox.
                 _ => {
                     if let Err(error) = self.tear_down(uid).await {
-                        tracing::error!(pod_uid = uid, %error, "what is left of a sandbox was not removed yet");
+                        tracing::error!(pod_uid = uid, %error, "cannot remove an incomplete sandbox yet");
                         // Listed as a dead sandbox, so that the agent removes it later.
                         let spec = SandboxSpec { pod_uid: uid.clone(), ..SandboxSpec::default() };
                         self.insert(&spec, &[], 0, false);
@@ -53,9 +53,9 @@ impl NodeRuntime {
                 }
             }
         }
-        if let Err(error) = self.inner.network.adopt(&self.held_addresses()) {
+        if let Err(error) = self.shared.network.adopt(&self.held_addresses()) {
             // The next change of an assignment saves the file again, or fails.
-            tracing::error!(%error, "the addresses of pods were not saved");
+            tracing::error!(%error, "cannot save the pod addresses");
         }
         Ok(())
     }
@@ -75,11 +75,11 @@ impl NodeRuntime {
             Some(_) => self.watch(&uid).await.ok(),
             None => None,
         };
-        let remembered = read_json::<Response>(&self.run_dir(&uid).join(STATE));
+        let saved_state = read_json::<Response>(&self.run_dir(&uid).join(STATE));
         let live = identity.is_some();
         let (channel, state) = match found {
             Some((channel, state)) => (Some(channel), Some(state)),
-            None => (None, remembered),
+            None => (None, saved_state),
         };
         let alive = channel.is_some();
         self.insert(&config.spec, &config.ips, identity.map_or(0, |it| it.pid as u32), alive);
@@ -87,10 +87,10 @@ impl NodeRuntime {
             self.update(&uid, revision, containers);
         }
         if let Some(channel) = channel {
-            self.follow(&uid, channel);
+            self.spawn_watcher(&uid, channel);
         }
         if !live && let Err(error) = self.stop_and_release(&uid).await {
-            tracing::warn!(pod_uid = uid, %error, "what a dead sandbox holds was not given back yet");
+            tracing::warn!(pod_uid = uid, %error, "cannot release the resources of a dead sandbox yet");
         }
     }
 
@@ -109,7 +109,7 @@ impl NodeRuntime {
         if let Response::State { revision, containers } = state {
             self.update(uid, revision, containers);
         }
-        self.follow(uid, channel);
+        self.spawn_watcher(uid, channel);
         Ok(sandbox)
     }
 
@@ -124,29 +124,30 @@ impl NodeRuntime {
             stopped: false,
             containers: Vec::new(),
         };
-        let watch = self.inner.stop.child_token();
+        let watch = self.shared.stop.child_token();
         let entry = SandboxEntry { sandbox: sandbox.clone(), revision: 0, watch };
         self.sandboxes().insert(sandbox.pod_uid.clone(), entry);
         sandbox
     }
 
     /// Applies updates of the shim until it exits or the sandbox is removed.
-    fn follow(&self, uid: &str, mut channel: ShimConnection) {
+    fn spawn_watcher(&self, uid: &str, mut channel: ShimConnection) {
         let Some(stop) = self.sandboxes().get(uid).map(|entry| entry.watch.clone()) else { return };
         let (runtime, uid) = (self.clone(), uid.to_owned());
-        self.inner.tasks.spawn(async move {
+        self.shared.tasks.spawn(async move {
             loop {
                 let received = tokio::select! {
                     () = stop.cancelled() => return,
                     received = channel.receive() => received,
                 };
-                let answer = received.and_then(|frame| frame.map(|it| channel.answer(&it)).transpose());
+                let answer =
+                    received.and_then(|frame| frame.map(|it| channel.parse_response(&it)).transpose());
                 match answer {
                     Ok(Some(Response::State { revision, containers })) => {
                         runtime.update(&uid, revision, containers);
                     }
                     Ok(Some(_)) => {}
-                    Ok(None) | Err(_) => match runtime.watch_again(&uid, &stop).await {
+                    Ok(None) | Err(_) => match runtime.reconnect_watch(&uid, &stop).await {
                         Some(again) => channel = again,
                         None => return runtime.mark_dead(&uid, &stop),
                     },
@@ -170,8 +171,8 @@ impl NodeRuntime {
     }
 
     /// Reconnects after the end of a connection, as long as the shim's process is alive.
-    async fn watch_again(&self, uid: &str, stop: &CancellationToken) -> Option<ShimConnection> {
-        for _ in 0..WATCH_TRIES {
+    async fn reconnect_watch(&self, uid: &str, stop: &CancellationToken) -> Option<ShimConnection> {
+        for _ in 0..MAX_RECONNECTS {
             live_identity(&self.run_dir(uid))?;
             if let Ok((channel, Response::State { revision, containers })) = self.watch(uid).await {
                 self.update(uid, revision, containers);
@@ -179,7 +180,7 @@ impl NodeRuntime {
             }
             tokio::select! {
                 () = stop.cancelled() => return None,
-                () = tokio::time::sleep(WATCH_PAUSE) => {}
+                () = tokio::time::sleep(RECONNECT_INTERVAL) => {}
             }
         }
         None
@@ -202,20 +203,25 @@ impl NodeRuntime {
     }
 
     /// Returns a sandbox, or an error if it does not exist.
-    pub(super) fn require(&self, uid: &str) -> Result<Sandbox, RuntimeError> {
+    pub(super) fn require_sandbox(&self, uid: &str) -> Result<Sandbox, RuntimeError> {
         self.sandbox(uid).ok_or_else(|| RuntimeError::NoSandbox { pod_uid: uid.to_owned() })
     }
 
     /// Checks that the pod's shim supports a request. A shim keeps the version with which its pod
-    /// was started. `lack` completes the error message: what the version does not support, and how
+    /// was started. `limitation` completes the error message: what the version does not support, and how
     /// to solve it.
-    pub(super) fn check_version(&self, uid: &str, request: &Request, lack: &str) -> Result<(), RuntimeError> {
+    pub(super) fn check_version(
+        &self,
+        uid: &str,
+        request: &Request,
+        limitation: &str,
+    ) -> Result<(), RuntimeError> {
         let shim = live_identity(&self.run_dir(uid));
         // If the shim is gone, connecting to it reports the error.
         if shim.is_none_or(|shim| shim.version >= request.min_version()) {
             return Ok(());
         }
-        let message = format!("it is of an older version, which {lack}");
+        let message = format!("it runs an older version, which {limitation}");
         Err(RuntimeError::Shim { pod_uid: uid.to_owned(), message })
     }
 }

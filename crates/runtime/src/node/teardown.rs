@@ -23,7 +23,7 @@ impl NodeRuntime {
     pub(super) async fn stop_and_release(&self, uid: &str) -> Result<(), RuntimeError> {
         let mut errors = self.release_resources(uid).await;
         let dir = self.run_dir(uid);
-        errors.extend(run_blocking(move || keep_record(&dir)).await.err());
+        errors.extend(run_blocking(move || remove_all_but_record(&dir)).await.err());
         first_error(errors)?;
         if let Some(entry) = self.sandboxes().get_mut(uid) {
             (entry.sandbox.alive, entry.sandbox.stopped, entry.sandbox.pid) = (false, true, 0);
@@ -48,15 +48,15 @@ impl NodeRuntime {
         if let Some(entry) = self.sandboxes().get(uid) {
             entry.watch.cancel();
         }
-        self.end_shim(uid).await;
-        let (hierarchies, cgroup) = (self.inner.hierarchies.clone(), self.cgroup(uid));
+        self.shut_down_shim(uid).await;
+        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.cgroup(uid));
         let killed = run_blocking(move || {
             hierarchies.kill(&cgroup);
             hierarchies.remove(&cgroup).map_err(|error| RuntimeError::io("removing the cgroup", error))
         });
         let mut errors = Vec::from_iter(killed.await.err());
-        errors.extend(self.inner.network.detach(uid).await.err());
-        let (store, prefix, work) = (self.inner.store.clone(), lease_owner(uid, ""), self.work_dir(uid));
+        errors.extend(self.shared.network.detach(uid).await.err());
+        let (store, prefix, work) = (self.shared.store.clone(), lease_owner(uid, ""), self.work_dir(uid));
         let cleared = run_blocking(move || {
             store.release(&prefix)?;
             remove_dir(&work)
@@ -66,13 +66,13 @@ impl NodeRuntime {
     }
 
     /// Asks the shim to shut down, and kills it if it does not.
-    async fn end_shim(&self, uid: &str) {
+    async fn shut_down_shim(&self, uid: &str) {
         let Some(identity) = live_identity(&self.run_dir(uid)) else { return };
-        let asked = async {
+        let result = async {
             let mut channel = self.client(uid).connect().await?;
             channel.call(&Request::Shutdown).await
         };
-        let gone = tokio::time::timeout(SHUTDOWN_TIMEOUT, asked).await;
+        let gone = tokio::time::timeout(SHUTDOWN_TIMEOUT, result).await;
         if !matches!(gone, Ok(Ok(_))) {
             // The process may have exited already.
             let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
@@ -94,7 +94,7 @@ fn first_error(errors: Vec<RuntimeError>) -> Result<(), RuntimeError> {
 }
 
 /// Removes everything from a sandbox's directory except its record.
-fn keep_record(dir: &Path) -> Result<(), RuntimeError> {
+fn remove_all_but_record(dir: &Path) -> Result<(), RuntimeError> {
     let fail = |error| RuntimeError::io(format!("clearing {}", dir.display()), error);
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

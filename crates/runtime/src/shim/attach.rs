@@ -13,20 +13,20 @@ use super::server::ShimServer;
 
 /// The maximum number of reads after a container has exited. Other processes may still write to its
 /// streams.
-const LAST_READS: usize = 64;
+const MAX_READS_AFTER_EXIT: usize = 64;
 
 impl ShimServer {
     pub(super) fn attach(&mut self, connection: u64, id: &str, stdin: bool) -> Result<(), ShimFailure> {
-        let Some(it) = self.connections.get_mut(&connection) else { return Ok(()) };
-        if it.exec.is_some() || it.attached.is_some() {
-            return Err(ShimFailure::Invalid("a connection attaches once".into()));
+        let Some(client) = self.connections.get_mut(&connection) else { return Ok(()) };
+        if client.exec.is_some() || client.attached.is_some() {
+            return Err(ShimFailure::Invalid("the connection already carries a stream".into()));
         }
         let mut running = self.containers.iter_mut().filter(|container| container.is_running());
         let container = running.find(|container| container.state.id == id).ok_or(ShimFailure::NoContainer)?;
         container.attached.push(connection);
-        it.attached =
+        client.attached =
             Some(AttachedStreams { serial: container.serial, stdin: stdin && container.takes_stdin });
-        it.respond(&Response::Done { warnings: Vec::new() });
+        client.respond(&Response::Done { warnings: Vec::new() });
         Ok(())
     }
 
@@ -48,8 +48,8 @@ impl ShimServer {
         let Some(container) = self.stdin_target(connection) else { return };
         if !container.stdin_once {
             container.attached.retain(|id| *id != connection);
-            if let Some(it) = self.connections.get_mut(&connection) {
-                (it.attached, it.closing) = (None, true);
+            if let Some(client) = self.connections.get_mut(&connection) {
+                (client.attached, client.closing) = (None, true);
             }
         } else if container.terminal.is_none() {
             container.stdin.end();
@@ -86,7 +86,7 @@ impl ShimServer {
     pub(super) fn end_streams(&mut self, index: usize, code: i32) {
         let serial = self.containers[index].serial;
         for stream in 0..2 {
-            for _ in 0..LAST_READS {
+            for _ in 0..MAX_READS_AFTER_EXIT {
                 if self.pump(serial, stream) == 0 {
                     break;
                 }

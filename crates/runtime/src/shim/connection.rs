@@ -8,9 +8,9 @@ use super::frame::{Frame, FrameDecoder, FrameKind, encode};
 use super::protocol::{Response, ShimFailure};
 
 /// If more output is pending, nothing more is read for this connection.
-const OUTPUT_BYTES: usize = 1 << 20;
+const MAX_PENDING_OUTPUT_BYTES: usize = 1 << 20;
 /// How long an attached client may block a container's output before it is disconnected.
-const STALL: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The container that a connection is attached to.
 #[derive(Debug, Clone, Copy)]
@@ -32,7 +32,7 @@ pub(super) struct Connection {
     /// The container that this connection is attached to.
     pub(super) attached: Option<AttachedStreams>,
     /// When the client last received data, or had no pending data.
-    moved_at: Instant,
+    last_progress_at: Instant,
     /// Whether to close the connection after the pending output.
     pub(super) closing: bool,
 }
@@ -47,7 +47,7 @@ impl Connection {
             watching: false,
             exec: None,
             attached: None,
-            moved_at: Instant::now(),
+            last_progress_at: Instant::now(),
             closing: false,
         })
     }
@@ -71,7 +71,7 @@ impl Connection {
 
     pub(super) fn send(&mut self, kind: FrameKind, payload: &[u8]) {
         if self.out.is_empty() {
-            self.moved_at = Instant::now();
+            self.last_progress_at = Instant::now();
         }
         encode(kind, payload, &mut self.out);
     }
@@ -91,12 +91,12 @@ impl Connection {
 
     /// Whether the limit for pending output is exceeded.
     pub(super) fn is_full(&self) -> bool {
-        self.out.len() > OUTPUT_BYTES
+        self.out.len() > MAX_PENDING_OUTPUT_BYTES
     }
 
     /// Whether the output is full and the client does not read.
     pub(super) fn is_stalled(&self) -> bool {
-        self.is_full() && self.moved_at.elapsed() > STALL
+        self.is_full() && self.last_progress_at.elapsed() > STALL_TIMEOUT
     }
 
     /// Sends the exit code of the command or container, and closes the connection.
@@ -112,7 +112,7 @@ impl Connection {
             match self.stream.write(&self.out) {
                 Ok(written) => {
                     self.out.drain(..written);
-                    self.moved_at = Instant::now();
+                    self.last_progress_at = Instant::now();
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return true,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

@@ -8,7 +8,7 @@ use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socketpair};
 
 /// The maximum size of a message.
-const MESSAGE_BYTES: usize = 64 << 10;
+const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
 /// An aligned buffer for the control message of one descriptor.
 #[repr(C, align(8))]
@@ -21,7 +21,7 @@ pub(super) fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
 
 /// Sends a message and an optional descriptor.
 pub(super) fn send(socket: RawFd, message: &[u8], fd: Option<RawFd>) -> io::Result<()> {
-    let message = &message[..message.len().min(MESSAGE_BYTES)];
+    let message = &message[..message.len().min(MAX_MESSAGE_BYTES)];
     let mut control = ControlBuffer([0; 64]);
     let mut part = libc::iovec { iov_base: message.as_ptr() as *mut _, iov_len: message.len() };
     // SAFETY: msghdr is plain data for which all zeroes is valid.
@@ -40,14 +40,14 @@ pub(super) fn send(socket: RawFd, message: &[u8], fd: Option<RawFd>) -> io::Resu
             std::ptr::write_unaligned(libc::CMSG_DATA(first).cast(), fd);
         }
     }
-    // SAFETY: everything that the header points to lives through the call.
+    // SAFETY: everything that the header points to outlives the call.
     let sent = unsafe { libc::sendmsg(socket, &header, libc::MSG_NOSIGNAL) };
     if sent < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
 /// Receives a message and its descriptor. An empty message means that the other end was closed.
 pub(super) fn receive(socket: &impl AsRawFd) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
-    let mut message = vec![0; MESSAGE_BYTES];
+    let mut message = vec![0; MAX_MESSAGE_BYTES];
     let mut control = ControlBuffer([0; 64]);
     let mut part = libc::iovec { iov_base: message.as_mut_ptr().cast(), iov_len: message.len() };
     // SAFETY: msghdr is plain data for which all zeroes is valid.
@@ -56,7 +56,7 @@ pub(super) fn receive(socket: &impl AsRawFd) -> io::Result<(Vec<u8>, Option<Owne
     header.msg_iovlen = 1;
     header.msg_control = control.0.as_mut_ptr().cast();
     header.msg_controllen = control.0.len();
-    // SAFETY: everything that the header points to lives through the call.
+    // SAFETY: everything that the header points to outlives the call.
     let received = unsafe { libc::recvmsg(socket.as_raw_fd(), &mut header, libc::MSG_CMSG_CLOEXEC) };
     if received < 0 {
         return Err(io::Error::last_os_error());

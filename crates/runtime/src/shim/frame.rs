@@ -56,7 +56,7 @@ impl FrameDecoder {
         let length = u32::from_be_bytes([self.buffer[0], self.buffer[1], self.buffer[2], self.buffer[3]]);
         let length = length as usize;
         if length == 0 || length > MAX_FRAME_BYTES + 1 {
-            return Err(io::Error::other(format!("a frame of {length} bytes")));
+            return Err(io::Error::other(format!("invalid frame length {length}")));
         }
         if self.buffer.len() < 4 + length {
             return Ok(None);
@@ -66,7 +66,7 @@ impl FrameDecoder {
             1 => FrameKind::Stdin,
             2 => FrameKind::Stdout,
             3 => FrameKind::Stderr,
-            other => return Err(io::Error::other(format!("a frame of the unknown kind {other}"))),
+            other => return Err(io::Error::other(format!("unknown frame kind {other}"))),
         };
         let payload = self.buffer[HEADER_BYTES..4 + length].to_vec();
         self.buffer.drain(..4 + length);
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_survive_any_cut() {
+    fn frames_decode_from_any_chunk_size() {
         let frames = [
             (FrameKind::Json, b"{}".to_vec()),
             (FrameKind::Stdout, vec![]),
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn invalid_headers_are_rejected() {
         for bytes in [[0, 0, 0, 0, 0], [255, 255, 255, 255, 0], [0, 0, 0, 1, 9]] {
             let mut decoder = FrameDecoder::default();
             decoder.push(&bytes);

@@ -28,14 +28,14 @@ impl ShimServer {
                 Ok(envelope) => self.fail(
                     id,
                     ShimFailure::Other(format!(
-                        "this shim speaks version {VERSION}, not {}",
+                        "this shim supports protocol version {VERSION}, not {}",
                         envelope.version
                     )),
                 ),
-                Err(error) => self.fail(id, ShimFailure::Invalid(format!("a request that is none: {error}"))),
+                Err(error) => self.fail(id, ShimFailure::Invalid(format!("invalid request: {error}"))),
             },
             FrameKind::Stdin => {
-                if let Some(command) = self.command_of(id) {
+                if let Some(command) = self.connection_command(id) {
                     command.stdin.push(&frame.payload);
                 } else if let Some(container) = self.stdin_target(id) {
                     container.stdin.push(&frame.payload);
@@ -77,7 +77,7 @@ impl ShimServer {
                     self.fail(id, failure);
                 }
             }
-            Request::CloseStdin => match self.command_of(id) {
+            Request::CloseStdin => match self.connection_command(id) {
                 Some(command) => command.stdin.end(),
                 None => self.end_attached_stdin(id),
             },
@@ -99,7 +99,7 @@ impl ShimServer {
         }
     }
 
-    fn command_of(&mut self, connection: u64) -> Option<&mut ExecCommand> {
+    fn connection_command(&mut self, connection: u64) -> Option<&mut ExecCommand> {
         let command = self.connections.get(&connection)?.exec?;
         self.commands.get_mut(&command)
     }
@@ -115,7 +115,7 @@ impl ShimServer {
         if self.stopping.is_some() {
             return Err(ShimFailure::Other("the sandbox is being removed".into()));
         }
-        let log = CriLog::open(&request.spec.log_path).map_err(other("opening the log"))?;
+        let log = CriLog::open(&request.spec.log_path).map_err(helper::io_failure("opening the log"))?;
         let serial = self.next_serial();
         let state = ContainerState {
             id: id.clone(),
@@ -128,10 +128,11 @@ impl ShimServer {
         let mut container = ShimContainer::new(serial, state, log);
         container.stop_signal = parse_signal(&request.process.stop_signal);
         (container.takes_stdin, container.stdin_once) = (request.spec.stdin, request.spec.stdin_once);
-        let stdio = container_stdio(&request, &mut container).map_err(other("making pipes"))?;
+        let stdio =
+            container_stdio(&request, &mut container).map_err(helper::io_failure("creating pipes"))?;
         let config = &self.config;
-        let helper =
-            helper::spawn(|| helper::start(config, &request, stdio)).map_err(other("making a helper"))?;
+        let helper = helper::spawn(|| helper::start(config, &request, stdio))
+            .map_err(helper::io_failure("creating a helper"))?;
         let work = HelperWork::Start { connection, container: Box::new(container) };
         self.helpers.insert(serial, PendingHelper { helper, work });
         Ok(())
@@ -139,7 +140,7 @@ impl ShimServer {
 
     fn signal(&mut self, connection: u64, id: &str, signal: i32) {
         let Ok(signal) = Signal::try_from(signal) else {
-            return self.fail(connection, ShimFailure::Invalid(format!("there is no signal {signal}")));
+            return self.fail(connection, ShimFailure::Invalid(format!("unknown signal {signal}")));
         };
         match self.containers.iter().find(|container| container.state.id == id) {
             None => self.fail(connection, ShimFailure::NoContainer),
@@ -175,7 +176,7 @@ impl ShimServer {
 
     fn exec(&mut self, connection: u64, job: ExecJob, stdin: bool) -> Result<(), ShimFailure> {
         if self.connections.get(&connection).is_none_or(|it| it.exec.is_some() || it.attached.is_some()) {
-            return Err(ShimFailure::Invalid("a connection runs one command".into()));
+            return Err(ShimFailure::Invalid("the connection already carries a stream".into()));
         }
         let runs = |it: &ShimContainer| it.state.id == job.container && it.is_running();
         if !self.containers.iter().any(runs) {
@@ -183,9 +184,11 @@ impl ShimServer {
         }
         let serial = job.serial;
         let mut command = ExecCommand::new(connection);
-        let stdio = command_stdio(&mut command, stdin, job.tty).map_err(other("making pipes"))?;
+        let stdio =
+            command_stdio(&mut command, stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
         let config = &self.config;
-        let helper = helper::spawn(|| helper::exec(config, &job, stdio)).map_err(other("making a helper"))?;
+        let helper = helper::spawn(|| helper::exec(config, &job, stdio))
+            .map_err(helper::io_failure("creating a helper"))?;
         self.helpers.insert(serial, PendingHelper { helper, work: HelperWork::Exec { command: serial } });
         self.commands.insert(serial, command);
         if let Some(connection) = self.connections.get_mut(&connection) {
@@ -196,7 +199,7 @@ impl ShimServer {
 
     /// Resizes the terminal of a connection's command, or of the container that it is attached to.
     fn resize(&mut self, connection: u64, size: TerminalSize) {
-        let terminal = match self.command_of(connection) {
+        let terminal = match self.connection_command(connection) {
             Some(command) => command.outputs[0].as_ref(),
             None => self.attached_to(connection).and_then(|container| container.terminal.as_ref()),
         };
@@ -248,10 +251,6 @@ impl ShimServer {
     }
 }
 
-fn other(context: &'static str) -> impl Fn(io::Error) -> ShimFailure {
-    move |error| ShimFailure::Other(format!("{context}: {error}"))
-}
-
 /// Creates a pipe with close-on-exec. Returns the reading and the writing end.
 fn pipe() -> io::Result<(OwnedFd, OwnedFd)> {
     Ok(nix::unistd::pipe2(OFlag::O_CLOEXEC)?)
@@ -266,8 +265,8 @@ fn container_stdio(request: &StartRequest, container: &mut ShimContainer) -> io:
     if request.spec.tty {
         return Ok(ContainerStdio { stdin: None, stdout: None, stderr: None });
     }
-    let (stdin, held) = stdin_ends(request.spec.stdin)?;
-    container.stdin = held.map(nonblocking).transpose()?.map(StdinWriter::to).unwrap_or_default();
+    let (stdin, writer) = stdin_ends(request.spec.stdin)?;
+    container.stdin = writer.map(nonblocking).transpose()?.map(StdinWriter::new).unwrap_or_default();
     let mut ends = Vec::new();
     for stream in 0..2 {
         let (read, write) = pipe()?;
@@ -282,12 +281,12 @@ fn command_stdio(command: &mut ExecCommand, stdin: bool, tty: bool) -> io::Resul
     if tty {
         return Ok(ContainerStdio { stdin: None, stdout: None, stderr: None });
     }
-    let (near, held) = stdin_ends(stdin)?;
-    command.stdin = held.map(nonblocking).transpose()?.map(StdinWriter::to).unwrap_or_default();
+    let (reader, writer) = stdin_ends(stdin)?;
+    command.stdin = writer.map(nonblocking).transpose()?.map(StdinWriter::new).unwrap_or_default();
     let (stdout, out) = pipe()?;
     let (stderr, err) = pipe()?;
     command.outputs = [Some(nonblocking(stdout)?), Some(nonblocking(stderr)?)];
-    Ok(ContainerStdio { stdin: Some(near), stdout: Some(out), stderr: Some(err) })
+    Ok(ContainerStdio { stdin: Some(reader), stdout: Some(out), stderr: Some(err) })
 }
 
 /// The stdin of a process, and its writing end if it is connected.

@@ -58,7 +58,7 @@ pub(super) enum HelperOutcome {
 }
 
 /// A started process: its id, the master end of its terminal, and warnings.
-pub(super) struct Started {
+pub(super) struct StartedProcess {
     pub(super) pid: i32,
     pub(super) terminal: Option<OwnedFd>,
     pub(super) warnings: Vec<String>,
@@ -72,34 +72,34 @@ pub(super) struct HelperProcess {
 }
 
 /// Runs `job` in a child process.
-pub(super) fn spawn(job: impl FnOnce() -> Result<Started, ShimFailure>) -> io::Result<HelperProcess> {
-    let (near, far) = fdpass::pair()?;
+pub(super) fn spawn(job: impl FnOnce() -> Result<StartedProcess, ShimFailure>) -> io::Result<HelperProcess> {
+    let (parent_end, child_end) = fdpass::pair()?;
     // SAFETY: the shim has one thread, so its child may do anything.
     match unsafe { nix::unistd::fork() }? {
-        ForkResult::Parent { child } => Ok(HelperProcess { pid: child.as_raw(), channel: near }),
+        ForkResult::Parent { child } => Ok(HelperProcess { pid: child.as_raw(), channel: parent_end }),
         ForkResult::Child => {
-            drop(near);
+            drop(parent_end);
             // If this fails, the helper may only terminate later.
             let _ = sigprocmask(SigmaskHow::SIG_SETMASK, Some(&SigSet::empty()), None);
             let result = std::panic::catch_unwind(AssertUnwindSafe(job))
                 .unwrap_or_else(|_| Err(ShimFailure::Other("the helper panicked".into())));
             let (outcome, terminal) = match result {
-                Ok(Started { pid, terminal, warnings }) => {
+                Ok(StartedProcess { pid, terminal, warnings }) => {
                     (HelperOutcome::Started { pid, warnings }, terminal)
                 }
                 Err(failure) => (HelperOutcome::Failed(failure), None),
             };
             let bytes = serde_json::to_vec(&outcome).unwrap_or_default();
             // The shim may have exited.
-            let _ = fdpass::send(far.as_raw_fd(), &bytes, terminal.as_ref().map(AsRawFd::as_raw_fd));
-            // SAFETY: nothing of this copy of the shim must run any more, destructors least of all.
+            let _ = fdpass::send(child_end.as_raw_fd(), &bytes, terminal.as_ref().map(AsRawFd::as_raw_fd));
+            // SAFETY: `_exit` runs no destructors or exit handlers in this copy of the shim.
             unsafe { libc::_exit(0) }
         }
     }
 }
 
 /// Adds the failed operation to an error.
-fn other(context: &str) -> impl Fn(io::Error) -> ShimFailure + '_ {
+pub(super) fn io_failure(context: &str) -> impl Fn(io::Error) -> ShimFailure + '_ {
     move |error| ShimFailure::Other(format!("{context}: {error}"))
 }
 
@@ -107,7 +107,7 @@ fn other(context: &str) -> impl Fn(io::Error) -> ShimFailure + '_ {
 fn wait_for_program(mut status: std::fs::File, command: &[String]) -> Result<(), ShimFailure> {
     use std::io::Read;
     let mut report = Vec::new();
-    status.read_to_end(&mut report).map_err(other("waiting for the program"))?;
+    status.read_to_end(&mut report).map_err(io_failure("waiting for the program"))?;
     match report.split_first() {
         None => Ok(()),
         Some((code, message)) => Err(ShimFailure::Start {
@@ -121,6 +121,6 @@ fn wait_for_program(mut status: std::fs::File, command: &[String]) -> Result<(),
 /// Creates a pipe with close-on-exec. Returns the reading and the writing end.
 fn status_pipe() -> Result<(std::fs::File, OwnedFd), ShimFailure> {
     let (read, write) = nix::unistd::pipe2(nix::fcntl::OFlag::O_CLOEXEC)
-        .map_err(|errno| ShimFailure::Other(format!("making a pipe: {errno}")))?;
+        .map_err(|errno| ShimFailure::Other(format!("creating a pipe: {errno}")))?;
     Ok((read.into(), write))
 }

@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 /// The maximum length of a record's content.
-const PART_BYTES: usize = 16 << 10;
+const MAX_RECORD_BYTES: usize = 16 << 10;
 /// The size at which a new file is started.
-const FILE_BYTES: u64 = 10 << 20;
+const MAX_FILE_BYTES: u64 = 10 << 20;
 
 /// The log of one container.
 #[derive(Debug)]
@@ -49,8 +49,8 @@ impl CriLog {
                 _ => (piece, false),
             };
             line.extend_from_slice(content);
-            while line.len() > PART_BYTES {
-                let rest = line.split_off(PART_BYTES);
+            while line.len() > MAX_RECORD_BYTES {
+                let rest = line.split_off(MAX_RECORD_BYTES);
                 record(&mut records, stream, 'P', line, now);
                 *line = rest;
             }
@@ -78,7 +78,7 @@ impl CriLog {
         if records.is_empty() {
             return Ok(());
         }
-        if self.written > FILE_BYTES {
+        if self.written > MAX_FILE_BYTES {
             let mut older = self.path.clone().into_os_string();
             older.push(".1");
             fs::rename(&self.path, older)?;
@@ -108,7 +108,7 @@ mod tests {
     use expect_test::expect;
 
     #[test]
-    fn lines_parts_and_ends_are_written_as_cri_says() {
+    fn records_follow_the_cri_format() {
         let dir = tempfile::tempdir().expect("tempdir");
         let path = dir.path().join("deep/0.log");
         let now = Timestamp::from_nanosecond(1_767_225_600_000_000_042).expect("in range");
@@ -117,9 +117,9 @@ mod tests {
         log.push(1, b"other\n\n", now).expect("writes");
         log.push(0, b"o\nrest", now).expect("writes");
         log.finish(now).expect("writes");
-        let long = vec![b'x'; PART_BYTES + 3];
+        let long = vec![b'x'; MAX_RECORD_BYTES + 3];
         log.push(0, &[long.as_slice(), b"\n"].concat(), now).expect("writes");
-        let text = fs::read_to_string(&path).expect("reads").replace(&"x".repeat(PART_BYTES), "X");
+        let text = fs::read_to_string(&path).expect("reads").replace(&"x".repeat(MAX_RECORD_BYTES), "X");
         expect![[r#"
             2026-01-01T00:00:00.000000042Z stdout F one
             2026-01-01T00:00:00.000000042Z stderr F other
@@ -138,7 +138,7 @@ mod tests {
         let path = dir.path().join("0.log");
         let now = Timestamp::UNIX_EPOCH;
         let mut log = CriLog::open(&path).expect("opens");
-        log.written = FILE_BYTES + 1;
+        log.written = MAX_FILE_BYTES + 1;
         log.push(0, b"late\n", now).expect("writes");
         assert!(dir.path().join("0.log.1").exists());
         assert_eq!(

@@ -21,7 +21,7 @@ pub(super) struct OverlayRoot {
 
 impl OverlayRoot {
     /// Uses subdirectories of `dir`.
-    pub(super) fn below(dir: &Path) -> OverlayRoot {
+    pub(super) fn new(dir: &Path) -> OverlayRoot {
         OverlayRoot { merged: dir.join("merged"), upper: dir.join("upper"), work: dir.join("work") }
     }
 

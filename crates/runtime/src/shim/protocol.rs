@@ -205,7 +205,7 @@ mod tests {
     use crate::{ContainerSecurity, Mount};
 
     #[test]
-    fn what_older_ends_say_is_still_understood() {
+    fn version_1_request_still_parses() {
         let exec =
             r#"{"version":1,"request":{"Exec":{"id":"a-0","command":["ls"],"stdin":false,"tty":true}}}"#;
         let envelope: RequestEnvelope = serde_json::from_str(exec).expect("an exec of version 1");
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn isolation_that_an_older_shim_would_leave_out_needs_a_newer_one() {
+    fn newer_isolation_settings_require_version_4() {
         let start = |spec: ContainerSpec| {
             let (image_digest, layers, process) = Default::default();
             Request::Start(Box::new(StartRequest { spec, image_digest, layers, process }))

@@ -37,8 +37,8 @@ impl ShimServer {
             WaitStatus::Signaled(_, signal, _) => (128 + signal as i32, Some(signal as i32)),
             _ => return,
         };
-        let ours = |container: &ShimContainer| container.is_running() && container.state.pid == pid as u32;
-        if let Some(index) = self.containers.iter().position(ours) {
+        let has_pid = |container: &ShimContainer| container.is_running() && container.state.pid == pid as u32;
+        if let Some(index) = self.containers.iter().position(has_pid) {
             self.end_container(index, code, signal);
         } else if let Some(id) = self.commands.iter().find(|(_, it)| it.pid == pid).map(|(id, _)| *id) {
             self.end_command(id, code);
@@ -64,8 +64,9 @@ impl ShimServer {
 
     /// Removes exited containers whose removal was requested.
     pub(super) fn finish_removals(&mut self) {
-        let done = |container: &ShimContainer| !container.is_running() && !container.removing.is_empty();
-        while let Some(index) = self.containers.iter().position(done) {
+        let is_removable =
+            |container: &ShimContainer| !container.is_running() && !container.removing.is_empty();
+        while let Some(index) = self.containers.iter().position(is_removable) {
             let container = self.containers.remove(index);
             self.mark_changed();
             let removed = self.clean_up(&container.state.id);
@@ -82,9 +83,9 @@ impl ShimServer {
     /// deletes.
     fn clean_up(&self, id: &str) -> Result<(), String> {
         let paths = ContainerPaths::for_container(&self.config, id);
-        OverlayRoot::below(&paths.work).unmount();
+        OverlayRoot::new(&paths.work).unmount();
         // A helper that died may have left mounts.
-        VolumeStaging::at(&paths.staging).clear();
+        VolumeStaging::new(&paths.staging).clear();
         for folder in [paths.bundle, paths.libcontainer.join(id)] {
             // Leftovers are removed with the sandbox's directory.
             let _ = fs::remove_dir_all(folder);
@@ -99,11 +100,11 @@ impl ShimServer {
         let Some(pending) = self.helpers.remove(&id) else { return };
         let (bytes, terminal) = fdpass::receive(&pending.helper.channel).unwrap_or_default();
         let outcome = serde_json::from_slice(&bytes).unwrap_or_else(|_| {
-            HelperOutcome::Failed(ShimFailure::Other(format!("its helper {} died", pending.helper.pid)))
+            HelperOutcome::Failed(ShimFailure::Other(format!("helper process {} died", pending.helper.pid)))
         });
         match pending.work {
             HelperWork::Start { connection, container } => {
-                self.started(connection, *container, outcome, terminal)
+                self.container_started(connection, *container, outcome, terminal)
             }
             HelperWork::Exec { command } => self.command_started(command, outcome, terminal),
         }
@@ -112,7 +113,7 @@ impl ShimServer {
         }
     }
 
-    fn started(
+    fn container_started(
         &mut self,
         connection: u64,
         mut container: ShimContainer,
@@ -133,7 +134,7 @@ impl ShimServer {
             container.terminal = terminal.try_clone().ok().map(File::from);
             let input = terminal.try_clone().ok().filter(|_| container.takes_stdin);
             container.stdin =
-                input.and_then(|fd| nonblocking(fd).ok()).map(StdinWriter::to).unwrap_or_default();
+                input.and_then(|fd| nonblocking(fd).ok()).map(StdinWriter::new).unwrap_or_default();
             // Without a non-blocking terminal, the container runs without a log.
             if let Ok(file) = nonblocking(terminal) {
                 container.add_output(0, file);
@@ -166,7 +167,7 @@ impl ShimServer {
         command.pid = pid;
         if let Some(terminal) = terminal {
             let input = terminal.try_clone().ok().and_then(|fd| nonblocking(fd).ok());
-            command.stdin = input.map(StdinWriter::to).unwrap_or_default();
+            command.stdin = input.map(StdinWriter::new).unwrap_or_default();
             command.outputs[0] = nonblocking(terminal).ok();
         }
         let abandoned = command.abandoned;

@@ -31,23 +31,23 @@ pub(super) fn enter(config: &ShimConfig) -> io::Result<Vec<String>> {
     if !spec.host_ipc {
         flags |= CloneFlags::CLONE_NEWIPC;
     }
-    named("making namespaces", unshare(flags))?;
+    with_context("creating namespaces", unshare(flags))?;
     // Mounts of the host still propagate to the sandbox, but not the reverse.
     let slave = MsFlags::MS_SLAVE | MsFlags::MS_REC;
-    named("detaching mounts", mount(None::<&str>, "/", None::<&str>, slave, None::<&str>))?;
+    with_context("detaching mounts", mount(None::<&str>, "/", None::<&str>, slave, None::<&str>))?;
     if !spec.host_network {
-        named("setting the host name", nix::unistd::sethostname(&spec.hostname))?;
+        with_context("setting the host name", nix::unistd::sethostname(&spec.hostname))?;
         loopback_up()?;
-        network_defaults();
+        set_network_defaults();
     }
     if !spec.host_ipc {
-        shared_memory(config)?;
+        mount_shared_memory(config)?;
     }
     for (name, value) in &spec.sysctls {
         sysctl::set(name, value)?;
     }
     for dir in &spec.memory_dirs {
-        memory(dir)?;
+        mount_tmpfs(dir)?;
     }
     write_files(config)?;
     cgroup::mount_missing()
@@ -55,13 +55,15 @@ pub(super) fn enter(config: &ShimConfig) -> io::Result<Vec<String>> {
     Ok(CgroupHierarchies::detect().create(&config.cgroup, &spec.resources))
 }
 
-fn named<T>(what: &str, done: nix::Result<T>) -> io::Result<T> {
-    done.map_err(|errno| io::Error::new(io::Error::from(errno).kind(), format!("{what}: {}", errno.desc())))
+fn with_context<T>(operation: &str, result: nix::Result<T>) -> io::Result<T> {
+    result.map_err(|errno| {
+        io::Error::new(io::Error::from(errno).kind(), format!("{operation}: {}", errno.desc()))
+    })
 }
 
 fn loopback_up() -> io::Result<()> {
     let socket = std::net::UdpSocket::bind("0.0.0.0:0")?;
-    // SAFETY: ifreq is plain data for which all zeroes is valid; it lives through the call.
+    // SAFETY: ifreq is plain data for which all zeroes is valid; it outlives the call.
     unsafe {
         let mut request: libc::ifreq = std::mem::zeroed();
         request.ifr_name[0] = b'l' as libc::c_char;
@@ -76,7 +78,7 @@ fn loopback_up() -> io::Result<()> {
 
 /// The defaults of containerd and Docker: every user may bind low ports and use ping within the
 /// pod's network.
-fn network_defaults() {
+fn set_network_defaults() {
     for (name, value) in [("ip_unprivileged_port_start", "0"), ("ping_group_range", "0 2147483647")] {
         // Older kernels lack these settings.
         let _ = fs::write(format!("/proc/sys/net/ipv4/{name}"), value);
@@ -84,22 +86,22 @@ fn network_defaults() {
 }
 
 /// Mounts /dev/shm, which the containers of the pod share.
-fn shared_memory(config: &ShimConfig) -> io::Result<()> {
+fn mount_shared_memory(config: &ShimConfig) -> io::Result<()> {
     let target = config.run_dir.join("shm");
     fs::create_dir_all(&target)?;
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-    named(
+    with_context(
         "mounting /dev/shm",
         mount(Some("shm"), &target, Some("tmpfs"), flags, Some("mode=1777,size=65536k")),
     )
 }
 
 /// Mounts a tmpfs, without swap if the kernel supports it.
-fn memory(dir: &Path) -> io::Result<()> {
+fn mount_tmpfs(dir: &Path) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
     let mount = |options: &str| mount(Some("tmpfs"), dir, Some("tmpfs"), flags, Some(options));
-    named("mounting memory", mount("mode=755,noswap").or_else(|_| mount("mode=755")))
+    with_context("mounting a tmpfs", mount("mode=755,noswap").or_else(|_| mount("mode=755")))
 }
 
 fn write_files(config: &ShimConfig) -> io::Result<()> {
@@ -141,8 +143,8 @@ fn hosts_file(spec: &SandboxSpec, ips: &[IpAddr], host: &str) -> String {
 
 /// Makes this process a session leader and the subreaper of its descendants, and lowers its OOM
 /// score. Returns a warning if the host does not permit the latter.
-pub(super) fn become_parent() -> io::Result<Vec<String>> {
-    named("setsid", nix::unistd::setsid())?;
+pub(super) fn become_subreaper() -> io::Result<Vec<String>> {
+    with_context("setsid", nix::unistd::setsid())?;
     // SAFETY: a prctl without pointers, and one whose string is a constant.
     unsafe {
         if libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0 {

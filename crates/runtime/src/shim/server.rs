@@ -21,7 +21,7 @@ use super::write_atomically;
 use crate::cgroup::CgroupHierarchies;
 
 /// The maximum number of connections.
-const CONNECTIONS: usize = 256;
+const MAX_CONNECTIONS: usize = 256;
 /// The interval of checks for stalled clients.
 const STALL_CHECK_MS: u16 = 1000;
 /// The time without events after which the shim counts as idle.
@@ -139,7 +139,7 @@ impl ShimServer {
     fn interests(&self) -> Vec<(PollToken, BorrowedFd<'_>, PollFlags)> {
         let (read, write) = (PollFlags::POLLIN, PollFlags::POLLOUT);
         let mut all = vec![(PollToken::Signal, self.signals.as_fd(), read)];
-        if self.connections.len() < CONNECTIONS {
+        if self.connections.len() < MAX_CONNECTIONS {
             all.push((PollToken::Listener, self.listener.as_fd(), read));
         }
         for (id, connection) in &self.connections {
@@ -187,14 +187,14 @@ impl ShimServer {
     /// Waits for events. Calls `on_idle` once after some time without events, to release memory:
     /// most shims then wait for weeks.
     fn wait(&mut self) -> io::Result<Vec<PollToken>> {
-        let held_up = self.containers.iter().any(|container| self.is_output_blocked(container));
-        let timeout = match (held_up, self.is_idle) {
+        let is_blocked = self.containers.iter().any(|container| self.is_output_blocked(container));
+        let timeout = match (is_blocked, self.is_idle) {
             (true, _) => PollTimeout::from(STALL_CHECK_MS),
             (false, false) => PollTimeout::from(IDLE_MS),
             (false, true) => PollTimeout::NONE,
         };
         let ready = self.wait_for(timeout)?;
-        let was_idle = ready.is_empty() && !held_up;
+        let was_idle = ready.is_empty() && !is_blocked;
         if was_idle && !self.is_idle {
             (self.on_idle)();
         }
@@ -223,7 +223,7 @@ impl ShimServer {
                 self.pump(serial, stream);
             }
             PollToken::Helper(id) => self.on_helper(id),
-            PollToken::CommandOutput(id, index) => self.move_output(id, index),
+            PollToken::CommandOutput(id, index) => self.forward_output(id, index),
             PollToken::CommandStdin(id) => {
                 if let Some(command) = self.commands.get_mut(&id) {
                     command.stdin.flush();
@@ -276,7 +276,7 @@ impl ShimServer {
     }
 
     /// Copies output of a command to its connection.
-    fn move_output(&mut self, id: u64, index: usize) {
+    fn forward_output(&mut self, id: u64, index: usize) {
         let Some(command) = self.commands.get_mut(&id) else { return };
         let mut buffer = [0; 32 << 10];
         if let Some(read @ 1..) = command.read(index, &mut buffer)

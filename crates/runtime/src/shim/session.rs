@@ -30,13 +30,14 @@ fn members(session: i32) -> Vec<i32> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     pids.filter(|pid| {
-        fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| session_of(&stat) == Some(session))
+        fs::read_to_string(format!("/proc/{pid}/stat"))
+            .is_ok_and(|stat| parse_session_id(&stat) == Some(session))
     })
     .collect()
 }
 
 /// Parses the session id from `/proc/PID/stat`. `None` for zombies.
-fn session_of(stat: &str) -> Option<i32> {
+fn parse_session_id(stat: &str) -> Option<i32> {
     // The process name in parentheses can contain any character. It is followed by state, parent,
     // process group and session.
     let (_, after) = stat.rsplit_once(") ")?;
@@ -51,9 +52,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_is_read_behind_any_name() {
-        assert_eq!(session_of("12 (a) b) (c) S 1 11 10 0 -1 4194560"), Some(10));
-        assert_eq!(session_of("12 (a) Z 1 11 10 0 -1"), None);
-        assert_eq!(session_of(""), None);
+    fn session_id_is_parsed_after_any_process_name() {
+        assert_eq!(parse_session_id("12 (a) b) (c) S 1 11 10 0 -1 4194560"), Some(10));
+        assert_eq!(parse_session_id("12 (a) Z 1 11 10 0 -1"), None);
+        assert_eq!(parse_session_id(""), None);
     }
 }

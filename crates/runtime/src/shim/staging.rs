@@ -16,32 +16,32 @@ pub(super) struct VolumeStaging {
 }
 
 impl VolumeStaging {
-    pub(super) fn at(dir: &Path) -> VolumeStaging {
+    pub(super) fn new(dir: &Path) -> VolumeStaging {
         VolumeStaging { dir: dir.to_owned() }
     }
 
     /// Bind-mounts an open file or directory recursively. Returns its path.
     pub(super) fn mount(&self, number: usize, found: &OwnedFd) -> io::Result<PathBuf> {
-        let place = self.dir.join(number.to_string());
+        let mount_point = self.dir.join(number.to_string());
         let source = format!("/proc/self/fd/{}", found.as_raw_fd());
         if fs::metadata(&source)?.is_dir() {
-            fs::create_dir_all(&place)?;
+            fs::create_dir_all(&mount_point)?;
         } else {
             fs::create_dir_all(&self.dir)?;
-            fs::write(&place, "")?;
+            fs::write(&mount_point, "")?;
         }
         let flags = MsFlags::MS_BIND | MsFlags::MS_REC;
-        mount(Some(source.as_str()), &place, None::<&str>, flags, None::<&str>)?;
-        Ok(place)
+        mount(Some(source.as_str()), &mount_point, None::<&str>, flags, None::<&str>)?;
+        Ok(mount_point)
     }
 
     /// Unmounts everything and removes the mount points.
     pub(super) fn clear(&self) {
         for entry in fs::read_dir(&self.dir).into_iter().flatten().flatten() {
-            let place = entry.path();
+            let mount_point = entry.path();
             // It may not be mounted. If unmounting fails, the mount point is kept.
-            let _ = umount2(&place, MntFlags::MNT_DETACH);
-            let _ = fs::remove_dir(&place).or_else(|_| fs::remove_file(&place));
+            let _ = umount2(&mount_point, MntFlags::MNT_DETACH);
+            let _ = fs::remove_dir(&mount_point).or_else(|_| fs::remove_file(&mount_point));
         }
         let _ = fs::remove_dir(&self.dir);
     }

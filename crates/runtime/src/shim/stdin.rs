@@ -1,6 +1,6 @@
 //! The writing end of a process's stdin, with a buffer for pending data.
 //!
-//! It never blocks. Callers stop writing when [`STDIN_BYTES`] are pending. Data after the end is
+//! It never blocks. Callers stop writing when [`MAX_PENDING_BYTES`] are pending. Data after the end is
 //! dropped.
 
 use std::fs::File;
@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 
 /// The amount of pending data at which no more input is accepted.
-pub(super) const STDIN_BYTES: usize = 1 << 20;
+pub(super) const MAX_PENDING_BYTES: usize = 1 << 20;
 
 #[derive(Default)]
 pub(super) struct StdinWriter {
@@ -19,7 +19,7 @@ pub(super) struct StdinWriter {
 
 impl StdinWriter {
     /// Writes to this file, which must be non-blocking.
-    pub(super) fn to(file: File) -> StdinWriter {
+    pub(super) fn new(file: File) -> StdinWriter {
         StdinWriter { file: Some(file), ..StdinWriter::default() }
     }
 
@@ -42,7 +42,7 @@ impl StdinWriter {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.buffer.len() >= STDIN_BYTES
+        self.buffer.len() >= MAX_PENDING_BYTES
     }
 
     /// The descriptor to poll before the next [`StdinWriter::flush`]. `None` if no data is pending.
@@ -81,7 +81,7 @@ mod tests {
 
     fn pipe() -> (File, StdinWriter) {
         let (read, write) = nix::unistd::pipe2(OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).expect("a pipe");
-        (read.into(), StdinWriter::to(write.into()))
+        (read.into(), StdinWriter::new(write.into()))
     }
 
     fn drain(from: &mut File) -> usize {
@@ -92,25 +92,25 @@ mod tests {
     }
 
     #[test]
-    fn everything_arrives_before_the_end() {
-        let (mut near, mut stdin) = pipe();
+    fn pending_data_is_written_before_closing() {
+        let (mut reader, mut stdin) = pipe();
         stdin.push(&vec![7; 200_000]);
         stdin.end();
         stdin.push(b"late");
         let mut found = 0;
         while stdin.waiting().is_some() {
-            found += drain(&mut near);
+            found += drain(&mut reader);
             stdin.flush();
         }
-        assert_eq!(found + drain(&mut near), 200_000);
-        assert_eq!(near.read(&mut [0; 1]).expect("its end"), 0);
+        assert_eq!(found + drain(&mut reader), 200_000);
+        assert_eq!(reader.read(&mut [0; 1]).expect("its end"), 0);
     }
 
     #[test]
-    fn a_reader_that_is_gone_costs_nothing() {
-        let (near, mut stdin) = pipe();
-        drop(near);
-        stdin.push(&vec![7; 2 * STDIN_BYTES]);
+    fn data_for_a_closed_reader_is_dropped() {
+        let (reader, mut stdin) = pipe();
+        drop(reader);
+        stdin.push(&vec![7; 2 * MAX_PENDING_BYTES]);
         assert!(!stdin.is_full() && stdin.waiting().is_none());
     }
 }

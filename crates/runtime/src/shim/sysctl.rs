@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_a_path_below_the_parameters() {
+    fn names_map_to_paths_below_proc_sys() {
         for (name, expected) in [
             ("net.ipv4.tcp_rmem", "/proc/sys/net/ipv4/tcp_rmem"),
             ("kernel.shm_rmid_forced", "/proc/sys/kernel/shm_rmid_forced"),

@@ -46,7 +46,8 @@ pub(crate) struct TestNode {
 impl TestNode {
     /// A new node with the image `busybox`.
     pub(crate) async fn new() -> TestNode {
-        let dir = tempfile::Builder::new().prefix("xbrt").tempdir_in("/var/tmp").expect("a folder");
+        let dir =
+            tempfile::Builder::new().prefix("xbrt").tempdir_in("/var/tmp").expect("tempdir_in succeeds");
         let root = dir.path().join("root");
         fs::create_dir_all(root.join("bin")).expect("mkdir");
         fs::create_dir_all(root.join("etc")).expect("mkdir");

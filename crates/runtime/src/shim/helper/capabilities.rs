@@ -81,15 +81,15 @@ impl GrantedCapabilities {
 }
 
 /// Computes the capabilities. `available` is the bounding set of this process. If access to host
-/// devices cannot be restricted (`are_devices_kept` is false), MKNOD is withheld, since it would
+/// devices cannot be restricted (`devices_restricted` is false), MKNOD is withheld, since it would
 /// give access to all devices.
 pub(super) fn grant(
     security: &ContainerSecurity,
     mut available: u64,
-    are_devices_kept: bool,
+    devices_restricted: bool,
 ) -> Result<GrantedCapabilities, String> {
     let mut wanted = if security.privileged { all() } else { mask(&DEFAULT) };
-    if !are_devices_kept && !security.privileged {
+    if !devices_restricted && !security.privileged {
         wanted &= !mask(&["MKNOD"]);
         available &= !mask(&["MKNOD"]);
     }
@@ -125,7 +125,7 @@ fn parse(name: &str) -> Result<u64, String> {
         return Ok(all());
     }
     match mask(&[bare]) {
-        0 => Err(format!("there is no capability {name:?}")),
+        0 => Err(format!("unknown capability {name:?}")),
         bit => Ok(bit),
     }
 }
@@ -165,7 +165,7 @@ mod tests {
             CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID CAP_SETPCAP CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SYS_CHROOT CAP_MKNOD CAP_AUDIT_WRITE CAP_SETFCAP missing []
             CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID CAP_SETPCAP CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW CAP_SYS_CHROOT CAP_MKNOD CAP_AUDIT_WRITE CAP_SETFCAP missing ["SYS_RESOURCE"]
             CAP_NET_BIND_SERVICE missing []
-            there is no capability "NOPE"
+            unknown capability "NOPE"
         "#]]
         .assert_eq(&cases.iter().map(show).collect::<String>());
         let privileged = grant(&with(&[], &[], true), no_resource, false).expect("valid");

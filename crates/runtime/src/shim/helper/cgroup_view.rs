@@ -19,15 +19,15 @@ pub(super) fn prepare(bundle: &Path, own: Vec<(String, PathBuf)>) -> io::Result<
     if own.is_empty() {
         return Ok(Vec::new());
     }
-    let places = bundle.join("cgroup");
-    let mut mounts = vec![Mount::bind(&places, TARGET, true)];
+    let mount_points = bundle.join("cgroup");
+    let mut mounts = vec![Mount::bind(&mount_points, TARGET, true)];
     for (name, folder) in own {
-        fs::create_dir_all(places.join(&name))?;
+        fs::create_dir_all(mount_points.join(&name))?;
         // libcontainer adds the container to this cgroup if it knows the controller.
         fs::create_dir_all(&folder)?;
         for controller in name.split(',').filter(|controller| *controller != name) {
             // Programs expect `cpu` even if the hierarchy is named `cpu,cpuacct`.
-            symlink(&name, places.join(controller))?;
+            symlink(&name, mount_points.join(controller))?;
         }
         mounts.push(Mount::bind(folder, Path::new(TARGET).join(&name), true));
     }

@@ -21,7 +21,7 @@ const TYPE_CGROUP_DEVICE: u32 = 15;
 const ATTACH_CGROUP_DEVICE: u32 = 6;
 /// Allows other programs on parent and child cgroups, such as those of systemd.
 const ATTACH_BESIDE_OTHERS: u32 = 2;
-/// The licence only matters for some kernel helpers, and the program calls none.
+/// The license only matters for some kernel helpers, and the program calls none.
 const LICENSE: &CStr = c"MIT";
 /// Kernels before 5.11 count BPF programs as locked memory, whose default limit is low.
 const LOCKED_BYTES: u64 = 128 << 20;
@@ -42,7 +42,7 @@ pub(super) fn restrict(cgroup: &Path, rules: &[DeviceRule]) -> io::Result<()> {
         kind: ATTACH_CGROUP_DEVICE,
         flags: ATTACH_BESIDE_OTHERS,
     };
-    // SAFETY: the struct is the command's, and both descriptors are open.
+    // SAFETY: the struct matches the command, and both descriptors are open.
     unsafe { bpf(PROGRAM_ATTACH, &attributes) }.map(|_| ())
 }
 
@@ -54,9 +54,9 @@ fn load(program: &[BpfInstruction]) -> io::Result<OwnedFd> {
         license: LICENSE.as_ptr() as u64,
         ..LoadAttributes::default()
     };
-    // SAFETY: the struct is the command's, and what it points to lives through the call.
+    // SAFETY: the struct matches the command, and what it points to outlives the call.
     let fd = unsafe { bpf(PROGRAM_LOAD, &attributes) }?;
-    // SAFETY: the kernel has just made this descriptor for us.
+    // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(fd) })
 }
 
@@ -64,9 +64,9 @@ fn load(program: &[BpfInstruction]) -> io::Result<OwnedFd> {
 fn with_locked_memory<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let (soft, hard) = getrlimit(Resource::RLIMIT_MEMLOCK)?;
     setrlimit(Resource::RLIMIT_MEMLOCK, soft.max(LOCKED_BYTES), hard.max(LOCKED_BYTES))?;
-    let done = work();
+    let result = work();
     setrlimit(Resource::RLIMIT_MEMLOCK, soft, hard)?;
-    done
+    result
 }
 
 /// The fields of the kernel's `union bpf_attr` for loading a program.
@@ -94,11 +94,11 @@ struct AttachAttributes {
 }
 
 /// # Safety
-/// `attributes` is what the command takes, and what it points to lives through the call.
+/// `attributes` is what the command takes, and what it points to outlives the call.
 unsafe fn bpf<T>(command: i32, attributes: &T) -> io::Result<i32> {
     // SAFETY: as above; the size is the struct's.
-    let done = unsafe { libc::syscall(libc::SYS_bpf, command, attributes, size_of::<T>()) };
-    if done < 0 { Err(io::Error::last_os_error()) } else { Ok(done as i32) }
+    let result = unsafe { libc::syscall(libc::SYS_bpf, command, attributes, size_of::<T>()) };
+    if result < 0 { Err(io::Error::last_os_error()) } else { Ok(result as i32) }
 }
 
 /// A BPF instruction in the kernel's format.
@@ -125,7 +125,7 @@ const EXIT: u8 = 0x95;
 /// The register with the result: 1 allows the access.
 const VERDICT: u8 = 0;
 /// The register with the context at the start, used as a scratch register later.
-const QUESTION: u8 = 1;
+const CONTEXT: u8 = 1;
 const KIND: u8 = 2;
 const ACCESS: u8 = 3;
 const MAJOR: u8 = 4;
@@ -137,7 +137,7 @@ fn compile(rules: &[DeviceRule]) -> Vec<BpfInstruction> {
     let plain = |operation, target, value| BpfInstruction { operation, registers: target, offset: 0, value };
     let read = |target, offset| BpfInstruction {
         operation: LOAD_WORD,
-        registers: target | QUESTION << 4,
+        registers: target | CONTEXT << 4,
         offset,
         value: 0,
     };
@@ -151,15 +151,15 @@ fn compile(rules: &[DeviceRule]) -> Vec<BpfInstruction> {
         read(MAJOR, 4),
         read(MINOR, 8),
     ];
-    let mut rest = false;
+    let mut default_allow = false;
     for rule in rules.iter().rev() {
         if rule.kind == DeviceKind::All {
-            rest = rule.allow;
+            default_allow = rule.allow;
             break;
         }
         program.extend(compile_rule(rule));
     }
-    program.extend([plain(SET, VERDICT, rest.into()), plain(EXIT, 0, 0)]);
+    program.extend([plain(SET, VERDICT, default_allow.into()), plain(EXIT, 0, 0)]);
     program
 }
 
@@ -167,7 +167,7 @@ fn compile(rules: &[DeviceRule]) -> Vec<BpfInstruction> {
 fn compile_rule(rule: &DeviceRule) -> Vec<BpfInstruction> {
     let plain = |operation, target, value| BpfInstruction { operation, registers: target, offset: 0, value };
     let with =
-        |operation, source| BpfInstruction { registers: QUESTION | source << 4, ..plain(operation, 0, 0) };
+        |operation, source| BpfInstruction { registers: CONTEXT | source << 4, ..plain(operation, 0, 0) };
     let kind = if rule.kind == DeviceKind::Block { 1 } else { 2 };
     let letters = [('m', 1), ('r', 2), ('w', 4)];
     let access: i32 =
@@ -175,19 +175,19 @@ fn compile_rule(rule: &DeviceRule) -> Vec<BpfInstruction> {
     let mut block = vec![
         plain(JUMP_UNLESS_EQUAL, KIND, kind),
         with(COPY, ACCESS),
-        plain(AND, QUESTION, access),
+        plain(AND, CONTEXT, access),
         // An allow rule must include every requested access. A deny rule matches if it includes
         // any.
-        if rule.allow { with(JUMP_UNLESS_SAME, ACCESS) } else { plain(JUMP_IF_EQUAL, QUESTION, 0) },
+        if rule.allow { with(JUMP_UNLESS_SAME, ACCESS) } else { plain(JUMP_IF_EQUAL, CONTEXT, 0) },
     ];
     for (register, number) in [(MAJOR, rule.major), (MINOR, rule.minor)] {
         block.extend(number.map(|number| plain(JUMP_UNLESS_EQUAL, register, number.into())));
     }
     block.extend([plain(SET, VERDICT, rule.allow.into()), plain(EXIT, 0, 0)]);
     let end = block.len() as i16;
-    for (at, instruction) in (1..).zip(&mut block) {
+    for (position, instruction) in (1..).zip(&mut block) {
         if matches!(instruction.operation, JUMP_IF_EQUAL | JUMP_UNLESS_EQUAL | JUMP_UNLESS_SAME) {
-            instruction.offset = end - at;
+            instruction.offset = end - position;
         }
     }
     block
@@ -198,36 +198,36 @@ mod tests {
     use super::super::devices::rules;
     use super::*;
 
-    const MAKE: u64 = 1;
+    const MKNOD: u64 = 1;
     const READ: u64 = 2;
     const WRITE: u64 = 4;
 
     /// Interprets a program as the kernel would.
     fn allows(program: &[BpfInstruction], kind: char, (major, minor): (u64, u64), access: u64) -> bool {
-        let question = [access << 16 | if kind == 'b' { 1 } else { 2 }, major, minor];
+        let context = [access << 16 | if kind == 'b' { 1 } else { 2 }, major, minor];
         let mut registers = [0u64; 6];
-        let mut at = 0;
+        let mut position = 0;
         loop {
-            let BpfInstruction { operation, registers: pair, offset, value } = program[at];
+            let BpfInstruction { operation, registers: pair, offset, value } = program[position];
             let (target, source) = (usize::from(pair & 15), usize::from(pair >> 4));
-            let (held, value) = (registers[target], value as u64);
-            at += 1;
+            let (current, value) = (registers[target], value as u64);
+            position += 1;
             let jumps = match operation {
-                JUMP_IF_EQUAL => held == value,
-                JUMP_UNLESS_EQUAL => held != value,
-                JUMP_UNLESS_SAME => held != registers[source],
+                JUMP_IF_EQUAL => current == value,
+                JUMP_UNLESS_EQUAL => current != value,
+                JUMP_UNLESS_SAME => current != registers[source],
                 EXIT => return registers[usize::from(VERDICT)] == 1,
                 _ => false,
             };
             match operation {
-                LOAD_WORD => registers[target] = question[offset as usize / 4],
+                LOAD_WORD => registers[target] = context[offset as usize / 4],
                 SET => registers[target] = value,
                 COPY => registers[target] = registers[source],
-                AND => registers[target] = held & value,
-                SHIFT_RIGHT => registers[target] = held >> value,
+                AND => registers[target] = current & value,
+                SHIFT_RIGHT => registers[target] = current >> value,
                 _ => {}
             }
-            at += if jumps { offset as usize } else { 0 };
+            position += if jumps { offset as usize } else { 0 };
         }
     }
 
@@ -237,14 +237,14 @@ mod tests {
         let may = |kind, numbers, access| allows(&program, kind, numbers, access);
         for numbers in [(1, 3), (1, 5), (1, 7), (1, 8), (1, 9), (5, 0), (5, 1), (5, 2), (136, 77), (10, 200)]
         {
-            assert!(may('c', numbers, READ | WRITE) && may('c', numbers, MAKE), "{numbers:?}");
+            assert!(may('c', numbers, READ | WRITE) && may('c', numbers, MKNOD), "{numbers:?}");
         }
         // /dev/mem, /dev/kmsg, a serial port, a disk, and a block device with the numbers of
         // /dev/null.
         for (kind, numbers) in [('c', (1, 1)), ('c', (1, 11)), ('c', (4, 64)), ('b', (254, 0)), ('b', (1, 3))]
         {
-            assert!(may(kind, numbers, MAKE), "{kind} {numbers:?}");
-            for access in [READ, WRITE, READ | WRITE, READ | MAKE] {
+            assert!(may(kind, numbers, MKNOD), "{kind} {numbers:?}");
+            for access in [READ, WRITE, READ | WRITE, READ | MKNOD] {
                 assert!(!may(kind, numbers, access), "{kind} {numbers:?} {access}");
             }
         }
@@ -263,9 +263,9 @@ mod tests {
         let rules = [rule(true, None, "rw"), rule(false, Some(1), "w"), rule(true, Some(2), "m")];
         let program = compile(&rules);
         let may = |minor, access| allows(&program, 'c', (10, minor), access);
-        assert_eq!([may(0, READ | WRITE), may(0, MAKE)], [true, false]);
+        assert_eq!([may(0, READ | WRITE), may(0, MKNOD)], [true, false]);
         assert_eq!([may(1, READ), may(1, WRITE), may(1, READ | WRITE)], [true, false, false]);
-        assert_eq!([may(2, READ), may(2, MAKE)], [true, true]);
+        assert_eq!([may(2, READ), may(2, MKNOD)], [true, true]);
         assert!(!allows(&compile(&[]), 'c', (1, 3), READ));
     }
 }

@@ -33,7 +33,7 @@ pub(super) enum DeviceKind {
 
 /// The devices of every container: null, zero, full, random, urandom, tty, console, ptmx, pts, and
 /// tun.
-const STANDARD: [(u16, Option<u16>); 10] = [
+const STANDARD_DEVICES: [(u16, Option<u16>); 10] = [
     (1, Some(3)),
     (1, Some(5)),
     (1, Some(7)),
@@ -59,7 +59,7 @@ pub(super) fn rules(privileged: bool) -> Vec<DeviceRule> {
         rule(true, DeviceKind::Character, "m"),
         rule(true, DeviceKind::Block, "m"),
     ];
-    rules.extend(STANDARD.map(|(major, minor)| DeviceRule {
+    rules.extend(STANDARD_DEVICES.map(|(major, minor)| DeviceRule {
         major: Some(major),
         minor,
         ..rule(true, DeviceKind::Character, "rwm")

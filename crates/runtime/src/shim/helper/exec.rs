@@ -12,8 +12,8 @@ use serde_json::Value;
 use super::causes::LoggedErrors;
 use super::oci;
 use super::program::{ProcessIdentity, UserProgram};
-use super::start::{OOM_SCORE, explain};
-use super::{ConsoleSocket, ContainerStdio, Started, other, status_pipe, wait_for_program};
+use super::start::{OOM_SCORE, with_logged_cause};
+use super::{ConsoleSocket, ContainerStdio, StartedProcess, io_failure, status_pipe, wait_for_program};
 use crate::TerminalSize;
 use crate::shim::paths::ContainerPaths;
 use crate::shim::protocol::{ShimConfig, ShimFailure};
@@ -35,22 +35,22 @@ pub(in crate::shim) fn exec(
     config: &ShimConfig,
     job: &ExecJob,
     stdio: ContainerStdio,
-) -> Result<Started, ShimFailure> {
+) -> Result<StartedProcess, ShimFailure> {
     if job.command.is_empty() {
         return Err(ShimFailure::Invalid("the command is empty".into()));
     }
     let paths = ContainerPaths::for_container(config, &job.container);
-    let causes = LoggedErrors::collect().map_err(other("collecting causes"))?;
+    let causes = LoggedErrors::collect().map_err(io_failure("capturing libcontainer's log"))?;
     inherit_oom_score(&paths);
     let process = paths.bundle.join(format!("exec-{}.json", job.serial));
     let sockets = TenantSockets::share(paths.libcontainer.join(&job.container))
-        .map_err(other("locking the folder of the container's sockets"))?;
+        .map_err(io_failure("locking the folder of the container's sockets"))?;
     let ran = start_process(job, &paths, &process, stdio);
     // Leftover files are removed with the container.
     let _ = fs::remove_file(&process);
     sockets.clear_if_unused();
     ran.map_err(|failure| match failure {
-        ShimFailure::Other(message) => ShimFailure::Other(explain(message, &causes)),
+        ShimFailure::Other(message) => ShimFailure::Other(with_logged_cause(message, &causes)),
         failure => failure,
     })
 }
@@ -69,14 +69,14 @@ fn start_process(
     paths: &ContainerPaths,
     process: &std::path::Path,
     stdio: ContainerStdio,
-) -> Result<Started, ShimFailure> {
+) -> Result<StartedProcess, ShimFailure> {
     let fail =
         |error: libcontainer::error::LibcontainerError| ShimFailure::Other(format!("libcontainer: {error}"));
-    let text = fs::read(paths.bundle.join("config.json")).map_err(other("reading the configuration"))?;
+    let text = fs::read(paths.bundle.join("config.json")).map_err(io_failure("reading the configuration"))?;
     let configuration: Value =
         serde_json::from_slice(&text).map_err(|error| ShimFailure::Other(error.to_string()))?;
     let document = oci::exec_process(&configuration, &job.command, job.tty).to_string();
-    write_private(process, document.as_bytes()).map_err(other("writing the process document"))?;
+    write_private(process, document.as_bytes()).map_err(io_failure("writing the process document"))?;
     let identity = ProcessIdentity::from_configuration(&configuration).map_err(ShimFailure::Other)?;
     let (status, reporter) = status_pipe()?;
     let console = match job.tty {
@@ -101,7 +101,7 @@ fn start_process(
     let terminal = console.map(ConsoleSocket::terminal).transpose()?;
     drop(reporter);
     wait_for_program(status, &job.command)?;
-    Ok(Started { pid: pid.as_raw(), terminal, warnings: Vec::new() })
+    Ok(StartedProcess { pid: pid.as_raw(), terminal, warnings: Vec::new() })
 }
 
 /// libcontainer leaves a socket for each command behind, whose name it does not return. Each

@@ -15,11 +15,11 @@ use crate::{Mount, MountSource, Resources};
 /// The period of a CPU quota in microseconds.
 const CPU_PERIOD_US: u64 = 100_000;
 /// The maximum quota that the kernel accepts.
-const LARGEST_QUOTA_US: u64 = (1 << 44) - 1;
+const MAX_QUOTA_US: u64 = (1 << 44) - 1;
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-const MASKED: [&str; 12] = [
+const MASKED_PATHS: [&str; 12] = [
     "/proc/acpi",
     "/proc/asound",
     "/proc/interrupts",
@@ -34,7 +34,7 @@ const MASKED: [&str; 12] = [
     "/sys/firmware",
 ];
 
-const READ_ONLY: [&str; 5] = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
+const READ_ONLY_PATHS: [&str; 5] = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
 
 /// The inputs for the configuration.
 pub(super) struct ConfigurationInputs<'a> {
@@ -74,25 +74,25 @@ pub(super) fn working_dir(request: &StartRequest) -> String {
 }
 
 /// Builds the complete configuration.
-pub(super) fn configuration(parts: &ConfigurationInputs<'_>) -> Value {
-    let spec = &parts.request.spec;
+pub(super) fn configuration(inputs: &ConfigurationInputs<'_>) -> Value {
+    let spec = &inputs.request.spec;
     let privileged = spec.security.privileged;
     let mut linux = json!({
-        "namespaces": namespaces(parts),
-        "cgroupsPath": parts.config.container_cgroup(&spec.id),
-        "resources": resources(&parts.resources, privileged),
+        "namespaces": namespaces(inputs),
+        "cgroupsPath": inputs.config.container_cgroup(&spec.id),
+        "resources": resources(&inputs.resources, privileged),
     });
     if privileged {
         linux["devices"] = host_devices();
     } else {
-        linux["maskedPaths"] = json!(MASKED);
-        linux["readonlyPaths"] = json!(READ_ONLY);
+        linux["maskedPaths"] = json!(MASKED_PATHS);
+        linux["readonlyPaths"] = json!(READ_ONLY_PATHS);
     }
     // Without no_new_privileges, only libcontainer still has the privilege to load a filter.
     let mut annotations = json!({});
-    match seccomp::choose(&spec.security, parts.granted) {
+    match seccomp::choose(&spec.security, inputs.granted) {
         Some(profile) if spec.security.no_new_privileges => {
-            annotations[seccomp::LAST] = json!(profile.to_string());
+            annotations[seccomp::LATE_PROFILE_ANNOTATION] = json!(profile.to_string());
         }
         Some(profile) => linux["seccomp"] = profile,
         None => {}
@@ -100,24 +100,24 @@ pub(super) fn configuration(parts: &ConfigurationInputs<'_>) -> Value {
     json!({
         "ociVersion": "1.0.2",
         "annotations": annotations,
-        "root": { "path": parts.root, "readonly": spec.security.read_only_root },
-        "process": process(parts),
-        "mounts": mounts(parts),
+        "root": { "path": inputs.root, "readonly": spec.security.read_only_root },
+        "process": process(inputs),
+        "mounts": mounts(inputs),
         "linux": linux,
     })
 }
 
-fn process(parts: &ConfigurationInputs<'_>) -> Value {
-    let (user, names) = (parts.user, &parts.granted.names);
+fn process(inputs: &ConfigurationInputs<'_>) -> Value {
+    let (user, names) = (inputs.user, &inputs.granted.names);
     let mut process = json!({
-        "terminal": parts.request.spec.tty,
+        "terminal": inputs.request.spec.tty,
         "user": { "uid": user.uid, "gid": user.gid, "umask": 0o022, "additionalGids": user.groups },
-        "args": command(parts.request),
-        "env": environment(parts),
-        "cwd": working_dir(parts.request),
+        "args": command(inputs.request),
+        "env": environment(inputs),
+        "cwd": working_dir(inputs.request),
         "capabilities": { "bounding": names, "effective": names, "permitted": names },
     });
-    if parts.request.spec.security.no_new_privileges {
+    if inputs.request.spec.security.no_new_privileges {
         process["noNewPrivileges"] = json!(true);
     }
     process
@@ -125,37 +125,37 @@ fn process(parts: &ConfigurationInputs<'_>) -> Value {
 
 /// The environment of the image, overridden by that of the pod. PATH, HOME and HOSTNAME are always
 /// set.
-fn environment(parts: &ConfigurationInputs<'_>) -> Vec<String> {
-    let mut found: Vec<(String, String)> = vec![("PATH".into(), DEFAULT_PATH.into())];
-    let mut set = |name: &str, value: &str| match found.iter_mut().find(|(known, _)| known == name) {
+fn environment(inputs: &ConfigurationInputs<'_>) -> Vec<String> {
+    let mut variables: Vec<(String, String)> = vec![("PATH".into(), DEFAULT_PATH.into())];
+    let mut set = |name: &str, value: &str| match variables.iter_mut().find(|(known, _)| known == name) {
         Some((_, old)) => *old = value.to_owned(),
-        None => found.push((name.to_owned(), value.to_owned())),
+        None => variables.push((name.to_owned(), value.to_owned())),
     };
-    set("HOME", &parts.user.home);
-    if !parts.config.spec.host_network {
-        set("HOSTNAME", &parts.config.spec.hostname);
+    set("HOME", &inputs.user.home);
+    if !inputs.config.spec.host_network {
+        set("HOSTNAME", &inputs.config.spec.hostname);
     }
-    if parts.request.spec.tty {
+    if inputs.request.spec.tty {
         set("TERM", "xterm");
     }
-    for variable in parts.request.process.env.iter().flatten() {
+    for variable in inputs.request.process.env.iter().flatten() {
         let (name, value) = variable.split_once('=').unwrap_or((variable, ""));
         set(name, value);
     }
-    for (name, value) in &parts.request.spec.env {
+    for (name, value) in &inputs.request.spec.env {
         set(name, value);
     }
-    found.into_iter().map(|(name, value)| format!("{name}={value}")).collect()
+    variables.into_iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
 /// The network, IPC and UTS namespaces are inherited from the shim, which is in those of the
 /// sandbox.
-fn namespaces(parts: &ConfigurationInputs<'_>) -> Vec<Value> {
+fn namespaces(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
     let mut kinds = vec!["mount"];
-    if !parts.config.spec.host_pid {
+    if !inputs.config.spec.host_pid {
         kinds.push("pid");
     }
-    if parts.unified {
+    if inputs.unified {
         kinds.push("cgroup");
     }
     kinds.into_iter().map(|kind| json!({ "type": kind })).collect()
@@ -168,7 +168,7 @@ pub(crate) fn cpu_shares(millis: u64) -> u64 {
 
 /// Converts a CPU limit in millicores to microseconds per 100 ms, limited to the kernel's maximum.
 pub(crate) fn cpu_quota_us(millis: u64) -> u64 {
-    (millis.saturating_mul(CPU_PERIOD_US) / 1000).clamp(1000, LARGEST_QUOTA_US)
+    (millis.saturating_mul(CPU_PERIOD_US) / 1000).clamp(1000, MAX_QUOTA_US)
 }
 
 fn resources(resources: &Resources, privileged: bool) -> Value {
@@ -190,10 +190,10 @@ fn resources(resources: &Resources, privileged: bool) -> Value {
     value
 }
 
-fn mounts(parts: &ConfigurationInputs<'_>) -> Vec<Value> {
-    let privileged = parts.request.spec.security.privileged;
+fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
+    let privileged = inputs.request.spec.security.privileged;
     let sys = if privileged { "rw" } else { "ro" };
-    let run = &parts.config.run_dir;
+    let run = &inputs.config.run_dir;
     let mount = |to: &str, kind: &str, options: &[&str]| json!({ "destination": to, "type": kind, "source": kind, "options": options });
     let bind = |from: PathBuf, to: &str| json!({ "destination": to, "type": "bind", "source": from, "options": ["rbind", "rprivate", "rw"] });
     let mut all = vec![
@@ -206,20 +206,20 @@ fn mounts(parts: &ConfigurationInputs<'_>) -> Vec<Value> {
         ),
         mount("/dev/mqueue", "mqueue", &["nosuid", "noexec", "nodev"]),
         mount("/sys", "sysfs", &["nosuid", "noexec", "nodev", sys]),
-        bind(if parts.config.spec.host_ipc { "/dev/shm".into() } else { run.join("shm") }, "/dev/shm"),
+        bind(if inputs.config.spec.host_ipc { "/dev/shm".into() } else { run.join("shm") }, "/dev/shm"),
     ];
-    if parts.cgroups.is_empty() {
+    if inputs.cgroups.is_empty() {
         all.push(mount("/sys/fs/cgroup", "cgroup", &["nosuid", "noexec", "nodev", "relatime", sys]));
     }
-    all.extend(parts.cgroups.iter().map(user_mount));
-    let targets: Vec<&PathBuf> = parts.mounts.iter().map(|mount| &mount.target).collect();
+    all.extend(inputs.cgroups.iter().map(user_mount));
+    let targets: Vec<&PathBuf> = inputs.mounts.iter().map(|mount| &mount.target).collect();
     for name in ["hosts", "hostname", "resolv.conf"] {
         let target = format!("/etc/{name}");
         if !targets.iter().any(|path| path.as_os_str() == target.as_str()) {
             all.push(bind(run.join(name), &target));
         }
     }
-    all.extend(parts.mounts.iter().map(user_mount));
+    all.extend(inputs.mounts.iter().map(user_mount));
     all
 }
 
@@ -234,7 +234,7 @@ fn user_mount(mount: &Mount) -> Value {
             }
             json!({ "destination": mount.target, "type": "bind", "source": source, "options": options })
         }
-        MountSource::Below { .. } => unreachable!("parts of volumes are staged before"),
+        MountSource::Below { .. } => unreachable!("subpaths are replaced by staged mounts first"),
         MountSource::Tmpfs { size_bytes } => {
             let mut options = vec!["nosuid".to_owned(), "nodev".into(), "mode=1777".into(), access.into()];
             options.extend(size_bytes.map(|bytes| format!("size={bytes}")));
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn no_amount_of_processor_is_more_than_the_kernel_takes() {
+    fn cpu_values_are_clamped_to_the_kernel_range() {
         let amounts = [0, 1, 10, 1500, u64::MAX / 1000, u64::MAX];
         assert_eq!(
             amounts.map(cpu_quota_us),
@@ -309,16 +309,16 @@ mod tests {
     #[test]
     fn commands_follow_kubernetes_table() {
         let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        let ask = |entry: &str, args: &str| {
+        let resolve = |entry: &str, args: &str| {
             let spec = ContainerSpec { command: words(entry), args: words(args), ..Default::default() };
             command(&request(spec)).join(" ")
         };
-        let asked = [ask("", ""), ask("", "own"), ask("/own", ""), ask("/own", "args")];
-        assert_eq!(asked, ["/entry image args", "/entry own", "/own", "/own args"]);
+        let commands = [resolve("", ""), resolve("", "own"), resolve("/own", ""), resolve("/own", "args")];
+        assert_eq!(commands, ["/entry image args", "/entry own", "/own", "/own args"]);
     }
 
     #[test]
-    fn a_configuration_has_what_was_asked_for() {
+    fn configuration_reflects_the_request() {
         let config = ShimConfig {
             spec: SandboxSpec { hostname: "web".into(), ..SandboxSpec::default() },
             ips: Vec::new(),
@@ -341,7 +341,7 @@ mod tests {
         });
         let user = ContainerUser { uid: 1, gid: 2, groups: vec![3], home: "/home".into() };
         let granted = GrantedCapabilities { names: vec!["CAP_KILL".into()], missing: Vec::new() };
-        let parts = ConfigurationInputs {
+        let inputs = ConfigurationInputs {
             config: &config,
             request: &request,
             mounts: &request.spec.mounts,
@@ -352,7 +352,7 @@ mod tests {
             unified: true,
             resources,
         };
-        let built = configuration(&parts);
+        let built = configuration(&inputs);
         let mounts: Vec<&str> = built["mounts"]
             .as_array()
             .into_iter()

@@ -51,14 +51,14 @@ pub(super) struct ProcessIdentity {
 impl Executor for UserProgram {
     fn exec(&self, spec: &Spec) -> Result<(), ExecutorError> {
         let args = spec.process().as_ref().and_then(|process| process.args().clone()).unwrap_or_default();
-        let filter = spec.annotations().as_ref().and_then(|all| all.get(seccomp::LAST));
+        let filter = spec.annotations().as_ref().and_then(|all| all.get(seccomp::LATE_PROFILE_ANNOTATION));
         let (code, message) = match self.become_program(&args, filter) {
             Ok(never) => match never {},
             Err(failure) => failure,
         };
         let mut report = vec![code];
         report.extend_from_slice(message.as_bytes());
-        // SAFETY: the pipe is open in this process and the buffer lives through the call; _exit runs nothing.
+        // SAFETY: the pipe is open in this process and the buffer outlives the call; _exit runs nothing.
         unsafe {
             libc::write(self.status, report.as_ptr().cast(), report.len());
             libc::_exit(i32::from(code));
@@ -79,7 +79,7 @@ impl UserProgram {
         filter: Option<&String>,
     ) -> Result<std::convert::Infallible, (u8, String)> {
         let words: Result<Vec<CString>, _> = args.iter().map(|word| CString::new(word.as_bytes())).collect();
-        let words = words.map_err(|_| (126, "a word of the command has a zero byte".to_owned()))?;
+        let words = words.map_err(|_| (126, "an argument contains a NUL byte".to_owned()))?;
         let program = words.first().ok_or_else(|| (126, "no command".to_owned()))?;
         reset_process().map_err(|errno| (126, errno.desc().to_owned()))?;
         if let Some(size) = self.size {
@@ -115,8 +115,8 @@ fn reset_process() -> nix::Result<()> {
 }
 
 /// Finds the seccomp profile in a configuration, either in its annotation or in the regular field.
-fn seccomp_of(configuration: &Value) -> Result<Option<LinuxSeccomp>, String> {
-    let last = configuration["annotations"][seccomp::LAST].as_str();
+fn find_seccomp_profile(configuration: &Value) -> Result<Option<LinuxSeccomp>, String> {
+    let last = configuration["annotations"][seccomp::LATE_PROFILE_ANNOTATION].as_str();
     let found = match (last, configuration["linux"].get("seccomp")) {
         (Some(text), _) => serde_json::from_str(text).map(Some),
         (None, Some(profile)) => serde_json::from_value(profile.clone()).map(Some),
@@ -142,7 +142,7 @@ impl ProcessIdentity {
             gid: number("gid"),
             groups: groups.filter_map(Value::as_u64).map(|gid| gid as u32).collect(),
             capabilities: serde_json::from_value(process["capabilities"].clone()).map_err(fail)?,
-            seccomp: seccomp_of(configuration)?,
+            seccomp: find_seccomp_profile(configuration)?,
             no_new_privileges: process["noNewPrivileges"].as_bool().unwrap_or(false),
         })
     }

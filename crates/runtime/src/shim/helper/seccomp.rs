@@ -11,10 +11,10 @@ use crate::ContainerSecurity;
 
 /// The annotation with a profile that is loaded immediately before the program is executed. Such a
 /// profile only has to allow the calls of the program itself.
-pub(super) const LAST: &str = "xebec.seccomp";
+pub(super) const LATE_PROFILE_ANNOTATION: &str = "xebec.seccomp";
 
 /// Denied system calls, unless the container has the capability.
-const REFUSED: [(&str, &[&str]); 10] = [
+const DENIED_SYSCALLS: [(&str, &[&str]); 10] = [
     (
         "SYS_ADMIN",
         &[
@@ -75,7 +75,7 @@ pub(super) fn choose(security: &ContainerSecurity, granted: &GrantedCapabilities
 }
 
 fn default_profile(granted: &GrantedCapabilities) -> Value {
-    let refused: Vec<&str> = REFUSED
+    let refused: Vec<&str> = DENIED_SYSCALLS
         .iter()
         .filter(|(capability, _)| capability.is_empty() || !granted.has(capability))
         .flat_map(|(_, calls)| calls.iter().copied())

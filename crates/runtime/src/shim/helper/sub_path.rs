@@ -30,7 +30,7 @@ pub(super) enum SubPathError {
 
 impl SubPathError {
     /// Formats the error with the path as the user wrote it.
-    pub(super) fn about(&self, written: &str) -> String {
+    pub(super) fn to_message(&self, written: &str) -> String {
         match self {
             SubPathError::Outside => format!("subPath {written:?} must stay inside its volume"),
             SubPathError::Io(error) => format!("subPath {written:?}: {error}"),
@@ -53,17 +53,17 @@ pub(super) fn open(volume: &Path, path: &Path) -> Result<OwnedFd, SubPathError> 
     // `O_PATH`, since opening a named pipe would block.
     let flags = libc::O_PATH | libc::O_DIRECTORY;
     let root: OwnedFd = File::options().read(true).custom_flags(flags).open(volume)?.into();
-    let (mut at, mut found) = (PathBuf::new(), root.try_clone()?);
+    let (mut prefix, mut found) = (PathBuf::new(), root.try_clone()?);
     for part in path.components() {
         let name = match part {
             Component::Normal(name) => name,
             Component::CurDir => continue,
             _ => return Err(SubPathError::Outside),
         };
-        at.push(name);
-        found = match openat2(&root, &at, libc::O_PATH, RESOLVE) {
+        prefix.push(name);
+        found = match openat2(&root, &prefix, libc::O_PATH, RESOLVE) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                create_directory(&root, &found, name, &at)?
+                create_directory(&root, &found, name, &prefix)?
             }
             opened => opened?,
         };
@@ -72,22 +72,22 @@ pub(super) fn open(volume: &Path, path: &Path) -> Result<OwnedFd, SubPathError> 
 }
 
 /// Creates a directory with the permissions of the volume.
-fn create_directory(root: &OwnedFd, parent: &OwnedFd, name: &OsStr, at: &Path) -> io::Result<OwnedFd> {
+fn create_directory(root: &OwnedFd, parent: &OwnedFd, name: &OsStr, prefix: &Path) -> io::Result<OwnedFd> {
     match mkdirat(Some(parent.as_raw_fd()), name, Mode::S_IRWXU) {
         Ok(()) => {}
         // Another container created it at the same time, or it is a dangling link.
-        Err(Errno::EEXIST) => return openat2(root, at, libc::O_PATH, RESOLVE),
+        Err(Errno::EEXIST) => return openat2(root, prefix, libc::O_PATH, RESOLVE),
         Err(error) => return Err(error.into()),
     }
     // Opens the directory itself and follows no link in its place.
     let flags = libc::O_RDONLY | libc::O_DIRECTORY | libc::O_NOFOLLOW;
-    let made = File::from(openat2(parent, Path::new(name), flags, RESOLVE)?);
-    let like = fs::metadata(format!("/proc/self/fd/{}", root.as_raw_fd()))?;
-    if like.mode() & SET_GROUP_ID != 0 {
-        fchown(&made, None, Some(like.gid()))?;
+    let created = File::from(openat2(parent, Path::new(name), flags, RESOLVE)?);
+    let volume_metadata = fs::metadata(format!("/proc/self/fd/{}", root.as_raw_fd()))?;
+    if volume_metadata.mode() & SET_GROUP_ID != 0 {
+        fchown(&created, None, Some(volume_metadata.gid()))?;
     }
-    made.set_permissions(fs::Permissions::from_mode(like.mode() & 0o7777))?;
-    Ok(made.into())
+    created.set_permissions(fs::Permissions::from_mode(volume_metadata.mode() & 0o7777))?;
+    Ok(created.into())
 }
 
 #[cfg(test)]
@@ -96,17 +96,17 @@ mod tests {
     use std::os::unix::fs::symlink;
     use xebec_tests::skips::root_or_skip;
 
-    fn path_of(found: &OwnedFd) -> PathBuf {
+    fn resolved_path(found: &OwnedFd) -> PathBuf {
         fs::read_link(format!("/proc/self/fd/{}", found.as_raw_fd())).expect("it is open")
     }
 
     #[test]
-    fn a_part_stays_inside_its_volume() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let dir = fs::canonicalize(dir.path()).expect("a folder");
+    fn sub_path_stays_inside_its_volume() {
+        let dir = tempfile::tempdir().expect("tempdir succeeds");
+        let dir = fs::canonicalize(dir.path()).expect("canonicalize succeeds");
         let (volume, host) = (dir.join("v"), dir.join("host"));
         for folder in [&volume, &host, &volume.join("..now"), &volume.join("real")] {
-            fs::create_dir(folder).expect("made");
+            fs::create_dir(folder).expect("create_dir succeeds");
         }
         fs::write(volume.join("..now/color"), "red").expect("written");
         for (target, link) in [
@@ -116,12 +116,12 @@ mod tests {
             ("nothing", "dangling"),
             ("../host", "out"),
         ] {
-            symlink(target, volume.join(link)).expect("made");
+            symlink(target, volume.join(link)).expect("symlink succeeds");
         }
-        symlink(&host, volume.join("trap")).expect("made");
-        symlink("/proc/self/root", volume.join("magic")).expect("made");
-        let opened = |path: &str| open(&volume, Path::new(path)).map(|found| path_of(&found));
-        let part = |path: &str| opened(path).expect("it is there");
+        symlink(&host, volume.join("trap")).expect("symlink succeeds");
+        symlink("/proc/self/root", volume.join("magic")).expect("symlink succeeds");
+        let opened = |path: &str| open(&volume, Path::new(path)).map(|found| resolved_path(&found));
+        let part = |path: &str| opened(path).expect("exists");
         assert_eq!(part("color"), volume.join("..now/color"), "the file behind its links");
         assert_eq!(part("./new/folder"), volume.join("new/folder"));
         assert_eq!(part("inside/new"), volume.join("real/new"), "made behind a link that stays inside");
@@ -129,29 +129,29 @@ mod tests {
             assert!(matches!(opened(path), Err(SubPathError::Outside)), "{path}");
         }
         assert!(matches!(opened("dangling/new"), Err(SubPathError::Io(_))));
-        assert!(matches!(opened("color/new"), Err(SubPathError::Io(_))), "a file holds nothing");
-        assert_eq!(fs::read_dir(&host).expect("a folder").count(), 0, "nothing was made outside");
+        assert!(matches!(opened("color/new"), Err(SubPathError::Io(_))), "a file is not a directory");
+        assert_eq!(fs::read_dir(&host).expect("read_dir succeeds").count(), 0, "nothing was made outside");
     }
 
     #[test]
-    fn what_is_made_is_as_the_volume_is() {
+    fn new_directories_inherit_mode_and_group() {
         if !root_or_skip("a folder of another group") {
             return;
         }
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("tempdir succeeds");
         let owned = |mode: u32| {
-            std::os::unix::fs::chown(dir.path(), None, Some(4242)).expect("root may");
+            std::os::unix::fs::chown(dir.path(), None, Some(4242)).expect("root can change the group");
             fs::set_permissions(dir.path(), fs::Permissions::from_mode(mode)).expect("set");
         };
-        let made = |path: &str| {
-            open(dir.path(), Path::new(path)).expect("made");
-            let found = fs::metadata(dir.path().join(path)).expect("it is there");
+        let created = |path: &str| {
+            open(dir.path(), Path::new(path)).expect("open succeeds");
+            let found = fs::metadata(dir.path().join(path)).expect("exists");
             (found.gid(), found.mode() & 0o7777)
         };
         owned(0o2775);
-        assert_eq!(made("a/b"), (4242, 0o2775), "the group may write, and owns what comes into it");
-        assert_eq!(made("a"), (4242, 0o2775));
+        assert_eq!(created("a/b"), (4242, 0o2775), "the group and the setgid bit are inherited");
+        assert_eq!(created("a"), (4242, 0o2775));
         owned(0o777);
-        assert_eq!(made("c"), (0, 0o777));
+        assert_eq!(created("c"), (0, 0o777));
     }
 }

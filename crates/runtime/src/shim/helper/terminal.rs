@@ -4,7 +4,7 @@ use std::os::fd::{OwnedFd, RawFd};
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 
-use super::other;
+use super::io_failure;
 use crate::TerminalSize;
 use crate::shim::fdpass;
 use crate::shim::protocol::ShimFailure;
@@ -12,7 +12,7 @@ use crate::shim::protocol::ShimFailure;
 /// Sets the size of a terminal. Has no effect on other files.
 pub(in crate::shim) fn set_size(terminal: RawFd, size: TerminalSize) {
     let size = libc::winsize { ws_row: size.rows, ws_col: size.columns, ws_xpixel: 0, ws_ypixel: 0 };
-    // SAFETY: the struct lives through the call; a descriptor that is none or no terminal is refused.
+    // SAFETY: the struct outlives the call; the kernel rejects descriptors other than terminals.
     unsafe { libc::ioctl(terminal, libc::TIOCSWINSZ, &size) };
 }
 
@@ -24,7 +24,7 @@ pub(super) struct ConsoleSocket {
 
 impl ConsoleSocket {
     pub(super) fn listen(path: PathBuf) -> Result<ConsoleSocket, ShimFailure> {
-        let listener = UnixListener::bind(&path).map_err(other("making the console socket"))?;
+        let listener = UnixListener::bind(&path).map_err(io_failure("creating the console socket"))?;
         Ok(ConsoleSocket { listener, path })
     }
 
@@ -32,7 +32,7 @@ impl ConsoleSocket {
         let received = self.listener.accept().and_then(|(socket, _)| fdpass::receive(&socket));
         // A leftover socket is removed with its directory.
         let _ = std::fs::remove_file(&self.path);
-        let (_, terminal) = received.map_err(other("receiving the terminal"))?;
-        terminal.ok_or_else(|| ShimFailure::Other("no terminal came".into()))
+        let (_, terminal) = received.map_err(io_failure("receiving the terminal"))?;
+        terminal.ok_or_else(|| ShimFailure::Other("libcontainer sent no terminal".into()))
     }
 }

@@ -9,7 +9,7 @@ use crate::ContainerSecurity;
 use crate::image::RootedDir;
 
 /// The maximum size of a passwd or group file.
-const FILE_BYTES: u64 = 4 << 20;
+const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// A resolved user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ fn read(root: &RootedDir, path: &str) -> String {
     let opened: std::io::Result<File> = root.open_file(Path::new(path));
     if let Ok(file) = opened {
         // After an error, the users that were read are still valid.
-        let _ = file.take(FILE_BYTES).read_to_end(&mut text);
+        let _ = file.take(MAX_FILE_BYTES).read_to_end(&mut text);
     }
     String::from_utf8_lossy(&text).into_owned()
 }

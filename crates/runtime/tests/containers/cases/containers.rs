@@ -62,10 +62,10 @@ pub(super) async fn failed_start_reports_its_cause() {
         ErrImageNeverPull: image "nothere:1" is not on this node; import it with `xebec image import`
         StartError: cannot start "/nothere": no such file or directory
         StartError: cannot start "/etc/passwd": permission denied
-        CreateContainerConfigError: container id "../a" must be letters, digits, '-', '_' and '.', at most 128
+        CreateContainerConfigError: container id "../a" must be letters, digits, '-', '_' and '.' (at most 128)
         CreateContainerConfigError: container has runAsNonRoot and image will run as root: set runAsUser
-        CreateContainerConfigError: there is no capability "FLY"
-        CreateContainerConfigError: the mount at /x: /nothere/at/all is not there
+        CreateContainerConfigError: unknown capability "FLY"
+        CreateContainerConfigError: the mount at /x: /nothere/at/all does not exist
     "#]]
     .assert_eq(&errors.concat());
     node.runtime.start_container("u1", base.clone()).await.expect("the same id still starts");

@@ -17,8 +17,11 @@ pub(super) async fn exec() {
     assert_eq!(node.exec("u1", "a-0", "echo $COLOUR; pwd; exit 4").await, (4, "blue\n/made/for/it\n".into()));
     assert_eq!(node.exec("u1", "a-0", "grep -c . /proc/1/cmdline; cat /proc/1/comm").await.1, "1\nsleep\n");
     let command = vec!["/nothere".into()];
-    let outcome =
-        node.runtime.exec_sync("u1", "a-0", command, Duration::from_secs(5)).await.expect("answers");
+    let outcome = node
+        .runtime
+        .exec_sync("u1", "a-0", command, Duration::from_secs(5))
+        .await
+        .expect("exec_sync succeeds");
     assert_eq!(outcome.exit_code, 127);
     assert_eq!(String::from_utf8_lossy(&outcome.output), "/nothere: no such file or directory\n");
 

@@ -96,8 +96,9 @@ pub(super) async fn too_low_memory_limit_is_reported() {
         let mut spec = node.container("a-0", "exec sleep 1000");
         spec.resources = Resources { memory_limit_bytes: Some(bytes), ..Resources::default() };
         let error = node.runtime.start_container("u1", spec).await.expect_err("the limit is too low");
-        let expected =
-            format!("cannot start \"sh\": its memory limit of {bytes} bytes is less than it takes to start");
+        let expected = format!(
+            "cannot start \"sh\": its memory limit of {bytes} bytes is too low to start the container"
+        );
         assert_eq!((error.reason(), error.to_string()), ("StartError", expected));
     }
     let mut spec = node.container("a-0", "exec sleep 1000");

@@ -44,7 +44,7 @@ pub(super) async fn pods_survive_their_agent() {
     let sandbox = restarted.runtime.list().await.expect("lists").remove(0);
     assert!(sandbox.alive);
     assert_eq!((sandbox.pod_uid.as_str(), sandbox.containers.len()), ("u1", 2));
-    let state = restarted.state("u1", "a-0").await.expect("is there");
+    let state = restarted.state("u1", "a-0").await.expect("exists");
     assert_eq!(state.phase, ContainerPhase::Running);
     assert_eq!(restarted.wait_for_exit("u1", "b-0").await, (9, None, false));
     let before = restarted.log("a-0").lines().count();
@@ -70,7 +70,7 @@ pub(super) async fn tmpfs_is_private_to_its_pod() {
         fs::write(file, text).expect("writes");
     };
     write(&node, "one");
-    assert_eq!(fs::read_dir(&folder).expect("a folder").count(), 0, "nothing is on the disk");
+    assert_eq!(fs::read_dir(&folder).expect("read_dir succeeds").count(), 0, "nothing is on the disk");
     let mut container = node.container("a-0", "exec sleep 1000");
     container.mounts = vec![Mount::bind(&folder, "/keys", true)];
     node.runtime.start_container("u1", container).await.expect("starts");
