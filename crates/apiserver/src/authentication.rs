@@ -3,6 +3,12 @@
 //! There are no anonymous users. TLS has already verified that the cluster's CA issued the
 //! certificate.
 
+pub(crate) mod impersonation;
+pub mod node_key;
+pub(crate) mod request_identity;
+pub(crate) mod secret_token;
+pub mod service_account;
+
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
@@ -11,9 +17,10 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
 use xebec_state::{Key, State};
 
-use crate::secret_token::SecretTokenClaims;
-use crate::service_account::{TokenClaims, TokenKeys};
-use crate::{AUTHENTICATED_GROUP, User, node_key, secret_token, stored};
+use crate::authentication::secret_token::SecretTokenClaims;
+use crate::authentication::service_account::{TokenClaims, TokenKeys};
+use crate::store::codec;
+use crate::{AUTHENTICATED_GROUP, User};
 
 /// The prefix of ServiceAccount user names.
 const ACCOUNT_USER_PREFIX: &str = "system:serviceaccount:";
@@ -157,7 +164,7 @@ pub(crate) fn is_account_gone(user: &User, state: &State) -> bool {
 /// Whether the object with this uid exists.
 fn is_there(state: &State, resource: &str, namespace: &str, name: &str, uid: &str) -> bool {
     let entry = state.get(&Key::new(resource, namespace, name));
-    entry.and_then(|entry| stored::decode(entry).ok()).is_some_and(|object| object.uid() == uid)
+    entry.and_then(|entry| codec::decode(entry).ok()).is_some_and(|object| object.uid() == uid)
 }
 
 /// The namespace and name in a ServiceAccount's user name.

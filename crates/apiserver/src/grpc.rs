@@ -9,7 +9,7 @@ mod identity;
 mod pods;
 mod resources;
 
-pub use crate::connection::PeerCertificates;
+pub use crate::authentication::request_identity::PeerCertificates;
 pub use call_gate::guard;
 pub use identity::authenticate;
 pub use pods::PodsService;

@@ -1,30 +1,19 @@
-//! The stages of a request, one file each, in the order in which they run.
+//! The stages of a request, one per file, and the admission plugins in `plugins/`.
 //!
 //! The REST and gRPC APIs authenticate first, because that needs the connection, and create the
 //! [`RequestContext`] that every other stage takes.
 
-mod account_token;
 pub(crate) mod audit;
 mod authentication;
 mod authorization;
 pub(crate) mod decode;
 mod defaulting;
-mod external_ips;
 mod flow_control;
-mod ingress_class;
-mod limits;
-mod memory_toleration;
 mod mutating_admission;
-mod node_restriction;
-mod node_tolerations;
-mod pod_security;
-mod priority;
+mod plugins;
 mod proposal_outcome;
 mod propose;
-mod pull_secrets;
 pub(crate) mod quota;
-mod requestor;
-mod runtime_class;
 mod validation;
 mod warnings;
 
@@ -43,6 +32,10 @@ pub(crate) use authorization::{Selectors, refused};
 pub(crate) use flow_control::FlowControl;
 pub(crate) use propose::Decision;
 
+use self::plugins::{
+    external_ips, ingress_class, limits, node_restriction, pod_security, pull_secrets, requestor,
+    runtime_class,
+};
 use crate::{ApiServer, RequestContext, Settings, Target, Verb};
 
 /// What the stages share while they decide a write. A write that is decided again gets a new context.

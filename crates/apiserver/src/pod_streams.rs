@@ -4,10 +4,10 @@
 //! each API converts them. Dropping the returned stream ends it on the node. A stream also ends
 //! soon after its user loses the permission for it.
 
+mod permission;
 mod pod;
 mod ports;
 mod requests;
-mod stream_right;
 
 use std::sync::Arc;
 
@@ -23,9 +23,9 @@ use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 
 use crate::{ApiServer, RequestContext};
 
+use permission::{input_until, responses_until};
 pub use ports::{PortAnswers, Ports};
 use requests::Requests;
-use stream_right::{input_until, responses_until};
 
 /// Connects to node agents.
 #[tonic::async_trait]

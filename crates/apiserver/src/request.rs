@@ -1,5 +1,9 @@
 //! The options of each verb, and the responses that are more than an object.
 
+pub(crate) mod context;
+pub(crate) mod option_parsing;
+pub(crate) mod target;
+
 use std::time::Duration;
 
 use serde_json::Value;

@@ -6,12 +6,12 @@ use arc_swap::ArcSwapOption;
 use tokio::time::Instant;
 use xebec_state::State;
 
+use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
-use crate::history::History;
 use crate::metrics::{NodeUsage, UsageCache};
+use crate::pagination::history::History;
 use crate::pipeline::FlowControl;
 use crate::pod_streams::NodeDialer;
-use crate::service_account::TokenKeys;
 use crate::{Settings, Store};
 
 /// Serves requests from a [`Store`].

@@ -1,5 +1,7 @@
 //! The configuration of an API server.
 
+pub(crate) mod pod_security_defaults;
+
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
@@ -9,8 +11,8 @@ use ipnet::{IpAdd as _, IpNet, Ipv4Net};
 use tokio_util::sync::CancellationToken;
 
 use crate::PodSecurityDefaults;
+use crate::authentication::service_account::TokenKeys;
 use crate::clock::{Clock, IdGenerator, RandomIds, SystemClock};
-use crate::service_account::TokenKeys;
 
 const DEFAULT_POD_CIDR: AddressRange =
     AddressRange(IpNet::V4(Ipv4Net::new_assert(Ipv4Addr::new(10, 42, 0, 0), 16)));

@@ -3,6 +3,8 @@
 //!
 //! The master implements it with Raft, tests with [`crate::testing::MemoryStore`].
 
+pub(crate) mod codec;
+
 use std::sync::Arc;
 
 use tokio::sync::watch;

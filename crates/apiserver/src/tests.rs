@@ -15,7 +15,7 @@ mod rest;
 mod runtime_class;
 mod samples;
 mod scheduling_gates;
-mod stream_rights;
+mod stream_permissions;
 mod streams;
 mod tokens;
 mod verbs;

@@ -17,8 +17,6 @@ mod stored_form;
 mod subresource;
 mod update;
 mod watch;
-mod watch_events;
-mod watch_right;
 
 use std::sync::Arc;
 
@@ -27,17 +25,18 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_state::{Key, Precondition, State, Transaction};
 
-use crate::allocation::{self, Allocation};
-use crate::managed_fields::{self, Writer};
+use crate::Target;
+use crate::object_rules::allocation::{self, Allocation};
+use crate::object_rules::managed_fields::{self, Writer};
 use crate::pipeline::{AdmissionContext, Decision, quota};
-use crate::{Target, stored};
+use crate::store::codec;
 
-pub(crate) use watch_right::CHECK_RIGHT_EVERY;
+pub(crate) use watch::permission::CHECK_RIGHT_EVERY;
 
 /// The stored object of a target.
 fn read(state: &State, target: &Target) -> Result<Object, ApiError> {
     let entry = state.get(&target.key()).ok_or_else(|| target.not_found())?;
-    stored::decode(entry)
+    codec::decode(entry)
 }
 
 /// The revision of an object that was read by [`read`].
@@ -76,13 +75,13 @@ fn allocate(
 fn store_object(key: Key, object: Object, condition: Precondition, extra: Allocation) -> Decision<Object> {
     let mut preconditions = vec![condition];
     preconditions.extend(extra.preconditions);
-    let mut operations = vec![stored::put(key, &object)];
+    let mut operations = vec![codec::put(key, &object)];
     operations.extend(extra.operations);
     let transaction = Transaction { preconditions, operations, ..Transaction::default() };
     let finish = move |revisions: &[u64]| {
         let mut object = object;
         if let Some(revision) = revisions.first() {
-            stored::set_revision(&mut object, *revision);
+            codec::set_revision(&mut object, *revision);
         }
         object
     };
@@ -96,7 +95,7 @@ fn open_namespace(state: &Arc<State>, target: &Target) -> Result<Option<Precondi
     }
     let key = Key::new("namespaces", "", &target.namespace);
     let entry = state.get(&key).ok_or_else(|| ApiError::not_found("", "namespaces", &target.namespace))?;
-    let namespace = stored::decode(entry)?;
+    let namespace = codec::decode(entry)?;
     if namespace.is_terminating() {
         let message = format!(
             "{} {:?} is forbidden: unable to create new content in namespace {} because it is being terminated",

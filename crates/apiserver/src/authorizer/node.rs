@@ -8,7 +8,8 @@ use xebec_api::object::Object;
 use xebec_state::{Key, State};
 
 use super::AccessRequest;
-use crate::{User, stored};
+use crate::User;
+use crate::store::codec;
 
 /// Whether the user is a node agent and the request is one that node agents may make.
 pub(super) fn allows(state: &State, user: &User, request: &AccessRequest<'_>) -> bool {
@@ -58,7 +59,7 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
 /// status gets `NotFound`.
 fn is_bound_to_node(state: &State, node: &str, namespace: &str, name: &str) -> bool {
     let entry = state.get(&Key::new("pods", namespace, name));
-    entry.is_none_or(|entry| stored::decode(entry).is_ok_and(|pod| pod.text(&["spec", "nodeName"]) == node))
+    entry.is_none_or(|entry| codec::decode(entry).is_ok_and(|pod| pod.text(&["spec", "nodeName"]) == node))
 }
 
 /// The pods of a namespace that are bound to a node. Only entries that contain the node's name are
@@ -70,7 +71,7 @@ fn pods<'a>(state: &'a State, node: &'a str, namespace: &'a str) -> impl Iterato
         .filter(move |(_, _, entry)| {
             std::str::from_utf8(&entry.value).is_ok_and(|text| text.contains(&needle))
         })
-        .filter_map(|(_, _, entry)| stored::decode(entry).ok())
+        .filter_map(|(_, _, entry)| codec::decode(entry).ok())
         .filter(move |pod| pod.text(&["spec", "nodeName"]) == node)
 }
 

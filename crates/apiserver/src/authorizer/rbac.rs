@@ -9,7 +9,8 @@ use xebec_api::selector::LabelSelector;
 use xebec_state::State;
 
 use super::AccessRequest;
-use crate::{User, stored};
+use crate::User;
+use crate::store::codec;
 
 const ROLES: &str = "rbac.authorization.k8s.io/roles";
 const CLUSTER_ROLES: &str = "rbac.authorization.k8s.io/clusterroles";
@@ -166,7 +167,7 @@ impl SubjectGrants {
 
 fn read(state: &State, resource: &str) -> Vec<Object> {
     // An unreadable role grants nothing.
-    state.list(resource, None).filter_map(|(_, _, entry)| stored::decode(entry).ok()).collect()
+    state.list(resource, None).filter_map(|(_, _, entry)| codec::decode(entry).ok()).collect()
 }
 
 fn roles(state: &State) -> HashMap<(String, String), Arc<Vec<Rule>>> {

@@ -19,7 +19,9 @@ use xebec_rpc::error::to_status;
 use super::anonymous_calls::{AnonymousCall, AnonymousCalls};
 use super::awaited_message::{AwaitedMessage, MessageBound};
 use super::identity::timeout;
-use crate::{ApiServer, RequestContext, Verb, connection, impersonation};
+use crate::authentication::impersonation;
+use crate::authentication::request_identity;
+use crate::{ApiServer, RequestContext, Verb};
 
 /// Methods without authentication. A node that joins has no identity yet; its message contains a token.
 const ANONYMOUS: [&str; 4] = [
@@ -77,7 +79,7 @@ impl CallGate {
         parts: Parts,
         body: Body,
     ) -> Result<(Request, AnonymousCall), ApiError> {
-        let source = connection::peer(&parts.extensions).map(|address| address.ip());
+        let source = request_identity::peer(&parts.extensions).map(|address| address.ip());
         let call = self.anonymous.begin(method, source)?;
         let bound = MessageBound { bytes: ANONYMOUS_BYTES, time: ANONYMOUS_TIME };
         let body = AwaitedMessage::whole(body, bound, None);
@@ -87,7 +89,7 @@ impl CallGate {
     async fn admit_user(&self, mut parts: Parts, body: Body) -> Result<Request, ApiError> {
         let (path, headers) = (parts.uri.path(), &parts.headers);
         let context =
-            connection::identify(&self.server, &parts.extensions, headers, timeout(headers)).await?;
+            request_identity::identify(&self.server, &parts.extensions, headers, timeout(headers)).await?;
         if path.starts_with(OF_NODES) && impersonation::is_claimed(headers) {
             return Err(ApiError::new(
                 Reason::Forbidden,

@@ -6,7 +6,9 @@ use http::HeaderMap;
 use tonic::Request;
 use xebec_api::error::{ApiError, Reason};
 
-use crate::{ApiServer, RequestContext, connection, impersonation};
+use crate::authentication::impersonation;
+use crate::authentication::request_identity;
+use crate::{ApiServer, RequestContext};
 
 /// The maximum time reserved for sending the response.
 const ANSWER: Duration = Duration::from_millis(100);
@@ -24,7 +26,7 @@ pub fn authenticate<T>(server: &ApiServer, request: &Request<T>) -> Result<Reque
     if impersonation::is_claimed(headers) {
         return Err(ApiError::new(Reason::NotImplemented, "nobody is impersonated here"));
     }
-    connection::authenticate(server, request.extensions(), headers, timeout(headers))
+    request_identity::authenticate(server, request.extensions(), headers, timeout(headers))
 }
 
 /// The time for processing the request. The client's deadline started earlier, so part of it is

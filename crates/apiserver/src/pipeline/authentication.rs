@@ -22,7 +22,7 @@ impl ApiServer {
     ) -> Result<RequestContext, ApiError> {
         let keys = self.token_keys();
         let settings = self.settings();
-        let issuer = crate::service_account::issuer(&settings.cluster_domain);
+        let issuer = crate::authentication::service_account::issuer(&settings.cluster_domain);
         let authenticator =
             Authenticator { keys: keys.as_deref(), issuer: &issuer, now: settings.clock.now() };
         let user = authenticator.authenticate(credentials, &self.state()).inspect_err(|error| {

@@ -6,7 +6,8 @@ use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 
-use crate::{FieldValidation, RequestContext, Target, depth};
+use crate::object_rules::depth;
+use crate::{FieldValidation, RequestContext, Target};
 
 /// The maximum size of an object as JSON, as in Kubernetes.
 const MAX_BYTES: usize = 3 * 512 * 1024;

@@ -4,7 +4,8 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_state::Key;
 
-use super::{AdmissionContext, account_token, memory_toleration, node_tolerations, priority};
+use super::AdmissionContext;
+use super::plugins::{account_token, memory_toleration, node_tolerations, priority};
 
 pub(crate) fn run(
     work: &AdmissionContext<'_>,

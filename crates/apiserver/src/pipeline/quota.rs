@@ -10,8 +10,8 @@ use xebec_api::quota::{self, ResourceList};
 use xebec_state::{Key, Precondition};
 
 use super::{AdmissionContext, forbidden};
-use crate::allocation::Allocation;
-use crate::stored;
+use crate::object_rules::allocation::Allocation;
+use crate::store::codec;
 
 const QUOTAS: &str = "resourcequotas";
 
@@ -29,10 +29,10 @@ pub(crate) fn charge(
     }
     let list = |resource: &str| -> Vec<Object> {
         let found = work.state.list(resource, Some(namespace));
-        found.filter_map(|(_, _, entry)| stored::decode(entry).ok()).collect()
+        found.filter_map(|(_, _, entry)| codec::decode(entry).ok()).collect()
     };
     for (_, name, entry) in work.state.list(QUOTAS, Some(namespace)) {
-        let mut quota = stored::decode(entry)?;
+        let mut quota = codec::decode(entry)?;
         if !quota::counts_kind(&quota, row) || !quota::covers(&quota, row, new) {
             continue;
         }
@@ -47,7 +47,7 @@ pub(crate) fn charge(
             let key = Key::new(QUOTAS, namespace, name);
             quota::set_used(&mut quota, &then);
             charged.preconditions.push(Precondition::AtRevision(key.clone(), entry.revision));
-            charged.operations.push(stored::put(key, &quota));
+            charged.operations.push(codec::put(key, &quota));
         }
     }
     Ok(charged)

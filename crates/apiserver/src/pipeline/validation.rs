@@ -8,8 +8,9 @@ use xebec_api::metadata;
 use xebec_api::object::Object;
 
 use super::AdmissionContext;
+use crate::RequestContext;
 use crate::authorizer::escalation;
-use crate::{RequestContext, options};
+use crate::request::option_parsing;
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
 const MAX_MANAGER_BYTES: usize = 128;
@@ -23,10 +24,10 @@ pub(crate) fn check_manager(ctx: &RequestContext) -> Result<(), ApiError> {
     }
     if manager.len() > MAX_MANAGER_BYTES {
         let why = format!("Too long: may not be more than {MAX_MANAGER_BYTES} bytes");
-        return Err(options::invalid("fieldManager", why));
+        return Err(option_parsing::invalid("fieldManager", why));
     }
     if manager.chars().any(char::is_control) {
-        return Err(options::invalid(
+        return Err(option_parsing::invalid(
             "fieldManager",
             format!("Invalid value: {manager:?}: must be printable"),
         ));

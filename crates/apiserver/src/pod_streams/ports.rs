@@ -10,8 +10,8 @@ use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
 
 use super::first_response;
+use super::permission::{LostRight, input_until, responses_until};
 use super::requests::Requests;
-use super::stream_right::{LostRight, input_until, responses_until};
 use crate::RequestContext;
 
 /// The responses from a port; the first one is `connected`.

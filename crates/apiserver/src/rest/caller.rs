@@ -17,7 +17,8 @@ use xebec_api::error::ApiError;
 use super::options::MAX_MANAGER_BYTES;
 use super::query::Query;
 use super::{Reply, RestApi};
-use crate::{RequestContext, connection};
+use crate::RequestContext;
+use crate::authentication::request_identity;
 
 /// Paths that need no authentication.
 const PUBLIC: [&str; 4] = ["/healthz", "/livez", "/readyz", "/version"];
@@ -48,11 +49,11 @@ async fn identify(api: &RestApi, parts: &Parts) -> Result<Option<RequestContext>
     let below =
         |open: &str| path.strip_prefix(open).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     let public = PUBLIC.into_iter().any(below);
-    if public && !connection::has_credentials(&parts.extensions, headers) {
+    if public && !request_identity::has_credentials(&parts.extensions, headers) {
         return Ok(None);
     }
     let timeout = duration(Query::from_uri(&parts.uri).get("timeout"));
-    let mut context = connection::identify(&api.server, &parts.extensions, headers, timeout).await?;
+    let mut context = request_identity::identify(&api.server, &parts.extensions, headers, timeout).await?;
     if let Some(manager) = user_agent(headers) {
         context.field_manager = manager;
     }

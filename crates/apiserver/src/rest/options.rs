@@ -6,7 +6,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use super::query::Query;
-use crate::options::{dry_run, invalid, not_supported, parse_delete_options, propagation};
+use crate::request::option_parsing::{dry_run, invalid, not_supported, parse_delete_options, propagation};
 use crate::{DeleteOptions, FieldValidation, ListOptions, RequestContext, WatchOptions};
 
 /// The maximum length of a field manager.

@@ -3,7 +3,7 @@
 use http::Uri;
 use xebec_api::error::ApiError;
 
-use crate::options::invalid;
+use crate::request::option_parsing::invalid;
 
 /// The names and values of the query, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use xebec_api::table_view;
 
 use super::query::Query;
 use super::represent::metadata_only;
-use crate::options::invalid;
+use crate::request::option_parsing::invalid;
 
 /// What each row contains of its object (`includeObject`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

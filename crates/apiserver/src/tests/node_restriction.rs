@@ -125,7 +125,10 @@ async fn nodes_are_bound_to_their_key_until_they_are_deleted() {
     };
     let [one, other] = [&first, &second].map(|chain| prove(chain).expect("nobody is registered"));
     let made = register(&one).await;
-    assert_eq!(crate::node_key::bound_to(&made), crate::node_key::proven_by(&one.user));
+    assert_eq!(
+        crate::authentication::node_key::bound_to(&made),
+        crate::authentication::node_key::proven_by(&one.user)
+    );
     prove(&first).expect("its own key");
     assert_eq!(
         prove(&second).expect_err("another key").message,

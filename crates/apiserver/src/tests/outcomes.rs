@@ -6,8 +6,9 @@ use xebec_api::error::Reason;
 use xebec_state::{Key, Operation, Reply, Transaction};
 
 use super::{admin, config_map, object, pod, target};
+use crate::store::codec;
 use crate::testing::{Fixture, ProposalFault};
-use crate::{Binding, DeleteOptions, Patch, RequestContext, stored};
+use crate::{Binding, DeleteOptions, Patch, RequestContext};
 
 #[tokio::test]
 async fn writes_with_a_lost_response_are_not_repeated() {
@@ -141,10 +142,10 @@ async fn stale_masters_catch_up_before_refusing() {
     made.set(&["apiVersion"], "v1");
     made.set(&["kind"], "ConfigMap");
     let key = Key::new("configmaps", "default", "a");
-    elsewhere(vec![Operation::Put(key.clone(), stored::encode(&made))]);
+    elsewhere(vec![Operation::Put(key.clone(), codec::encode(&made))]);
     let got = server.get(&admin(), &target("configmaps", "a")).await.expect("reads are linearizable");
     made.set(&["data", "key"], "2");
-    elsewhere(vec![Operation::Put(key.clone(), stored::encode(&made))]);
+    elsewhere(vec![Operation::Put(key.clone(), codec::encode(&made))]);
     let patch = Patch::Merge(json!({"data": {"other": "3"}}));
     let patched = server.patch(&admin(), &target("configmaps", "a"), &patch).await.expect("decided again");
     assert_eq!(patched.get(&["data"]), Some(&json!({"key": "2", "other": "3"})));
@@ -165,7 +166,7 @@ async fn unchanged_updates_are_decided_on_the_latest_state() {
     let change_elsewhere = || {
         let mut changed = old.clone();
         changed.set(&["data", "key"], "5");
-        let operations = vec![Operation::Put(key.clone(), stored::encode(&changed))];
+        let operations = vec![Operation::Put(key.clone(), codec::encode(&changed))];
         store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
     };
     let value = async || {

@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 
 use super::{admin, object, pod, target, user};
 use crate::authentication::Credentials;
-use crate::service_account::TokenKeys;
+use crate::authentication::service_account::TokenKeys;
 use crate::testing::Fixture;
 use crate::{Binding, DeleteOptions, User};
 
@@ -203,7 +203,7 @@ async fn a_certificate_names_its_user() {
         certificate(&[(DnType::CommonName, "system:node:n1"), (DnType::OrganizationName, "system:nodes")]);
     let groups = vec!["system:nodes".to_owned(), "system:authenticated".to_owned()];
     let extra = prove(&node).map(|user| user.extra).unwrap_or_default();
-    assert!(extra.contains_key(crate::node_key::NODE_KEY), "{extra:?}");
+    assert!(extra.contains_key(crate::authentication::node_key::NODE_KEY), "{extra:?}");
     assert_eq!(prove(&node), Ok(User { name: "system:node:n1".into(), groups, extra, ..User::default() }));
     let nameless = certificate(&[(DnType::OrganizationName, "system:masters")]);
     assert_eq!(

@@ -6,7 +6,8 @@ use xebec_api::resource_table;
 
 use super::{admin, api, events, object, target};
 use crate::pipeline::Decision;
-use crate::{DeleteOptions, ListOptions, Patch, Target, WatchKind, stored};
+use crate::store::codec;
+use crate::{DeleteOptions, ListOptions, Patch, Target, WatchKind};
 
 fn named(group: &str, version: &str, plural: &str, name: &str) -> Target {
     Target::new(group, version, plural, "default", name, "").expect("it is served")
@@ -111,7 +112,7 @@ async fn separately_stored_events_are_migrated() {
     let apart = async |namespace: &str, name: &str| {
         let mut event: Object = object(event(name));
         event.set(&["metadata", "namespace"], namespace);
-        let operations = vec![stored::put(Target::object(row, namespace, name).key(), &event)];
+        let operations = vec![codec::put(Target::object(row, namespace, name).key(), &event)];
         let transaction = xebec_state::Transaction { operations, ..Default::default() };
         let decide = |_: &_| Ok(Decision { transaction: transaction.clone(), finish: Box::new(|_| ()) });
         api.0.commit(&admin(), decide).await.expect("stored");

@@ -16,7 +16,8 @@ use xebec_state::{Key, Precondition, State, Transaction};
 
 use super::{read, record_fields, revision};
 use crate::pipeline::{AdmissionContext, Decision, Selectors, audit};
-use crate::{ApiServer, Binding, RequestContext, Target, Verb, stored};
+use crate::store::codec;
+use crate::{ApiServer, Binding, RequestContext, Target, Verb};
 
 /// The number of bindings in a transaction.
 const BATCH: usize = 512;
@@ -100,7 +101,7 @@ impl ApiServer {
             let outcome = bind(&work, binding, &node).map(|(pod, at)| {
                 nodes.insert(&binding.node, node);
                 transaction.preconditions.push(Precondition::AtRevision(target.key(), at));
-                transaction.operations.push(stored::put(target.key(), &pod));
+                transaction.operations.push(codec::put(target.key(), &pod));
             });
             if let Err(error) = &outcome {
                 audit::record(ctx, Verb::Create, &target, Some(error));

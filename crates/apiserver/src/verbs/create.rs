@@ -9,7 +9,7 @@ use xebec_api::resource_table;
 use xebec_state::{Precondition, State};
 
 use super::{allocate, method_not_allowed, open_namespace, record_fields, store_object, stored_form};
-use crate::metadata::{self, NewIdentity};
+use crate::object_rules::metadata::{self, NewIdentity};
 use crate::pipeline::{self, AdmissionContext, Decision, Selectors, decode};
 use crate::{ApiServer, RequestContext, Target, Verb};
 

@@ -14,8 +14,9 @@ use xebec_api::time::rfc3339;
 use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{allocate, method_not_allowed, read, revision, store_object, stored_form};
+use crate::object_rules::metadata;
 use crate::pipeline::{AdmissionContext, Decision, Selectors};
-use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb, metadata};
+use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb};
 
 const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";

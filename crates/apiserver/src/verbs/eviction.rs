@@ -13,7 +13,9 @@ use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read, revision};
 use crate::pipeline::AdmissionContext;
-use crate::{ApiServer, DeleteOptions, RequestContext, Target, options, stored};
+use crate::request::option_parsing;
+use crate::store::codec;
+use crate::{ApiServer, DeleteOptions, RequestContext, Target};
 
 const BUDGETS: &str = "policy/poddisruptionbudgets";
 
@@ -36,7 +38,7 @@ impl ApiServer {
             if let Some((key, budget)) = spent {
                 let transaction = &mut decision.transaction;
                 transaction.preconditions.push(Precondition::AtRevision(key.clone(), revision(&budget)));
-                transaction.operations.push(stored::put(key, &budget));
+                transaction.operations.push(codec::put(key, &budget));
             }
             Ok(decision)
         })
@@ -53,7 +55,7 @@ impl ApiServer {
 fn delete_options(eviction: &Object) -> Result<(DeleteOptions, bool), ApiError> {
     match eviction.get(&["deleteOptions"]) {
         None | Some(Value::Null) => Ok((DeleteOptions::default(), false)),
-        Some(Value::Object(map)) => options::parse_delete_options(&Object::from_map(map.clone())),
+        Some(Value::Object(map)) => option_parsing::parse_delete_options(&Object::from_map(map.clone())),
         Some(_) => Err(ApiError::new(Reason::BadRequest, "deleteOptions: expected an object")),
     }
 }
@@ -74,7 +76,7 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
     let pods = matching_objects(state, "pods", pod.namespace(), |pod| disruption::covers(&budget, pod))?;
     let find = |resource: &str, name: &str| {
         let entry = state.get(&Key::new(resource, pod.namespace(), name))?;
-        stored::decode(entry).ok()
+        codec::decode(entry).ok()
     };
     let mut counted = disruption::compute_status(&budget, &pods, find).map_err(refused)?;
     if !is_ready(pod) && may_go_unready(&budget, &counted) {
@@ -101,7 +103,7 @@ fn matching_objects(
 ) -> Result<Vec<Object>, ApiError> {
     let mut found = Vec::new();
     for (_, _, entry) in state.list(resource, Some(namespace)) {
-        let object = stored::decode(entry)?;
+        let object = codec::decode(entry)?;
         if is_wanted(&object) {
             found.push(object);
         }

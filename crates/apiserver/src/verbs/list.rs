@@ -12,9 +12,10 @@ use xebec_api::selector::LabelSelector;
 use xebec_state::State;
 
 use super::{method_not_allowed, stored_form};
-use crate::continue_token::ContinueToken;
+use crate::pagination::continue_token::ContinueToken;
 use crate::pipeline::Selectors;
-use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb, stored};
+use crate::store::codec;
+use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb};
 
 /// How long a read waits for a revision that this master has not applied yet.
 const REVISION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -189,7 +190,7 @@ impl ObjectFilter {
 
     /// Decodes a stored value as of a revision, in the requested version.
     pub(super) fn read(&self, value: &Bytes, revision: u64) -> Result<Object, ApiError> {
-        stored::decode_at(value, revision).map(|object| stored_form::decode(&self.target, object))
+        codec::decode_at(value, revision).map(|object| stored_form::decode(&self.target, object))
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -9,7 +9,8 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
 use super::open_namespace;
 use crate::pipeline::Decision;
-use crate::{ApiServer, RequestContext, Target, stored};
+use crate::store::codec;
+use crate::{ApiServer, RequestContext, Target};
 
 impl ApiServer {
     /// Moves all such Events. An Event is dropped if its namespace is gone or its name is taken.
@@ -38,11 +39,11 @@ fn decide(state: &Arc<State>, separate: &Target) -> Result<Decision<()>, ApiErro
     if let (Ok(namespace), None, Some(form)) =
         (open_namespace(state, &target), state.get(&to), separate.row.stored_as)
     {
-        let mut event = stored::decode(entry)?;
+        let mut event = codec::decode(entry)?;
         (form.encode)(&mut event);
         preconditions.extend(namespace);
         preconditions.push(Precondition::Absent(to.clone()));
-        operations.push(stored::put(to, &event));
+        operations.push(codec::put(to, &event));
     }
     let transaction = Transaction { preconditions, operations, ..Transaction::default() };
     Ok(Decision { transaction, finish: Box::new(|_| ()) })

@@ -10,7 +10,7 @@ use xebec_api::time::rfc3339;
 use xebec_state::State;
 
 use super::read;
-use crate::service_account::{self, BoundPod, TokenClaims, TokenKeys};
+use crate::authentication::service_account::{self, BoundPod, TokenClaims, TokenKeys};
 use crate::{ApiServer, RequestContext, Target};
 
 /// The minimum lifetime in seconds, as in Kubernetes.

@@ -5,7 +5,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 
-use crate::metadata;
+use crate::object_rules::metadata;
 
 const ALL: &[&str] = &["labels", "annotations", "finalizers", "ownerReferences"];
 

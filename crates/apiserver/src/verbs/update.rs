@@ -11,9 +11,10 @@ use super::{
     allocate, method_not_allowed, read, record_fields, revision, scale, store_object, stored_form,
     subresource,
 };
+use crate::object_rules::metadata;
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{self, AdmissionContext, Decision, Selectors, decode};
-use crate::{ApiServer, RequestContext, Target, Verb, metadata};
+use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
     /// Replaces an object; with `metadata.resourceVersion` only that version of it. The subresources

@@ -8,6 +8,9 @@
 //!
 //! Every watch has a time limit, and ends earlier if the user loses the permission to watch.
 
+mod events;
+pub(super) mod permission;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +21,10 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::error::{ApiError, Reason};
 use xebec_state::State;
 
+use self::events::{bookmark, initial, transition};
+use self::permission::WatchRight;
 use super::list::{ObjectFilter, parse_revision};
 use super::method_not_allowed;
-use super::watch_events::{bookmark, initial, transition};
-use super::watch_right::WatchRight;
 use crate::pipeline::Selectors;
 use crate::{ApiServer, RequestContext, Store, Target, Verb, WatchEvent, WatchOptions, WatchStream};
 

@@ -12,7 +12,7 @@ use xebec_rpc::v1;
 
 use super::{StreamRequest, bad};
 use crate::ApiServer;
-use crate::options::invalid;
+use crate::request::option_parsing::invalid;
 
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     if stream.request.method() != http::Method::GET {

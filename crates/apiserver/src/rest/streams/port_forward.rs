@@ -4,7 +4,7 @@
 //! one for data. Kubernetes clients do not use SPDY flow control. A pod that does not read
 //! therefore blocks the other connections of its WebSocket once the buffers are full.
 
-mod connection;
+mod relay;
 mod session;
 
 use std::sync::Arc;

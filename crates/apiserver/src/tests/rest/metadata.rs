@@ -10,7 +10,7 @@ use xebec_state::{Key, Transaction};
 
 use super::{RestFixture, TestRequest};
 use crate::grpc::ResourcesService;
-use crate::stored;
+use crate::store::codec;
 use crate::tests::{certificate, object};
 
 const SETS: &str = "/apis/apps/v1/namespaces/default/replicasets";
@@ -98,7 +98,7 @@ async fn invalid_stored_objects_can_be_updated() {
     old["metadata"]["uid"] = "1".into();
     old["metadata"]["labels"] = json!({"a b": "c"});
     old["metadata"]["ownerReferences"] = json!([owner()]);
-    let operation = stored::put(Key::new("apps/replicasets", "default", "web"), &object(old));
+    let operation = codec::put(Key::new("apps/replicasets", "default", "web"), &object(old));
     let transaction = Transaction { operations: vec![operation], ..Transaction::default() };
     rest.api.0.store().propose(transaction).await.expect("stored");
     let patch = async |patch: Value| {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{RestFixture, TABLE, TestRequest};
-use crate::service_account::TokenKeys;
+use crate::authentication::service_account::TokenKeys;
 
 const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";
 const AUTHORIZATION: &str = "/apis/authorization.k8s.io/v1";

@@ -7,7 +7,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 
-use crate::depth::{self, MAX_LEVELS};
+use crate::object_rules::depth::{self, MAX_LEVELS};
 
 /// The maximum number of operations, as in Kubernetes.
 const MAX_OPERATIONS: usize = 10_000;

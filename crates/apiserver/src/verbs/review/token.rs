@@ -8,7 +8,7 @@ use xebec_state::State;
 use super::user_info;
 use crate::ApiServer;
 use crate::authentication::Authenticator;
-use crate::service_account;
+use crate::authentication::service_account;
 
 pub(super) fn answer(server: &ApiServer, state: &State, question: &Object) -> Result<Value, ApiError> {
     let token = question.text(&["spec", "token"]);

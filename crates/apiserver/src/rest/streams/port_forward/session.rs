@@ -13,7 +13,7 @@ use xebec_rpc::v1::port_forward_request::Message;
 
 use super::super::socket::SocketReader;
 use super::super::spdy::{self, Frame, Inflater};
-use super::connection::{self, Connection};
+use super::relay::{self, Connection};
 use crate::pod_streams::Ports;
 
 /// The maximum number of open streams of a client. A connection has two.
@@ -145,7 +145,7 @@ impl Session {
             let _ = sender.try_send(Message::Closed(true));
         }
         let connection = Connection { data, errors, port, outgoing: self.outgoing.clone() };
-        let connection = self.connections.spawn(connection::serve(connection, self.ports.clone(), input));
+        let connection = self.connections.spawn(relay::serve(connection, self.ports.clone(), input));
         self.streams.insert(data, Stream::Data { sender, errors, connection });
     }
 

@@ -15,8 +15,9 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_state::{Event, EventKind, State};
 
-use super::list::ObjectFilter;
-use crate::{Target, WatchEvent, WatchKind, stored};
+use crate::store::codec;
+use crate::verbs::list::ObjectFilter;
+use crate::{Target, WatchEvent, WatchKind};
 
 /// The existing objects as ADDED events.
 pub(super) fn initial(
@@ -66,7 +67,7 @@ pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> WatchEven
     let mut object = Object::default();
     object.set(&["apiVersion"], target.row.api_version());
     object.set(&["kind"], target.row.kind);
-    stored::set_revision(&mut object, revision);
+    codec::set_revision(&mut object, revision);
     if first {
         object.set(&["metadata", "annotations"], json!({"k8s.io/initial-events-end": "true"}));
     }

@@ -10,7 +10,7 @@ use xebec_api::taint::{DEFAULT_TOLERATION_SECONDS, NOT_READY, UNREACHABLE};
 
 /// Adds the tolerations to a new pod. On an update, restores them, because a manifest does not contain
 /// them.
-pub(super) fn add(new: &mut Object, old: Option<&Object>) {
+pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
     for key in [NOT_READY, UNREACHABLE] {
         let toleration = json!({
             "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": DEFAULT_TOLERATION_SECONDS,

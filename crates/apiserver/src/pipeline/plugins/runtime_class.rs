@@ -12,13 +12,13 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_state::Key;
 
-use super::{AdmissionContext, forbidden};
-use crate::stored;
+use crate::pipeline::{AdmissionContext, forbidden};
+use crate::store::codec;
 
 const CLASSES: &str = "node.k8s.io/runtimeclasses";
 
 /// Applies the class to a new pod, or refuses the pod.
-pub(super) fn apply(
+pub(crate) fn apply(
     work: &AdmissionContext<'_>,
     pod: &mut Object,
     old: Option<&Object>,
@@ -31,7 +31,7 @@ pub(super) fn apply(
     let class = match pod.get(&["spec", "runtimeClassName"]).and_then(Value::as_str) {
         None => Object::default(),
         Some(name) => match work.state.get(&Key::new(CLASSES, "", name)) {
-            Some(entry) => stored::decode(entry)?,
+            Some(entry) => codec::decode(entry)?,
             None => return refused(pod, &format!("RuntimeClass {name:?} not found")),
         },
     };

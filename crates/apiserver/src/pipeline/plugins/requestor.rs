@@ -4,13 +4,13 @@
 use serde_json::json;
 use xebec_api::object::Object;
 
-use super::AdmissionContext;
+use crate::pipeline::AdmissionContext;
 
 /// The spec fields that identify the user.
 const CLAIMED: [&str; 4] = ["username", "uid", "groups", "extra"];
 
 /// Sets the user of a new request, and restores the spec of a stored one.
-pub(super) fn record(work: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
+pub(crate) fn record(work: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
     if work.target.row.kind != "CertificateSigningRequest" {
         return;
     }

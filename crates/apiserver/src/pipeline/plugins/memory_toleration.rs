@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::qos_class;
 
 /// Adds the toleration to a new pod. On an update, restores it, because a manifest does not contain it.
-pub(super) fn add(new: &mut Object, old: Option<&Object>) {
+pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
     let toleration = json!({
         "key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule",
     });

@@ -9,11 +9,11 @@ use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
-use super::{AdmissionContext, forbidden};
 use crate::Settings;
+use crate::pipeline::{AdmissionContext, forbidden};
 
 /// Refuses a Service with a new external address that is not allowed.
-pub(super) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
+pub(crate) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
     let row = work.target.row;
     if row.storage_name() != "services" {
         return Ok(());

@@ -11,7 +11,8 @@ use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 use xebec_api::error::ApiError;
 
 use crate::authentication::Credentials;
-use crate::{ApiServer, RequestContext, impersonation};
+use crate::authentication::impersonation;
+use crate::{ApiServer, RequestContext};
 
 /// The client's certificate chain, as a request extension. Servers that terminate TLS themselves must
 /// set it; with tonic's TLS this is not necessary.

@@ -12,8 +12,8 @@ use xebec_api::error::ApiError;
 use xebec_api::node_labels::is_set_by_agents;
 use xebec_api::object::Object;
 
-use super::{AdmissionContext, forbidden};
-use crate::node_key::{self, NODE_KEY};
+use crate::authentication::node_key::{self, NODE_KEY};
+use crate::pipeline::{AdmissionContext, forbidden};
 
 /// Fields of a Node that its agent may not set, with their names in the error message.
 const GIVEN: [(&str, &[&str]); 4] = [
@@ -25,7 +25,7 @@ const GIVEN: [(&str, &[&str]); 4] = [
 const TAINTS: &[&str] = &["spec", "taints"];
 
 /// Refuses what a node agent may not write, and binds a new Node to the key of its agent.
-pub(super) fn run(
+pub(crate) fn run(
     work: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,

@@ -13,8 +13,9 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_state::{Key, State};
 
+use crate::User;
 use crate::authentication::unauthorized;
-use crate::{User, stored};
+use crate::store::codec;
 
 /// The annotation of a Node, and the key in the `extra` of a node's [`User`].
 pub const NODE_KEY: &str = "xebec.io/node-key";
@@ -54,7 +55,7 @@ pub(crate) fn extra(public_key: &[u8]) -> BTreeMap<String, Vec<String>> {
 /// Rejects an agent whose Node is bound to another key.
 pub(crate) fn check(user: &User, state: &State) -> Result<(), ApiError> {
     let (Some(name), Some(proven)) = (user.node(), proven_by(user)) else { return Ok(()) };
-    let node = state.get(&Key::new("nodes", "", name)).and_then(|entry| stored::decode(entry).ok());
+    let node = state.get(&Key::new("nodes", "", name)).and_then(|entry| codec::decode(entry).ok());
     match node.as_ref().and_then(bound_to) {
         Some(bound) if bound != proven => Err(unauthorized(other_key(name))),
         _ => Ok(()),

@@ -10,13 +10,14 @@ use xebec_api::object::Object;
 use xebec_api::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};
 use xebec_state::Key;
 
-use super::AdmissionContext;
-use crate::{secret_token, stored};
+use crate::authentication::secret_token;
+use crate::pipeline::AdmissionContext;
+use crate::store::codec;
 
 const TOKEN: &[&str] = &["data", "token"];
 
 /// Adds the token to a Secret that is otherwise complete.
-pub(super) fn add(work: &AdmissionContext<'_>, secret: &mut Object) -> Result<(), ApiError> {
+pub(crate) fn add(work: &AdmissionContext<'_>, secret: &mut Object) -> Result<(), ApiError> {
     let has = |path: &[&str]| !secret.text(path).is_empty();
     let is_due = secret.text(&["type"]) == ACCOUNT_TOKEN_SECRET
         && has(&["data", "ca.crt"])
@@ -27,7 +28,7 @@ pub(super) fn add(work: &AdmissionContext<'_>, secret: &mut Object) -> Result<()
     }
     let name = secret.annotation(ACCOUNT_NAME).unwrap_or_default();
     let entry = work.state.get(&Key::new("serviceaccounts", &work.target.namespace, name));
-    let Some(account) = entry.map(stored::decode).transpose()? else { return Ok(()) };
+    let Some(account) = entry.map(codec::decode).transpose()? else { return Ok(()) };
     if account.is_terminating() || secret.annotation(ACCOUNT_UID) != Some(account.uid()) {
         return Ok(());
     }

@@ -5,12 +5,12 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 
-use super::AdmissionContext;
-use crate::stored;
+use crate::pipeline::AdmissionContext;
+use crate::store::codec;
 
 const CLASSES: &str = "networking.k8s.io/ingressclasses";
 
-pub(super) fn give_default(
+pub(crate) fn give_default(
     work: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
@@ -22,7 +22,7 @@ pub(super) fn give_default(
     }
     let mut newest: Option<Object> = None;
     for (_, _, entry) in work.state.list(CLASSES, None) {
-        let class = stored::decode(entry)?;
+        let class = codec::decode(entry)?;
         // Sorted by name: the first of several classes from the same second is used.
         let is_newer = newest.as_ref().is_none_or(|newest| created(&class) > created(newest));
         if class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_newer {

@@ -9,8 +9,8 @@ use xebec_api::object::Object;
 use xebec_api::pod_security::violation;
 use xebec_state::Key;
 
-use super::{AdmissionContext, forbidden};
-use crate::stored;
+use crate::pipeline::{AdmissionContext, forbidden};
+use crate::store::codec;
 
 /// The path of the pod spec in a kind, if it has one.
 fn path(storage_name: &str) -> Option<&'static [&'static str]> {
@@ -30,7 +30,7 @@ fn path(storage_name: &str) -> Option<&'static [&'static str]> {
 
 /// Refuses a pod, or warns about it; for workloads only warns. Objects whose pod spec does not change
 /// are not checked again.
-pub(super) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
+pub(crate) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
     let row = work.target.row;
     let Some(path) = path(&row.storage_name()) else { return Ok(()) };
     let Some(spec) = new.get(path).filter(|spec| old.and_then(|old| old.get(path)) != Some(*spec)) else {
@@ -39,7 +39,7 @@ pub(super) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Obje
     let Some(entry) = work.state.get(&Key::new("namespaces", "", &work.target.namespace)) else {
         return Ok(());
     };
-    let mut namespace = stored::decode(entry)?;
+    let mut namespace = codec::decode(entry)?;
     work.settings().pod_security.fill_in(&mut namespace);
     if row.kind == "Pod"
         && let Some(why) = violation(&namespace, "enforce", spec)

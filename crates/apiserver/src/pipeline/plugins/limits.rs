@@ -5,13 +5,14 @@ use xebec_api::limit_range;
 use xebec_api::object::Object;
 use xebec_api::pod::qos_class;
 
-use super::{AdmissionContext, forbidden, memory_toleration};
-use crate::stored;
+use super::memory_toleration;
+use crate::pipeline::{AdmissionContext, forbidden};
+use crate::store::codec;
 
 const RANGES: &str = "limitranges";
 
 /// Sets the default requests and limits of a new pod.
-pub(super) fn give_defaults(
+pub(crate) fn give_defaults(
     work: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
@@ -28,7 +29,7 @@ pub(super) fn give_defaults(
 }
 
 /// Refuses new pods, and claims (which can grow), outside the limits.
-pub(super) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
+pub(crate) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
     let row = work.target.row;
     let broken = match row.storage_name().as_str() {
         "pods" if old.is_none() => limit_range::pod_violations(&ranges(work)?, new),
@@ -46,5 +47,5 @@ pub(super) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Obje
 /// The LimitRanges of the namespace.
 fn ranges(work: &AdmissionContext<'_>) -> Result<Vec<Object>, ApiError> {
     let found = work.state.list(RANGES, Some(work.target.namespace.as_str()));
-    found.map(|(_, _, entry)| stored::decode(entry)).collect()
+    found.map(|(_, _, entry)| codec::decode(entry)).collect()
 }

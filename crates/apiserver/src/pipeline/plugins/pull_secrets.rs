@@ -5,10 +5,10 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_state::Key;
 
-use super::AdmissionContext;
-use crate::stored;
+use crate::pipeline::AdmissionContext;
+use crate::store::codec;
 
-pub(super) fn copy(
+pub(crate) fn copy(
     work: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
@@ -22,7 +22,7 @@ pub(super) fn copy(
     let Some(entry) = work.state.get(&Key::new("serviceaccounts", new.namespace(), account)) else {
         return Ok(());
     };
-    let account = stored::decode(entry)?;
+    let account = codec::decode(entry)?;
     if let Some(secrets) = account.get(&["imagePullSecrets"]).filter(|secrets| some(Some(*secrets))) {
         new.set(&["spec", "imagePullSecrets"], secrets.clone());
     }

@@ -7,8 +7,8 @@ use xebec_api::object::Object;
 use xebec_api::pod::SYSTEM_PRIORITIES;
 use xebec_state::Key;
 
-use super::AdmissionContext;
-use crate::stored;
+use crate::pipeline::AdmissionContext;
+use crate::store::codec;
 
 const CLASSES: &str = "scheduling.k8s.io/priorityclasses";
 /// The default preemption policy.
@@ -22,7 +22,7 @@ struct PodPriority {
 }
 
 /// Sets the priority of a new pod from its class, or from the default class.
-pub(super) fn resolve(work: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
+pub(crate) fn resolve(work: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
     let refused =
         |why: String| ApiError::new(Reason::Forbidden, format!("pods {:?} is forbidden: {why}", pod.name()));
     let class = match pod.text(&["spec", "priorityClassName"]) {
@@ -61,12 +61,12 @@ fn find_class(work: &AdmissionContext<'_>, name: &str) -> Option<PodPriority> {
         return Some(PodPriority { name: name.to_owned(), value, policy: PREEMPTS.to_owned() });
     }
     let entry = work.state.get(&Key::new(CLASSES, "", name))?;
-    stored::decode(entry).ok().map(|class| from_class(&class))
+    codec::decode(entry).ok().map(|class| from_class(&class))
 }
 
 /// The default class. If there are several, the one with the lowest value, as in Kubernetes.
 fn default_class(work: &AdmissionContext<'_>) -> Option<PodPriority> {
-    let all = work.state.list(CLASSES, None).filter_map(|(_, _, entry)| stored::decode(entry).ok());
+    let all = work.state.list(CLASSES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok());
     let defaults = all.filter(|class| class.get(&["globalDefault"]) == Some(&Value::Bool(true)));
     defaults.map(|class| from_class(&class)).min_by_key(|class| class.value)
 }

@@ -11,8 +11,8 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_state::{Key, State};
 
-use crate::service_account::TokenKeys;
-use crate::stored;
+use crate::authentication::service_account::TokenKeys;
+use crate::store::codec;
 
 /// The issuer, independent of the cluster's name.
 const ISSUER: &str = "kubernetes/serviceaccount";
@@ -61,7 +61,7 @@ pub(crate) fn verify(
     let claims: SecretTokenClaims = keys.decode_lasting(token, ISSUER)?;
     let read = |resource: &str, name: &str| {
         let entry = state.get(&Key::new(resource, &claims.namespace, name))?;
-        stored::decode(entry).ok().filter(|object| !object.is_terminating())
+        codec::decode(entry).ok().filter(|object| !object.is_terminating())
     };
     let secret = read("secrets", &claims.secret);
     let secret = secret.filter(|secret| secret.text(&["data", "token"]) == STANDARD.encode(token));

@@ -1,0 +1,6 @@
+//! Rules for the content of stored objects, shared by the verbs that write. They do no I/O.
+
+pub(crate) mod allocation;
+pub(crate) mod depth;
+pub(crate) mod managed_fields;
+pub(crate) mod metadata;

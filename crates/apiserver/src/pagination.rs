@@ -1,0 +1,4 @@
+//! Paginated lists. All pages of a list show the same revision.
+
+pub(crate) mod continue_token;
+pub(crate) mod history;

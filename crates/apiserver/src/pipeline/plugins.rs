@@ -1,0 +1,14 @@
+//! The admission plugins, one per file. [`super::admit`] defines their order.
+
+pub(super) mod account_token;
+pub(super) mod external_ips;
+pub(super) mod ingress_class;
+pub(super) mod limits;
+pub(super) mod memory_toleration;
+pub(super) mod node_restriction;
+pub(super) mod node_tolerations;
+pub(super) mod pod_security;
+pub(super) mod priority;
+pub(super) mod pull_secrets;
+pub(super) mod requestor;
+pub(super) mod runtime_class;
