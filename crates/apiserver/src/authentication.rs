@@ -60,7 +60,7 @@ impl Authenticator<'_> {
     /// `Unauthorized`, with the reason.
     pub fn authenticate(&self, credentials: &Credentials<'_>, state: &State) -> Result<User, ApiError> {
         match (credentials.authorization, credentials.certificate) {
-            (Some(header), _) => self.by_header(header, state),
+            (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
                 let user = certificate(der)?;
                 node_key::check(&user, state)?;
@@ -72,33 +72,34 @@ impl Authenticator<'_> {
         }
     }
 
-    fn by_header(&self, header: &str, state: &State) -> Result<User, ApiError> {
+    fn authenticate_header(&self, header: &str, state: &State) -> Result<User, ApiError> {
         let token = header.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-        let (_, token) = token.ok_or_else(|| unauthorized("authorization: write `Bearer TOKEN`"))?;
-        self.by_token(token.trim(), &[self.issuer], state).map(|(user, _)| user)
+        let (_, token) =
+            token.ok_or_else(|| unauthorized("the authorization header must be `Bearer TOKEN`"))?;
+        self.authenticate_token(token.trim(), &[self.issuer], state).map(|(user, _)| user)
     }
 
     /// The user of a token, and which of the audiences the token is valid for.
     ///
     /// # Errors
     /// `Unauthorized`, with the reason.
-    pub fn by_token(
+    pub fn authenticate_token(
         &self,
         token: &str,
         audiences: &[&str],
         state: &State,
     ) -> Result<(User, Vec<String>), ApiError> {
         let keys = self.keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
-        let refused = |why: String| unauthorized(format!("the bearer token was refused: {why}"));
+        let refused = |detail: String| unauthorized(format!("invalid bearer token: {detail}"));
         if secret_token::is_secret_token(token) {
             let (claims, secret_uid) = secret_token::verify(keys, token, state).map_err(refused)?;
             if !audiences.contains(&self.issuer) {
-                return Err(refused("it is meant for this API alone".to_owned()));
+                return Err(refused("it is only valid for this API server".to_owned()));
             }
             return Ok((secret_user(&claims, secret_uid), vec![self.issuer.to_owned()]));
         }
         let mut claims = keys.verify(token, self.issuer, audiences, self.now).map_err(refused)?;
-        check_alive(&claims, state)?;
+        check_not_revoked(&claims, state)?;
         claims.audiences.retain(|audience| audiences.contains(&audience.as_str()));
         Ok((account_user(&claims), claims.audiences))
     }
@@ -120,7 +121,7 @@ pub fn certificate(der: &[u8]) -> Result<User, ApiError> {
     let subject = certificate.subject();
     let name = subject.iter_common_name().find_map(|name| name.as_str().ok()).unwrap_or_default();
     if name.is_empty() {
-        return Err(unauthorized("the client certificate has no CN to be the user's name"));
+        return Err(unauthorized("the client certificate has no common name (CN) to use as the user name"));
     }
     let groups = subject.iter_organization().filter_map(|group| group.as_str().ok()).map(str::to_owned);
     let groups = groups.chain([AUTHENTICATED_GROUP.to_owned()]).collect();
@@ -132,37 +133,37 @@ pub fn certificate(der: &[u8]) -> Result<User, ApiError> {
 }
 
 /// Rejects a token whose ServiceAccount or bound pod was deleted.
-fn check_alive(claims: &TokenClaims, state: &State) -> Result<(), ApiError> {
-    let is_there =
-        |resource: &str, name: &str, uid: &str| is_there(state, resource, &claims.namespace, name, uid);
-    if !is_there("serviceaccounts", &claims.account, &claims.account_uid) {
-        return Err(unauthorized("the bearer token's ServiceAccount is gone"));
+fn check_not_revoked(claims: &TokenClaims, state: &State) -> Result<(), ApiError> {
+    let exists =
+        |resource: &str, name: &str, uid: &str| exists(state, resource, &claims.namespace, name, uid);
+    if !exists("serviceaccounts", &claims.account, &claims.account_uid) {
+        return Err(unauthorized("the bearer token's ServiceAccount was deleted"));
     }
     match &claims.pod {
-        Some(pod) if !is_there("pods", &pod.name, &pod.uid) => {
-            Err(unauthorized("the bearer token's pod is gone"))
+        Some(pod) if !exists("pods", &pod.name, &pod.uid) => {
+            Err(unauthorized("the bearer token's pod was deleted"))
         }
         _ => Ok(()),
     }
 }
 
 /// Whether the ServiceAccount, pod or Secret of a token was deleted since the user was authenticated.
-pub(crate) fn is_account_gone(user: &User, state: &State) -> bool {
+pub(crate) fn is_token_revoked(user: &User, state: &State) -> bool {
     let Some((namespace, account)) = account_name(&user.name).filter(|_| !user.uid.is_empty()) else {
         return false;
     };
     let extra = |key: &str| user.extra.get(&extra_key(key)).and_then(|values| values.first());
-    let is_gone = |resource: &str, name: &str, uid: &str| match (extra(name), extra(uid)) {
-        (Some(name), Some(uid)) => !is_there(state, resource, namespace, name, uid),
+    let is_deleted = |resource: &str, name: &str, uid: &str| match (extra(name), extra(uid)) {
+        (Some(name), Some(uid)) => !exists(state, resource, namespace, name, uid),
         _ => false,
     };
-    is_gone("pods", POD_NAME, POD_UID)
-        || is_gone("secrets", SECRET_NAME, SECRET_UID)
-        || !is_there(state, "serviceaccounts", namespace, account, &user.uid)
+    is_deleted("pods", POD_NAME, POD_UID)
+        || is_deleted("secrets", SECRET_NAME, SECRET_UID)
+        || !exists(state, "serviceaccounts", namespace, account, &user.uid)
 }
 
 /// Whether the object with this uid exists.
-fn is_there(state: &State, resource: &str, namespace: &str, name: &str, uid: &str) -> bool {
+fn exists(state: &State, resource: &str, namespace: &str, name: &str, uid: &str) -> bool {
     let entry = state.get(&Key::new(resource, namespace, name));
     entry.and_then(|entry| codec::decode(entry).ok()).is_some_and(|object| object.uid() == uid)
 }
@@ -175,13 +176,13 @@ pub(crate) fn account_name(user: &str) -> Option<(&str, &str)> {
 /// The [`User::extra`] fields of a token.
 fn extra(claims: &TokenClaims) -> BTreeMap<String, Vec<String>> {
     let pod = claims.pod.as_ref();
-    let said = [
+    let fields = [
         ("credential-id", Some(format!("JTI={}", claims.id))),
         (POD_NAME, pod.map(|pod| pod.name.clone())),
         (POD_UID, pod.map(|pod| pod.uid.clone())),
     ];
-    let said = said.into_iter().filter_map(|(key, value)| Some((key, value?)));
-    said.map(|(key, value)| (extra_key(key), vec![value])).collect()
+    let fields = fields.into_iter().filter_map(|(key, value)| Some((key, value?)));
+    fields.map(|(key, value)| (extra_key(key), vec![value])).collect()
 }
 
 fn extra_key(key: &str) -> String {

@@ -1,4 +1,4 @@
-//! Authorises requests. Everything that no rule allows is refused.
+//! Authorizes requests. Everything that no rule allows is refused.
 //!
 //! - `system:masters` may do everything.
 //! - Node agents may access what their node needs (`node.rs`).
@@ -16,12 +16,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use xebec_api::field_selector::FieldSelector;
 use xebec_state::State;
 
-pub(crate) use rbac::Rule;
+pub(crate) use rbac::PolicyRule;
 use rbac::{RESOURCES, SubjectGrants};
 
 use crate::{MASTERS_GROUP, User};
 
-/// The attributes of a request that authorisation depends on.
+/// The attributes of a request that authorization depends on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AccessRequest<'a> {
     /// The verb, such as `list`.
@@ -92,7 +92,7 @@ impl<'a> AccessRequest<'a> {
     }
 }
 
-/// Authorises requests with the compiled rules of the latest state. Clones share the rules.
+/// Authorizes requests with the compiled rules of the latest state. Clones share the rules.
 #[derive(Clone, Default)]
 pub struct Authorizer {
     cached: Arc<Mutex<Option<CachedGrants>>>,
@@ -128,7 +128,7 @@ impl Authorizer {
         };
         let newest = CachedGrants { revision: state.revision(), grants: grants.clone() };
         let mut slot = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        if slot.as_ref().is_none_or(|held| held.revision < newest.revision) {
+        if slot.as_ref().is_none_or(|current| current.revision < newest.revision) {
             *slot = Some(newest);
         }
         grants

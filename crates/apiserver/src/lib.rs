@@ -1,7 +1,7 @@
 //! The API server: one pipeline for all requests, REST and gRPC.
 //!
 //! ```text
-//!  grpc/ and rest/     ─► authentication ─► authorisation ─► flow control ─► verb
+//!  grpc/ and rest/     ─► authentication ─► authorization ─► flow control ─► verb
 //!                                                                            │
 //!    ┌───────────────────────────────────────────────────────────────────────┘
 //!    ▼   writes                                                    reads: State

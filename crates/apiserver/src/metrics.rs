@@ -49,22 +49,22 @@ impl UsageCache {
     async fn nodes_usage(&self, agents: &dyn NodeUsage, nodes: &[&str], node_only: bool) -> Vec<UsageResult> {
         // Slots that a request is waiting for are kept.
         self.slots()
-            .retain(|_, slot| Arc::get_mut(slot).is_none_or(|last| cached_answer(last.get_mut()).is_some()));
+            .retain(|_, slot| Arc::get_mut(slot).is_none_or(|last| cached_result(last.get_mut()).is_some()));
         join_all(nodes.iter().map(|node| self.node_usage(agents, node, node_only))).await
     }
 
     async fn node_usage(&self, agents: &dyn NodeUsage, node: &str, node_only: bool) -> UsageResult {
         let slot = self.slots().entry((node.to_owned(), node_only)).or_default().clone();
         let mut last = slot.lock().await;
-        if let Some(answer) = cached_answer(&last) {
-            return answer.clone();
+        if let Some(result) = cached_result(&last) {
+            return result.clone();
         }
-        let answer = match timeout(NODE_TIMEOUT, agents.usage(node, node_only)).await {
-            Ok(answer) => answer.map(Arc::new),
+        let result = match timeout(NODE_TIMEOUT, agents.usage(node, node_only)).await {
+            Ok(result) => result.map(Arc::new),
             Err(_) => Err(format!("node {node}: no answer within {NODE_TIMEOUT:?}")),
         };
-        *last = Some((Instant::now(), answer.clone()));
-        answer
+        *last = Some((Instant::now(), result.clone()));
+        result
     }
 
     fn slots(&self) -> MutexGuard<'_, UsageSlots> {
@@ -72,8 +72,8 @@ impl UsageCache {
     }
 }
 
-fn cached_answer(last: &CachedUsage) -> Option<&UsageResult> {
-    last.as_ref().filter(|(at, _)| at.elapsed() < CACHE_LIFETIME).map(|(_, answer)| answer)
+fn cached_result(last: &CachedUsage) -> Option<&UsageResult> {
+    last.as_ref().filter(|(at, _)| at.elapsed() < CACHE_LIFETIME).map(|(_, result)| result)
 }
 
 impl ApiServer {
@@ -95,11 +95,11 @@ impl ApiServer {
     ) -> Result<Vec<node_metrics_response::Node>, ApiError> {
         let nodes = self.measured(ctx, "nodes", "", name, "").await?;
         let names: Vec<&str> = nodes.iter().map(Object::name).collect();
-        let answers = self.usage_cache().nodes_usage(agents, &names, true).await;
-        let reported = names.into_iter().zip(answers).map(|(name, answer)| {
-            let (usage, error) = match answer {
-                Ok(answer) => (answer.node, String::new()),
-                Err(why) => (None, why),
+        let results = self.usage_cache().nodes_usage(agents, &names, true).await;
+        let reported = names.into_iter().zip(results).map(|(name, result)| {
+            let (usage, error) = match result {
+                Ok(result) => (result.node, String::new()),
+                Err(detail) => (None, detail),
             };
             node_metrics_response::Node { name: name.to_owned(), usage, error }
         });
@@ -124,20 +124,21 @@ impl ApiServer {
         let mut nodes: Vec<&str> = running.clone().filter_map(node_name).collect();
         nodes.sort_unstable();
         nodes.dedup();
-        let answers = self.usage_cache().nodes_usage(agents, &nodes, false).await;
+        let results = self.usage_cache().nodes_usage(agents, &nodes, false).await;
         let mut errors = Vec::new();
         // The node is part of the key: an older pod of the same name may have run on another node.
         let mut used: BTreeMap<(&str, &str, &str), Vec<pod_metrics_response::Container>> = BTreeMap::new();
-        for (&node, answer) in nodes.iter().zip(&answers) {
-            match answer {
-                Ok(answer) => {
-                    for it in &answer.containers {
+        for (&node, result) in nodes.iter().zip(&results) {
+            match result {
+                Ok(result) => {
+                    for it in &result.containers {
                         let (name, usage) = (it.container.clone(), it.usage);
-                        let of_pod = used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
-                        of_pod.push(pod_metrics_response::Container { name, usage });
+                        let containers =
+                            used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
+                        containers.push(pod_metrics_response::Container { name, usage });
                     }
                 }
-                Err(why) => errors.push(why.clone()),
+                Err(detail) => errors.push(detail.clone()),
             }
         }
         let measured = running.filter_map(|pod| {
@@ -190,16 +191,17 @@ mod tests {
     impl NodeUsage for FakeAgents {
         async fn usage(&self, node: &str, node_only: bool) -> Result<UsageResponse, String> {
             if !matches!(node, "n1" | "n3") {
-                return Err(format!("node {node} is away"));
+                return Err(format!("node {node} is unreachable"));
             }
             let usage = Some(Usage { cpu_nanocores: 7, memory_working_set_bytes: 9 });
-            let of = |pod: &str, container: &str| usage_response::Container {
+            let container_usage = |pod: &str, container: &str| usage_response::Container {
                 namespace: "default".to_owned(),
                 pod: pod.to_owned(),
                 container: container.to_owned(),
                 usage,
             };
-            let all = vec![of("web", "a"), of("web", "b"), of("gone", "c")];
+            let all =
+                vec![container_usage("web", "a"), container_usage("web", "b"), container_usage("gone", "c")];
             Ok(UsageResponse { node: usage, containers: if node_only { Vec::new() } else { all } })
         }
     }
@@ -229,11 +231,11 @@ mod tests {
             .iter()
             .map(|node| (node.name.as_str(), node.usage.is_some(), node.error.as_str()))
             .collect();
-        assert_eq!(output, [("n1", true, ""), ("n2", false, "node n2 is away")]);
+        assert_eq!(output, [("n1", true, ""), ("n2", false, "node n2 is unreachable")]);
         let (pods, errors) = server.pod_metrics(&admin, &FakeAgents, "", "", "").await.expect("measured");
         let output: Vec<(&str, usize)> =
             pods.iter().map(|pod| (pod.name.as_str(), pod.containers.len())).collect();
-        assert_eq!((output, errors), (vec![("web", 2)], vec!["node n2 is away".to_owned()]));
+        assert_eq!((output, errors), (vec![("web", 2)], vec!["node n2 is unreachable".to_owned()]));
         let missing =
             server.pod_metrics(&admin, &FakeAgents, "default", "none", "").await.expect_err("not there");
         assert_eq!(missing.to_string(), "pods \"none\" not found");
@@ -255,16 +257,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn concurrent_requests_share_a_measurement() {
         let (agents, usage_cache) = (CountingAgents::default(), UsageCache::default());
-        let ask = async |node: &str| usage_cache.nodes_usage(&agents, &[node], true).await;
+        let measure = async |node: &str| usage_cache.nodes_usage(&agents, &[node], true).await;
         let measured = || agents.0.swap(0, Ordering::Relaxed);
-        timeout(Duration::from_millis(10), ask("n1")).await.expect_err("who asked is gone");
+        timeout(Duration::from_millis(10), measure("n1")).await.expect_err("the first caller times out");
         assert_eq!(measured(), 1);
-        let answers = join_all((0..100).map(|_| ask("n1"))).await;
-        assert!(answers.iter().flatten().all(Result::is_ok));
-        ask("n1").await;
+        let results = join_all((0..100).map(|_| measure("n1"))).await;
+        assert!(results.iter().flatten().all(Result::is_ok));
+        measure("n1").await;
         assert_eq!(measured(), 1);
         tokio::time::advance(CACHE_LIFETIME).await;
-        ask("n2").await;
-        assert_eq!((measured(), usage_cache.slots().len()), (1, 1), "what is old is forgotten");
+        measure("n2").await;
+        assert_eq!((measured(), usage_cache.slots().len()), (1, 1), "expired entries are removed");
     }
 }

@@ -30,7 +30,7 @@ use xebec_state::State;
 
 pub(crate) use authorization::{Selectors, refused};
 pub(crate) use flow_control::FlowControl;
-pub(crate) use propose::Decision;
+pub(crate) use propose::WriteDecision;
 
 use self::plugins::{
     external_ips, ingress_class, limits, node_restriction, pod_security, pull_secrets, requestor,
@@ -65,41 +65,41 @@ impl<'a> AdmissionContext<'a> {
 
 /// Runs the stages between decode and propose on an object with complete metadata.
 pub(crate) fn admit(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let without_effect = warnings::find_without_effect(work, new, old);
-    node_restriction::run(work, new, old)?;
-    mutating_admission::run(work, new, old)?;
-    runtime_class::apply(work, new, old)?;
-    pull_secrets::copy(work, new, old)?;
-    requestor::record(work, new, old);
-    ingress_class::give_default(work, new, old)?;
-    defaulting::run(work, new);
-    limits::give_defaults(work, new, old)?;
-    validation::run(work, new, old)?;
-    pod_security::check(work, new, old)?;
-    external_ips::check(work, new, old)?;
-    limits::check(work, new, old)?;
-    warnings::add(work, without_effect, new, old);
+    let without_effect = warnings::find_without_effect(admission, new, old);
+    node_restriction::run(admission, new, old)?;
+    mutating_admission::run(admission, new, old)?;
+    runtime_class::apply(admission, new, old)?;
+    pull_secrets::copy(admission, new, old)?;
+    requestor::record(admission, new, old);
+    ingress_class::set_default(admission, new, old)?;
+    defaulting::run(admission, new);
+    limits::give_defaults(admission, new, old)?;
+    validation::run(admission, new, old)?;
+    pod_security::check(admission, new, old)?;
+    external_ips::check(admission, new, old)?;
+    limits::check(admission, new, old)?;
+    warnings::add(admission, without_effect, new, old);
     Ok(())
 }
 
 /// The same for an update through a subresource, which changes only one part and the metadata.
-pub(crate) fn admit_part(
-    work: &AdmissionContext<'_>,
+pub(crate) fn admit_subresource(
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: &Object,
 ) -> Result<(), ApiError> {
-    node_restriction::run(work, new, Some(old))?;
-    validation::check_metadata(work, new, old)
+    node_restriction::run(admission, new, Some(old))?;
+    validation::check_metadata(admission, new, old)
 }
 
 /// The error for a write that admission refuses, as in Kubernetes.
-fn forbidden(row: &Resource, name: &str, why: &str) -> ApiError {
+fn forbidden(row: &Resource, name: &str, detail: &str) -> ApiError {
     let dot = if row.group.is_empty() { "" } else { "." };
-    let message = format!("{}{dot}{} {name:?} is forbidden: {why}", row.plural, row.group);
+    let message = format!("{}{dot}{} {name:?} is forbidden: {detail}", row.plural, row.group);
     let mut error = ApiError::new(Reason::Forbidden, message);
     for (key, value) in [("name", name), ("group", row.group), ("kind", row.plural)] {
         if !value.is_empty() {
@@ -110,7 +110,7 @@ fn forbidden(row: &Resource, name: &str, why: &str) -> ApiError {
 }
 
 impl ApiServer {
-    /// Authorises a request, takes a flow control slot, runs the verb within the timeout, and logs the
+    /// Authorizes a request, takes a flow control slot, runs the verb within the timeout, and logs the
     /// result.
     pub(crate) async fn run<T>(
         &self,
@@ -118,13 +118,13 @@ impl ApiServer {
         verb: Verb,
         target: &Target,
         selectors: Selectors<'_>,
-        work: impl Future<Output = Result<T, ApiError>>,
+        handler: impl Future<Output = Result<T, ApiError>>,
     ) -> Result<T, ApiError> {
-        self.run_with_body(ctx, verb, target, selectors, ready(Ok(())), |()| work).await
+        self.run_with_body(ctx, verb, target, selectors, ready(Ok(())), |()| handler).await
     }
 
     /// Like [`ApiServer::run`], for a verb with a body. The body is received and decoded after
-    /// authorisation, and the request takes a processing slot only afterwards.
+    /// authorization, and the request takes a processing slot only afterwards.
     pub(crate) async fn run_with_body<B, T, W>(
         &self,
         ctx: &RequestContext,
@@ -132,7 +132,7 @@ impl ApiServer {
         target: &Target,
         selectors: Selectors<'_>,
         body: impl Future<Output = Result<B, ApiError>>,
-        work: impl FnOnce(B) -> W,
+        handler: impl FnOnce(B) -> W,
     ) -> Result<T, ApiError>
     where
         W: Future<Output = Result<T, ApiError>>,
@@ -142,8 +142,8 @@ impl ApiServer {
                 return Err(never_stored_error(target, verb));
             }
             self.authorize_request(ctx, verb, target, selectors).await?;
-            if let Some(why) = deprecated_version(target.row).filter(|_| ctx.takes_warnings()) {
-                ctx.warnings.add(why);
+            if let Some(detail) = deprecated_version(target.row).filter(|_| ctx.wants_warnings()) {
+                ctx.warnings.add(detail);
             }
             if !verb.is_read() {
                 validation::check_manager(ctx)?;
@@ -152,7 +152,7 @@ impl ApiServer {
             let body = body.await?;
             let _request_slot = self.flow().acquire_request_slot(ctx, verb).await?;
             drop(body_slot);
-            work(body).await
+            handler(body).await
         };
         let outcome = match tokio::time::timeout(ctx.timeout, request).await {
             Ok(outcome) => outcome,
@@ -170,7 +170,7 @@ fn never_stored_error(target: &Target, verb: Verb) -> ApiError {
 }
 
 fn timeout_error(verb: Verb) -> ApiError {
-    let what =
+    let hint =
         if verb.is_read() { "" } else { "; the write may have happened: read again before you repeat it" };
-    ApiError::new(Reason::Timeout, format!("the request did not end within its deadline{what}"))
+    ApiError::new(Reason::Timeout, format!("the request did not complete within its deadline{hint}"))
 }

@@ -1,6 +1,6 @@
 //! Pod streams for both APIs: logs, exec, attach and port-forward.
 //!
-//! This module authorises the user and selects the node. The messages are those of the node agent;
+//! This module authorizes the user and selects the node. The messages are those of the node agent;
 //! each API converts them. Dropping the returned stream ends it on the node. A stream also ends
 //! soon after its user loses the permission for it.
 
@@ -24,8 +24,8 @@ use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 use crate::{ApiServer, RequestContext};
 
 use permission::{input_until, responses_until};
-pub use ports::{PortAnswers, Ports};
-use requests::Requests;
+pub use ports::{PodPorts, PortResponseStream};
+use requests::RequestStream;
 
 /// Connects to node agents.
 #[tonic::async_trait]
@@ -63,23 +63,23 @@ impl ApiServer {
         request.container.clone_from(&container);
         request.pod_uid = pod::uid(&pod, &request.pod_uid)?;
         if !request.since_time.is_empty() && request.since_time.parse::<Timestamp>().is_err() {
-            let why = format!("sinceTime: {:?} is no time in RFC 3339", request.since_time);
-            return Err(ApiError::new(Reason::BadRequest, why));
+            let detail = format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time);
+            return Err(ApiError::new(Reason::BadRequest, detail));
         }
         let mut node = self.agent_client(&pod).await?;
         let previous = request.previous;
-        let pieces = match first_response(ctx, node.logs(request)).await {
+        let chunks = match first_response(ctx, node.logs(request)).await {
             // The container exists, so the agent's only reason to refuse is a missing log.
             Err(error) if !previous && error.reason == Reason::BadRequest => {
                 return Err(pod::check_started(&pod, &container).err().unwrap_or(error));
             }
-            pieces => pieces?,
+            chunks => chunks?,
         };
-        let data = |piece: Result<v1::LogsResponse, Status>| match piece {
-            Ok(piece) => Ok(piece.data),
+        let data = |chunk: Result<v1::LogsResponse, Status>| match chunk {
+            Ok(chunk) => Ok(chunk.data),
             Err(status) => Err(from_status(&status)),
         };
-        Ok(responses_until(self.watch_permission(ctx, "get", &pod, "log"), pieces.map(data).boxed()))
+        Ok(responses_until(self.watch_permission(ctx, "get", &pod, "log"), chunks.map(data).boxed()))
     }
 
     /// Runs a command in a container.
@@ -93,8 +93,8 @@ impl ApiServer {
         mut start: exec_request::Start,
         input: BoxStream<'static, exec_request::Message>,
     ) -> Result<ProcessOutputStream, ApiError> {
-        let pod = self.streaming_pod(ctx, pod::OPEN, &start.namespace, &start.pod, "exec").await?;
-        pod::check_not_over(&pod, "exec into")?;
+        let pod = self.streaming_pod(ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "exec").await?;
+        pod::check_not_completed(&pod, "exec into")?;
         if start.command.is_empty() {
             return Err(ApiError::new(
                 Reason::BadRequest,
@@ -104,10 +104,10 @@ impl ApiServer {
         start.container = pod::container(&pod, &start.container)?;
         start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
         let mut node = self.agent_client(&pod).await?;
-        let lost = self.watch_permission(ctx, pod::OPEN, &pod, "exec");
+        let lost = self.watch_permission(ctx, pod::STREAM_VERB, &pod, "exec");
         let message = |message| v1::ExecRequest { message: Some(message) };
         let input = input_until(&lost, input);
-        let requests = Requests::new(exec_request::Message::Start(start), input, message);
+        let requests = RequestStream::new(exec_request::Message::Start(start), input, message);
         Ok(responses_until(lost, outputs(first_response(ctx, node.exec(requests)).await?)))
     }
 
@@ -121,15 +121,15 @@ impl ApiServer {
         mut start: attach_request::Start,
         input: BoxStream<'static, attach_request::Message>,
     ) -> Result<ProcessOutputStream, ApiError> {
-        let pod = self.streaming_pod(ctx, pod::OPEN, &start.namespace, &start.pod, "attach").await?;
-        pod::check_not_over(&pod, "attach to")?;
+        let pod = self.streaming_pod(ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "attach").await?;
+        pod::check_not_completed(&pod, "attach to")?;
         start.container = pod::container(&pod, &start.container)?;
         start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
         let mut node = self.agent_client(&pod).await?;
-        let lost = self.watch_permission(ctx, pod::OPEN, &pod, "attach");
+        let lost = self.watch_permission(ctx, pod::STREAM_VERB, &pod, "attach");
         let message = |message| v1::AttachRequest { message: Some(message) };
         let input = input_until(&lost, input);
-        let requests = Requests::new(attach_request::Message::Start(start), input, message);
+        let requests = RequestStream::new(attach_request::Message::Start(start), input, message);
         Ok(responses_until(lost, outputs(first_response(ctx, node.attach(requests)).await?)))
     }
 
@@ -144,17 +144,17 @@ impl ApiServer {
         namespace: &str,
         name: &str,
         pod_uid: &str,
-    ) -> Result<Ports, ApiError> {
-        let pod = self.streaming_pod(ctx, pod::OPEN, namespace, name, "portforward").await?;
+    ) -> Result<PodPorts, ApiError> {
+        let pod = self.streaming_pod(ctx, pod::STREAM_VERB, namespace, name, "portforward").await?;
         pod::uid(&pod, pod_uid)?;
         if xebec_api::pod::phase(&pod) != "Running" {
             let phase = xebec_api::pod::phase(&pod);
-            let why = format!("unable to forward port because pod is not running. Current status={phase}");
-            return Err(ApiError::new(Reason::BadRequest, why));
+            let detail = format!("unable to forward port because pod is not running. Current status={phase}");
+            return Err(ApiError::new(Reason::BadRequest, detail));
         }
         let node = self.agent_client(&pod).await?;
-        let lost = self.watch_permission(ctx, pod::OPEN, &pod, "portforward");
-        Ok(Ports::new(node, ctx.clone(), &pod, lost))
+        let lost = self.watch_permission(ctx, pod::STREAM_VERB, &pod, "portforward");
+        Ok(PodPorts::new(node, ctx.clone(), &pod, lost))
     }
 
     /// A client for the agent of a pod's node.
@@ -162,33 +162,34 @@ impl ApiServer {
         &self,
         pod: &xebec_api::object::Object,
     ) -> Result<NodeClient<Channel>, ApiError> {
-        let unavailable = |why: String| ApiError::new(Reason::ServiceUnavailable, why);
+        let unavailable = |detail: String| ApiError::new(Reason::ServiceUnavailable, detail);
         let node = xebec_api::pod::node_name(pod).ok_or_else(|| {
             let name = pod.name();
-            let why = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
-            ApiError::new(Reason::BadRequest, why)
+            let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
+            ApiError::new(Reason::BadRequest, detail)
         })?;
         let dialer = self.dialer_slot().get();
-        let dialer = dialer.ok_or_else(|| unavailable("this server has no way to the nodes".into()))?;
-        let reached = dialer.dial(node).await.map_err(|why| unreachable_node(node, why))?;
+        let dialer =
+            dialer.ok_or_else(|| unavailable("this server has no connection to the nodes".into()))?;
+        let reached = dialer.dial(node).await.map_err(|detail| unreachable_node(node, detail))?;
         Ok(NodeClient::new(reached))
     }
 }
 
 /// The error for an unreachable node. The details name the node, so that nobody suspects the masters.
-fn unreachable_node(node: &str, why: String) -> ApiError {
-    let mut error = ApiError::new(Reason::ServiceUnavailable, why);
+fn unreachable_node(node: &str, detail: String) -> ApiError {
+    let mut error = ApiError::new(Reason::ServiceUnavailable, detail);
     error.details.insert("kind".to_owned(), "nodes".into());
     error.details.insert("name".to_owned(), node.into());
     error
 }
 
-fn outputs(answers: Streaming<v1::ExecResponse>) -> ProcessOutputStream {
-    let known = answers.filter_map(|answer| {
-        let message = answer.map(|answer| answer.message).map_err(|status| from_status(&status));
+fn outputs(responses: Streaming<v1::ExecResponse>) -> ProcessOutputStream {
+    let messages = responses.filter_map(|response| {
+        let message = response.map(|response| response.message).map_err(|status| from_status(&status));
         std::future::ready(message.transpose())
     });
-    known.boxed()
+    messages.boxed()
 }
 
 /// The agent's response stream, once the agent has accepted the request.
@@ -197,7 +198,7 @@ async fn first_response<T>(
     call: impl Future<Output = Result<Response<Streaming<T>>, Status>>,
 ) -> Result<Streaming<T>, ApiError> {
     match tokio::time::timeout(ctx.timeout, call).await {
-        Ok(answer) => answer.map(Response::into_inner).map_err(|status| from_status(&status)),
+        Ok(response) => response.map(Response::into_inner).map_err(|status| from_status(&status)),
         Err(_) => {
             Err(ApiError::new(Reason::Timeout, format!("the node did not answer within {:?}", ctx.timeout)))
         }

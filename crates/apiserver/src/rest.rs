@@ -1,7 +1,7 @@
 //! The Kubernetes REST API: a codec over the same verbs as `grpc/`.
 //!
 //! ```text
-//!  request ─► caller (authenticate, authorise the path) ─► parse the resource path ─► resources
+//!  request ─► caller (authenticate, authorize the path) ─► parse the resource path ─► resources
 //!                          │                                                  │
 //!                          ├─► discovery, health, version                     ├─► a verb of ApiServer
 //!                          ├─► metrics                                        │
@@ -9,7 +9,7 @@
 //!                                   response: reply (JSON, YAML) ◄─ represent (Table, metadata only)
 //! ```
 //!
-//! This module decides nothing: the verbs authorise requests and decide what a write does.
+//! This module decides nothing: the verbs authorize requests and decide what a write does.
 
 mod body;
 mod caller;
@@ -54,8 +54,8 @@ pub(crate) struct RestApi {
 pub fn router(server: Arc<ApiServer>) -> Router {
     let api = Arc::new(RestApi { server });
     Router::new()
-        .route("/version", get(version::answer))
-        .route("/version/", get(version::answer))
+        .route("/version", get(version::serve))
+        .route("/version/", get(version::serve))
         .merge(health::routes())
         .merge(discovery::routes())
         .merge(openapi::routes())

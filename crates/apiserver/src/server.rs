@@ -9,7 +9,7 @@ use xebec_state::State;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::metrics::{NodeUsage, UsageCache};
-use crate::pagination::history::History;
+use crate::pagination::history::RevisionHistory;
 use crate::pipeline::FlowControl;
 use crate::pod_streams::NodeDialer;
 use crate::{Settings, Store};
@@ -20,7 +20,7 @@ pub struct ApiServer {
     settings: Settings,
     authorizer: Authorizer,
     flow: FlowControl,
-    history: History,
+    history: RevisionHistory,
     usage_cache: UsageCache,
     token_keys: ArcSwapOption<TokenKeys>,
     dialer: OnceLock<Arc<dyn NodeDialer>>,
@@ -34,7 +34,7 @@ impl ApiServer {
     #[must_use]
     pub fn new(store: Arc<dyn Store>, mut settings: Settings) -> Self {
         let flow = FlowControl::new(settings.max_in_flight);
-        let (authorizer, history) = (Authorizer::default(), History::default());
+        let (authorizer, history) = (Authorizer::default(), RevisionHistory::default());
         let usage_cache = UsageCache::default();
         let token_keys = ArcSwapOption::new(settings.token_keys.take().map(Arc::new));
         let (dialer, usage) = (OnceLock::new(), OnceLock::new());
@@ -92,7 +92,7 @@ impl ApiServer {
         &self.flow
     }
 
-    pub(crate) fn history(&self) -> &History {
+    pub(crate) fn history(&self) -> &RevisionHistory {
         &self.history
     }
 

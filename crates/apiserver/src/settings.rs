@@ -80,7 +80,7 @@ pub struct AddressRange(IpNet);
 
 /// The error for an invalid network.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no range of addresses such as 203.0.113.0/24")]
+#[error("{text:?} is not an address range such as 203.0.113.0/24")]
 pub struct AddressRangeError {
     text: String,
 }
@@ -115,7 +115,7 @@ pub struct ServiceRange(Ipv4Net);
 
 /// The error for an invalid range.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no IPv4 range between /8 and /30 such as 10.43.0.0/16")]
+#[error("{text:?} is not an IPv4 range between /8 and /30 such as 10.43.0.0/16")]
 pub struct ServiceRangeError {
     text: String,
 }

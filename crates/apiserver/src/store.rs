@@ -55,9 +55,10 @@ impl From<StoreError> for ApiError {
             StoreError::NoLeader(_) | StoreError::Stopped(_) => {
                 Self::new(Reason::ServiceUnavailable, format!("{error}; try again"))
             }
-            StoreError::Unknown(why) => {
-                let message =
-                    format!("the outcome of the write is unknown ({why}): read again before you repeat it");
+            StoreError::Unknown(detail) => {
+                let message = format!(
+                    "the outcome of the write is unknown ({detail}): read again before you repeat it"
+                );
                 Self::new(Reason::Timeout, message)
             }
         }

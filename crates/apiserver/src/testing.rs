@@ -15,11 +15,11 @@ use crate::{ApiServer, RequestContext, Settings, Store, StoreError, system_objec
 /// An in-memory [`Store`]. It can lag behind the writes of other processes, as a follower does, and
 /// lose the results of proposals.
 pub struct MemoryStore {
-    inner: Mutex<Inner>,
+    inner: Mutex<MemoryStoreState>,
     revisions: watch::Sender<u64>,
 }
 
-struct Inner {
+struct MemoryStoreState {
     /// The state that the cluster has committed.
     latest: State,
     /// The state that this process has applied.
@@ -47,7 +47,7 @@ pub enum ProposalFault {
 
 impl Default for MemoryStore {
     fn default() -> Self {
-        let inner = Inner {
+        let inner = MemoryStoreState {
             latest: State::default(),
             applied: Arc::default(),
             term: 1,
@@ -88,18 +88,18 @@ impl MemoryStore {
         self.lock().term = term;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, MemoryStoreState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn publish(&self, inner: &mut Inner) {
+    fn publish(&self, inner: &mut MemoryStoreState) {
         inner.applied = Arc::new(inner.latest.clone());
         self.revisions.send_replace(inner.latest.revision());
     }
 }
 
 fn apply(state: &mut State, transaction: &Transaction, term: u64) -> Reply {
-    state.apply(transaction, term).expect("no hash is sent along")
+    state.apply(transaction, term).expect("the transaction has no state hash")
 }
 
 #[tonic::async_trait]
@@ -114,18 +114,18 @@ impl Store for MemoryStore {
         match inner.faults.pop_front() {
             Some(ProposalFault::Delayed) => {
                 inner.delayed = Some(transaction);
-                return Err(StoreError::Unknown("a test says so".into()));
+                return Err(StoreError::Unknown("injected fault".into()));
             }
-            Some(ProposalFault::NoLeader) => return Err(StoreError::NoLeader("a test says so".into())),
-            Some(ProposalFault::ProposalLost) => return Err(StoreError::Unknown("a test says so".into())),
+            Some(ProposalFault::NoLeader) => return Err(StoreError::NoLeader("injected fault".into())),
+            Some(ProposalFault::ProposalLost) => return Err(StoreError::Unknown("injected fault".into())),
             Some(ProposalFault::LostToTwin) => {
                 let twin = Transaction { id: Some(ProposalId::from_random(u64::MAX)), ..transaction };
                 apply(&mut inner.latest, &twin, inner.term);
-                return Err(StoreError::Unknown("a test says so".into()));
+                return Err(StoreError::Unknown("injected fault".into()));
             }
             Some(ProposalFault::AnswerLost) => {
                 apply(&mut inner.latest, &transaction, inner.term);
-                return Err(StoreError::Unknown("a test says so".into()));
+                return Err(StoreError::Unknown("injected fault".into()));
             }
             None => {}
         }
@@ -137,7 +137,7 @@ impl Store for MemoryStore {
     async fn barrier(&self) -> Result<(), StoreError> {
         let inner = &mut *self.lock();
         if inner.cut_off {
-            return Err(StoreError::NoLeader("a test says so".into()));
+            return Err(StoreError::NoLeader("injected fault".into()));
         }
         if inner.applied.revision() != inner.latest.revision() {
             self.publish(inner);
@@ -180,13 +180,13 @@ impl Clock for FixedClock {
 
 /// Sequential ids, starting at 1.
 #[derive(Debug, Default)]
-pub struct CountedIds {
+pub struct SequentialIds {
     uids: AtomicU64,
     randoms: AtomicU64,
     proposals: AtomicU64,
 }
 
-impl IdGenerator for CountedIds {
+impl IdGenerator for SequentialIds {
     fn uid(&self) -> String {
         format!("00000000-0000-4000-8000-{:012}", 1 + self.uids.fetch_add(1, Ordering::Relaxed))
     }
@@ -216,7 +216,7 @@ impl Fixture {
     /// A fixture with the system objects.
     pub async fn new() -> Self {
         let (store, clock) = (Arc::new(MemoryStore::default()), Arc::new(FixedClock::default()));
-        let ids = Arc::new(CountedIds::default());
+        let ids = Arc::new(SequentialIds::default());
         let settings = Settings { clock: clock.clone(), ids, ..Settings::default() };
         let server = Arc::new(ApiServer::new(store.clone(), settings));
         let admin = RequestContext::internal("test");

@@ -1,4 +1,4 @@
-//! The verbs, one file each, and the subresources with behaviour of their own. Each is a method of
+//! The verbs, one file each, and the subresources with behavior of their own. Each is a method of
 //! [`crate::ApiServer`].
 
 mod bind;
@@ -27,11 +27,11 @@ use xebec_state::{Key, Precondition, State, Transaction};
 
 use crate::Target;
 use crate::object_rules::allocation::{self, Allocation};
-use crate::object_rules::managed_fields::{self, Writer};
-use crate::pipeline::{AdmissionContext, Decision, quota};
+use crate::object_rules::managed_fields::{self, FieldWriter};
+use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
 
-pub(crate) use watch::permission::CHECK_RIGHT_EVERY;
+pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
 
 /// The stored object of a target.
 fn read(state: &State, target: &Target) -> Result<Object, ApiError> {
@@ -45,26 +45,29 @@ fn revision(object: &Object) -> u64 {
 }
 
 /// Records the owners of changed fields.
-fn record_fields(work: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
-    let time = rfc3339(work.now);
-    let writer =
-        Writer { manager: &work.ctx.field_manager, subresource: &work.target.subresource, time: &time };
+fn record_fields(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
+    let time = rfc3339(admission.now);
+    let writer = FieldWriter {
+        manager: &admission.ctx.field_manager,
+        subresource: &admission.target.subresource,
+        time: &time,
+    };
     managed_fields::record(new, old, writer);
 }
 
 /// Adds the allocations and quota updates of a write to its transaction.
 fn allocate(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     old: Option<&Object>,
     mut new: Option<&mut Object>,
 ) -> Result<Allocation, ApiError> {
     let mut allocation = Allocation::default();
-    if work.target.row.storage_name() == "services" {
-        let seed = work.settings().ids.random();
-        allocation = allocation::plan(work.state, work.settings(), old, new.as_deref_mut(), seed)?;
+    if admission.target.row.storage_name() == "services" {
+        let seed = admission.settings().ids.random();
+        allocation = allocation::plan(admission.state, admission.settings(), old, new.as_deref_mut(), seed)?;
     }
     if let Some(new) = new {
-        let charged = quota::charge(work, new, old)?;
+        let charged = quota::charge(admission, new, old)?;
         allocation.preconditions.extend(charged.preconditions);
         allocation.operations.extend(charged.operations);
     }
@@ -72,7 +75,12 @@ fn allocate(
 }
 
 /// A transaction that stores `new`, and its response.
-fn store_object(key: Key, object: Object, condition: Precondition, extra: Allocation) -> Decision<Object> {
+fn store_object(
+    key: Key,
+    object: Object,
+    condition: Precondition,
+    extra: Allocation,
+) -> WriteDecision<Object> {
     let mut preconditions = vec![condition];
     preconditions.extend(extra.preconditions);
     let mut operations = vec![codec::put(key, &object)];
@@ -85,11 +93,11 @@ fn store_object(key: Key, object: Object, condition: Precondition, extra: Alloca
         }
         object
     };
-    Decision { transaction, finish: Box::new(finish) }
+    WriteDecision { transaction, finish: Box::new(finish) }
 }
 
-/// The key of the namespace to create an object in. It must exist and not be terminating.
-fn open_namespace(state: &Arc<State>, target: &Target) -> Result<Option<Precondition>, ApiError> {
+/// Checks that the namespace exists and is not terminating. Returns the precondition that it stays unchanged.
+fn require_active_namespace(state: &Arc<State>, target: &Target) -> Result<Option<Precondition>, ApiError> {
     if !target.row.namespaced {
         return Ok(None);
     }
@@ -105,8 +113,8 @@ fn open_namespace(state: &Arc<State>, target: &Target) -> Result<Option<Precondi
         );
         let mut error = ApiError::new(Reason::Forbidden, message);
         // By this cause clients detect that a retry is useless.
-        let why = format!("namespace {} is being terminated", target.namespace);
-        error.causes.push(FieldError::new("NamespaceTerminating", "metadata.namespace", why));
+        let detail = format!("namespace {} is being terminated", target.namespace);
+        error.causes.push(FieldError::new("NamespaceTerminating", "metadata.namespace", detail));
         return Err(error);
     }
     Ok(Some(Precondition::AtRevision(key, entry.revision)))

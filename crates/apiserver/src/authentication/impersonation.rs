@@ -13,11 +13,11 @@ const GROUP: &str = "impersonate-group";
 const MAX_GROUPS: usize = 64;
 
 /// Whether a request has impersonation headers.
-pub(crate) fn is_claimed(headers: &HeaderMap) -> bool {
-    headers.keys().any(is_claim)
+pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
+    headers.keys().any(is_impersonation_header)
 }
 
-fn is_claim(name: &HeaderName) -> bool {
+fn is_impersonation_header(name: &HeaderName) -> bool {
     name.as_str().starts_with("impersonate-")
 }
 
@@ -25,45 +25,45 @@ fn is_claim(name: &HeaderName) -> bool {
 ///
 /// # Errors
 /// `Forbidden`, or an error for invalid headers.
-pub(crate) async fn assume(
+pub(crate) async fn impersonate(
     server: &ApiServer,
     context: RequestContext,
     headers: &HeaderMap,
 ) -> Result<RequestContext, ApiError> {
-    let Some(claimed) = claimed(headers)? else { return Ok(context) };
-    let may = |group, resource, namespace, name| {
+    let Some(requested_user) = requested_user(headers)? else { return Ok(context) };
+    let authorize = |group, resource, namespace, name| {
         let attributes = AccessRequest::new("impersonate", group, resource, namespace, name);
         let context = &context;
         async move { server.check_access(context, &attributes).await }
     };
-    let account = account_name(&claimed.name);
+    let account = account_name(&requested_user.name);
     match account {
-        Some((namespace, name)) => may("", "serviceaccounts", namespace, name).await?,
-        None => may("", "users", "", &claimed.name).await?,
+        Some((namespace, name)) => authorize("", "serviceaccounts", namespace, name).await?,
+        None => authorize("", "users", "", &requested_user.name).await?,
     }
-    for group in &claimed.groups {
-        may("", "groups", "", group).await?;
+    for group in &requested_user.groups {
+        authorize("", "groups", "", group).await?;
     }
-    let mut groups = claimed.groups.clone();
+    let mut groups = requested_user.groups.clone();
     if let (Some((namespace, _)), true) = (account, groups.is_empty()) {
         groups.extend(["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")]);
     }
     if !groups.iter().any(|group| group == AUTHENTICATED_GROUP) {
         groups.push(AUTHENTICATED_GROUP.to_owned());
     }
-    let user = User { name: claimed.name, groups, ..User::default() };
+    let user = User { name: requested_user.name, groups, ..User::default() };
     tracing::info!(
         by = context.user.name,
         user = user.name,
         audit_id = context.audit_id,
-        "acting as somebody else"
+        "impersonating a user"
     );
     Ok(RequestContext { user, ..context })
 }
 
-fn claimed(headers: &HeaderMap) -> Result<Option<User>, ApiError> {
-    let bad = |message: &str| Err(ApiError::new(Reason::BadRequest, message));
-    let names = headers.keys().filter(|name| is_claim(name));
+fn requested_user(headers: &HeaderMap) -> Result<Option<User>, ApiError> {
+    let bad_request = |message: &str| Err(ApiError::new(Reason::BadRequest, message));
+    let names = headers.keys().filter(|name| is_impersonation_header(name));
     if let Some(other) = names.map(HeaderName::as_str).find(|name| ![USER, GROUP].contains(name)) {
         let message = format!("{other}: only a user and groups can be impersonated here");
         return Err(ApiError::new(Reason::NotImplemented, message));
@@ -73,11 +73,15 @@ fn claimed(headers: &HeaderMap) -> Result<Option<User>, ApiError> {
     let groups: Vec<String> = texts(GROUP).take(MAX_GROUPS + 1).collect();
     let name = texts(USER).next().unwrap_or_default();
     if name.is_empty() {
-        let claims = headers.contains_key(USER) || !groups.is_empty();
-        return if claims { bad("impersonate-group: needs impersonate-user beside it") } else { Ok(None) };
+        let is_attempted = headers.contains_key(USER) || !groups.is_empty();
+        return if is_attempted {
+            bad_request("impersonate-group: requires impersonate-user")
+        } else {
+            Ok(None)
+        };
     }
     if groups.len() > MAX_GROUPS {
-        return bad("impersonate-group: too many groups");
+        return bad_request("impersonate-group: too many groups");
     }
     Ok(Some(User { name, groups, ..User::default() }))
 }

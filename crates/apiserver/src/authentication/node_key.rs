@@ -42,8 +42,8 @@ pub fn bound_to(node: &Object) -> Option<&str> {
 #[must_use]
 pub fn other_key(node: &str) -> String {
     format!(
-        "node {node:?} is in the cluster already, with another key: if its host was installed anew, delete the Node \
-         (`xctl delete node {node}`) and let it join again; else give this host another name"
+        "node {node:?} is already registered with another key: if its host was reinstalled, delete the Node \
+         (`xctl delete node {node}`) and let it join again; otherwise give this host another name"
     )
 }
 

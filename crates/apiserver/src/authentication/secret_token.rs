@@ -58,17 +58,17 @@ pub(crate) fn verify(
     token: &str,
     state: &State,
 ) -> Result<(SecretTokenClaims, String), String> {
-    let claims: SecretTokenClaims = keys.decode_lasting(token, ISSUER)?;
+    let claims: SecretTokenClaims = keys.verify_non_expiring(token, ISSUER)?;
     let read = |resource: &str, name: &str| {
         let entry = state.get(&Key::new(resource, &claims.namespace, name))?;
         codec::decode(entry).ok().filter(|object| !object.is_terminating())
     };
     let secret = read("secrets", &claims.secret);
     let secret = secret.filter(|secret| secret.text(&["data", "token"]) == STANDARD.encode(token));
-    let Some(secret) = secret else { return Err("its Secret is gone or has another token".into()) };
+    let Some(secret) = secret else { return Err("its Secret was deleted or contains another token".into()) };
     let account = read("serviceaccounts", &claims.account);
     if account.is_none_or(|account| account.uid() != claims.account_uid) {
-        return Err("its ServiceAccount is gone".into());
+        return Err("its ServiceAccount was deleted".into());
     }
     Ok((claims, secret.uid().to_owned()))
 }

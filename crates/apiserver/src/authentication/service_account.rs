@@ -26,7 +26,7 @@ pub struct TokenKeys {
 
 /// An invalid key.
 #[derive(Debug, thiserror::Error)]
-#[error("the key for ServiceAccount tokens is no P-256 key in PKCS#8: {0}")]
+#[error("the key for ServiceAccount tokens is not a P-256 key in PKCS#8: {0}")]
 pub struct KeyError(String);
 
 impl TokenKeys {
@@ -63,7 +63,7 @@ impl TokenKeys {
         let spki = pem_body(public)?;
         let point = spki.len().checked_sub(65).map(|start| key_id(&spki[start..]));
         if point.as_ref() != Some(&keys.id) {
-            return Err(KeyError("the public key is not the private key's".into()));
+            return Err(KeyError("the public key does not match the private key".into()));
         }
         Ok(keys)
     }
@@ -81,7 +81,11 @@ impl TokenKeys {
     }
 
     /// Verifies a token of `issuer` that has no expiry and no audience, and returns its claims.
-    pub(crate) fn decode_lasting<T: DeserializeOwned>(&self, token: &str, issuer: &str) -> Result<T, String> {
+    pub(crate) fn verify_non_expiring<T: DeserializeOwned>(
+        &self,
+        token: &str,
+        issuer: &str,
+    ) -> Result<T, String> {
         let mut validation = Validation::new(Algorithm::ES256);
         validation.required_spec_claims.clear();
         validation.validate_exp = false;
@@ -93,7 +97,7 @@ impl TokenKeys {
 
     /// The key that a token names in its header.
     fn verifying_key(&self, token: &str) -> Result<&DecodingKey, String> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| "it is no JWT".to_owned())?;
+        let header = jsonwebtoken::decode_header(token).map_err(|_| "it is not a JWT".to_owned())?;
         let key = self.verifying.iter().find(|(id, _)| header.kid.as_ref() == Some(id));
         key.map(|(_, key)| key).ok_or_else(|| "it was not signed by this cluster".to_owned())
     }
@@ -117,10 +121,10 @@ impl TokenKeys {
         let wire = decoded.map_err(|error| format!("it is not valid: {error}"))?.claims;
         let now = now.as_second();
         if wire.exp <= now {
-            return Err("it has expired: ask for a new one".into());
+            return Err("it has expired: request a new one".into());
         }
         if wire.nbf > now + 60 {
-            return Err("it is not valid yet: compare the clocks".into());
+            return Err("it is not valid yet: check that the masters' clocks are in sync".into());
         }
         TokenClaims::from_wire(wire)
     }
@@ -204,7 +208,8 @@ impl TokenClaims {
     }
 
     fn from_wire(wire: WireClaims) -> Result<Self, String> {
-        let time = |second| Timestamp::from_second(second).map_err(|_| "its times are no times".to_owned());
+        let time =
+            |second| Timestamp::from_second(second).map_err(|_| "its timestamps are out of range".to_owned());
         Ok(Self {
             issuer: wire.iss,
             audiences: wire.aud,

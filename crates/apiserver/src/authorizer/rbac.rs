@@ -22,7 +22,7 @@ pub(super) const RESOURCES: [&str; 4] = [ROLES, CLUSTER_ROLES, ROLE_BINDINGS, CL
 
 /// A rule of a role.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rule {
+pub(crate) struct PolicyRule {
     pub(crate) verbs: Vec<String>,
     pub(crate) groups: Vec<String>,
     pub(crate) resources: Vec<String>,
@@ -30,7 +30,7 @@ pub(crate) struct Rule {
     pub(crate) urls: Vec<String>,
 }
 
-impl Rule {
+impl PolicyRule {
     /// The rules of a Role or ClusterRole.
     pub(crate) fn from_role(role: &Object) -> Vec<Self> {
         let rules = role.get(&["rules"]).and_then(Value::as_array);
@@ -72,10 +72,10 @@ impl Rule {
 
     /// `*` matches everything; `*/scale` matches this subresource of everything.
     fn has_resource(&self, requested: &str) -> bool {
-        let of_any = requested.split_once('/').map(|(_, subresource)| format!("*/{subresource}"));
+        let wildcard = requested.split_once('/').map(|(_, subresource)| format!("*/{subresource}"));
         self.resources
             .iter()
-            .any(|found| found == "*" || found == requested || of_any.as_deref() == Some(found.as_str()))
+            .any(|found| found == "*" || found == requested || wildcard.as_deref() == Some(found.as_str()))
     }
 }
 
@@ -83,7 +83,7 @@ impl Rule {
 struct ScopedRules {
     /// `None` for all namespaces.
     namespace: Option<String>,
-    rules: Arc<Vec<Rule>>,
+    rules: Arc<Vec<PolicyRule>>,
 }
 
 /// The rules of all users and groups.
@@ -92,7 +92,7 @@ pub(crate) struct SubjectGrants {
     users: HashMap<String, Vec<ScopedRules>>,
     groups: HashMap<String, Vec<ScopedRules>>,
     /// The roles by namespace (`""` for ClusterRoles) and name.
-    roles: HashMap<(String, String), Arc<Vec<Rule>>>,
+    roles: HashMap<(String, String), Arc<Vec<PolicyRule>>>,
 }
 
 impl SubjectGrants {
@@ -109,7 +109,7 @@ impl SubjectGrants {
     }
 
     /// The rules of the role that a binding refers to.
-    pub(crate) fn referenced_role(&self, binding: &Object) -> Option<Arc<Vec<Rule>>> {
+    pub(crate) fn referenced_role(&self, binding: &Object) -> Option<Arc<Vec<PolicyRule>>> {
         let namespace = match binding.text(&["roleRef", "kind"]) {
             "ClusterRole" => "",
             "Role" if !binding.namespace().is_empty() => binding.namespace(),
@@ -146,15 +146,15 @@ impl SubjectGrants {
     /// Whether a rule of the user allows the request.
     pub(crate) fn allow(&self, user: &User, request: &AccessRequest<'_>) -> bool {
         let name = request.object_name();
-        self.rules_of(user, request.namespace).any(|rule| rule.allows(request, &name))
+        self.rules_for_user(user, request.namespace).any(|rule| rule.allows(request, &name))
     }
 
     /// The rules of a user in a namespace, or for `""` those that apply in all namespaces.
-    pub(crate) fn rules_of<'a>(
+    pub(crate) fn rules_for_user<'a>(
         &'a self,
         user: &'a User,
         namespace: &'a str,
-    ) -> impl Iterator<Item = &'a Rule> {
+    ) -> impl Iterator<Item = &'a PolicyRule> {
         let own = self.users.get(&user.name);
         let groups = user.groups.iter().filter_map(|group| self.groups.get(group));
         own.into_iter()
@@ -170,27 +170,30 @@ fn read(state: &State, resource: &str) -> Vec<Object> {
     state.list(resource, None).filter_map(|(_, _, entry)| codec::decode(entry).ok()).collect()
 }
 
-fn roles(state: &State) -> HashMap<(String, String), Arc<Vec<Rule>>> {
+fn roles(state: &State) -> HashMap<(String, String), Arc<Vec<PolicyRule>>> {
     let cluster_roles = read(state, CLUSTER_ROLES);
     let mut roles = HashMap::new();
     for role in &cluster_roles {
-        let mut rules = Rule::from_role(role);
+        let mut rules = PolicyRule::from_role(role);
         rules.extend(aggregated(role, &cluster_roles));
         roles.insert((String::new(), role.name().to_owned()), Arc::new(rules));
     }
     for role in read(state, ROLES) {
-        roles.insert((role.namespace().to_owned(), role.name().to_owned()), Arc::new(Rule::from_role(&role)));
+        roles.insert(
+            (role.namespace().to_owned(), role.name().to_owned()),
+            Arc::new(PolicyRule::from_role(&role)),
+        );
     }
     roles
 }
 
 /// The rules of the ClusterRoles that an aggregated role selects by label.
-fn aggregated(role: &Object, all: &[Object]) -> Vec<Rule> {
+fn aggregated(role: &Object, all: &[Object]) -> Vec<PolicyRule> {
     let selectors = role.get(&["aggregationRule", "clusterRoleSelectors"]).and_then(Value::as_array);
     let selectors: Vec<LabelSelector> =
         selectors.into_iter().flatten().map(LabelSelector::from_object).collect();
     all.iter()
         .filter(|other| other.name() != role.name() && selectors.iter().any(|s| s.matches(other)))
-        .flat_map(Rule::from_role)
+        .flat_map(PolicyRule::from_role)
         .collect()
 }

@@ -22,7 +22,7 @@ const MAX_CALLS: usize = 256;
 /// The maximum number of concurrent calls of one method from one address.
 const MAX_CALLS_PER_ADDRESS: usize = 64;
 /// The maximum duration of a response. Clients that watch health then call again.
-const ANSWER_TIME: Duration = Duration::from_secs(300);
+const MAX_RESPONSE_DURATION: Duration = Duration::from_secs(300);
 
 /// The number of calls by method and address.
 type CallCounts = HashMap<&'static str, HashMap<Option<IpAddr>, usize>>;
@@ -51,12 +51,12 @@ impl AnonymousCalls {
     ) -> Result<AnonymousCall, ApiError> {
         let mut methods = self.lock();
         let sources = methods.entry(method).or_default();
-        let from_there = sources.get(&source).copied().unwrap_or_default();
-        if from_there >= MAX_CALLS_PER_ADDRESS || sources.values().sum::<usize>() >= MAX_CALLS {
-            let message = "too many calls without an identity are in work on this master: try again";
+        let from_source = sources.get(&source).copied().unwrap_or_default();
+        if from_source >= MAX_CALLS_PER_ADDRESS || sources.values().sum::<usize>() >= MAX_CALLS {
+            let message = "too many concurrent unauthenticated calls on this master: try again";
             return Err(ApiError::new(Reason::TooManyRequests, message));
         }
-        sources.insert(source, from_there + 1);
+        sources.insert(source, from_source + 1);
         Ok(AnonymousCall { calls: self.clone(), method, source })
     }
 
@@ -66,26 +66,26 @@ impl AnonymousCalls {
 }
 
 impl AnonymousCall {
-    /// Keeps the slot until the response is complete, and ends the response after [`ANSWER_TIME`].
-    pub(super) fn until_answered(self, answer: Response) -> Response {
-        if answer.body().is_end_stream() {
-            return answer;
+    /// Keeps the slot until the response is complete, and ends the response after [`MAX_RESPONSE_DURATION`].
+    pub(super) fn hold_during_response(self, response: Response) -> Response {
+        if response.body().is_end_stream() {
+            return response;
         }
-        answer.map(|body| {
-            let frames = BodyStream::new(body).take_until(tokio::time::sleep(ANSWER_TIME));
+        response.map(|body| {
+            let frames = BodyStream::new(body).take_until(tokio::time::sleep(MAX_RESPONSE_DURATION));
             // A response that ends in time has its own trailers, and nothing after them is read.
-            let frames = frames.chain(stream::once(ready(Ok(Frame::trailers(time_is_up())))));
+            let frames = frames.chain(stream::once(ready(Ok(Frame::trailers(time_limit_trailers())))));
             Body::new(StreamBody::new(frames.map(move |frame| {
-                let _in_work = &self;
+                let _slot = &self;
                 frame
             })))
         })
     }
 }
 
-fn time_is_up() -> HeaderMap {
+fn time_limit_trailers() -> HeaderMap {
     let mut trailers = HeaderMap::new();
-    let status = Status::unavailable("the time of this answer is up: ask again");
+    let status = Status::unavailable("the response reached its time limit: call again");
     status.add_header(&mut trailers).expect("its message is ASCII");
     trailers
 }
@@ -114,27 +114,27 @@ mod tests {
         let mut held = Vec::new();
         for address in 1..=4 {
             for _ in 0..MAX_CALLS_PER_ADDRESS {
-                held.push(calls.begin("a", from(address)).expect("its share"));
+                held.push(calls.begin("a", from(address)).expect("within the share"));
             }
             calls.begin("a", from(address)).expect_err("over its share");
         }
-        calls.begin("a", from(5)).expect_err("all places are taken");
+        calls.begin("a", from(5)).expect_err("all slots are taken");
         calls.begin("b", from(1)).expect("another method has its own");
         held.clear();
         calls.begin("a", from(1)).expect("free again");
-        assert!(calls.lock().values().all(HashMap::is_empty), "nobody is remembered");
+        assert!(calls.lock().values().all(HashMap::is_empty), "no address stays in the map");
     }
 
     #[tokio::test(start_paused = true)]
     async fn endless_responses_are_ended_with_trailers() {
         let calls = Arc::new(AnonymousCalls::default());
-        let call = calls.begin("a", None).expect("a place");
+        let call = calls.begin("a", None).expect("a slot is free");
         let endless = Body::from_stream(stream::pending::<Result<&str, axum::Error>>());
-        let answer = call.until_answered(Response::new(endless));
-        assert_eq!(calls.lock()["a"].len(), 1, "in work");
-        let answer = answer.into_body().collect().await.expect("no error");
-        assert_eq!(answer.trailers().expect("a status")["grpc-status"], "14");
-        drop(answer);
+        let response = call.hold_during_response(Response::new(endless));
+        assert_eq!(calls.lock()["a"].len(), 1, "the call holds its slot");
+        let response = response.into_body().collect().await.expect("no error");
+        assert_eq!(response.trailers().expect("a status")["grpc-status"], "14");
+        drop(response);
         assert!(calls.lock()["a"].is_empty());
     }
 }

@@ -20,13 +20,13 @@ const PREFIX_BYTES: usize = 5;
 
 /// The maximum size of a message, including its prefix, and the time in which it must arrive.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct MessageBound {
+pub(super) struct MessageLimits {
     pub(super) bytes: usize,
     pub(super) time: Duration,
 }
 
 /// The slots of the sender while its message arrives.
-type MessagePlace = Option<[OwnedSemaphorePermit; 2]>;
+type BodySlot = Option<[OwnedSemaphorePermit; 2]>;
 
 /// A request body with a deadline for its first message.
 pub(super) struct AwaitedMessage {
@@ -36,28 +36,28 @@ pub(super) struct AwaitedMessage {
 }
 
 struct MessageWait {
-    bound: MessageBound,
+    limits: MessageLimits,
     deadline: Pin<Box<Sleep>>,
     received: usize,
     /// The bytes of the first message's prefix so far, if only that message has a deadline.
     prefix: Option<Vec<u8>>,
-    _place: MessagePlace,
+    _slot: BodySlot,
 }
 
 impl AwaitedMessage {
     /// For a method with a single request message: the deadline applies to the whole body.
-    pub(super) fn whole(body: Body, bound: MessageBound, place: MessagePlace) -> Self {
-        Self::new(body, bound, place, None)
+    pub(super) fn whole(body: Body, limits: MessageLimits, slot: BodySlot) -> Self {
+        Self::new(body, limits, slot, None)
     }
 
     /// For a method with a request stream: the deadline applies to the first message.
-    pub(super) fn first(body: Body, bound: MessageBound, place: MessagePlace) -> Self {
-        Self::new(body, bound, place, Some(Vec::with_capacity(PREFIX_BYTES)))
+    pub(super) fn first(body: Body, limits: MessageLimits, slot: BodySlot) -> Self {
+        Self::new(body, limits, slot, Some(Vec::with_capacity(PREFIX_BYTES)))
     }
 
-    fn new(body: Body, bound: MessageBound, place: MessagePlace, prefix: Option<Vec<u8>>) -> Self {
-        let deadline = Box::pin(sleep_until(Instant::now() + bound.time));
-        Self { body, wait: Some(MessageWait { bound, deadline, received: 0, prefix, _place: place }) }
+    fn new(body: Body, limits: MessageLimits, slot: BodySlot, prefix: Option<Vec<u8>>) -> Self {
+        let deadline = Box::pin(sleep_until(Instant::now() + limits.time));
+        Self { body, wait: Some(MessageWait { limits, deadline, received: 0, prefix, _slot: slot }) }
     }
 }
 
@@ -73,9 +73,9 @@ impl MessageWait {
                 return Ok(self.received - PREFIX_BYTES >= u32::from_be_bytes(length) as usize);
             }
         }
-        if self.received > self.bound.bytes {
+        if self.received > self.limits.bytes {
             let message =
-                format!("the message is too large: at most {} bytes", self.bound.bytes - PREFIX_BYTES);
+                format!("the message is too large: at most {} bytes", self.limits.bytes - PREFIX_BYTES);
             return Err(failure(Reason::RequestEntityTooLarge, message));
         }
         Ok(false)
@@ -97,22 +97,22 @@ impl HttpBody for AwaitedMessage {
         let this = &mut *self;
         let polled = Pin::new(&mut this.body).poll_frame(context);
         let Some(wait) = &mut this.wait else { return polled };
-        let is_there = match &polled {
+        let is_complete = match &polled {
             Poll::Pending if wait.deadline.as_mut().poll(context).is_ready() => {
-                let message = format!("the message did not come within {:?}", wait.bound.time);
+                let message = format!("the message did not arrive within {:?}", wait.limits.time);
                 return Poll::Ready(Some(Err(failure(Reason::Timeout, message))));
             }
             Poll::Pending => false,
             Poll::Ready(Some(Ok(frame))) => match frame.data_ref() {
                 Some(data) => match wait.receive(data) {
-                    Ok(is_there) => is_there || this.body.is_end_stream(),
+                    Ok(is_complete) => is_complete || this.body.is_end_stream(),
                     Err(error) => return Poll::Ready(Some(Err(error))),
                 },
                 None => true,
             },
             Poll::Ready(_) => true,
         };
-        if is_there {
+        if is_complete {
             this.wait = None;
         }
         polled
@@ -134,7 +134,7 @@ mod tests {
 
     use super::*;
 
-    const BOUND: MessageBound = MessageBound { bytes: 12, time: Duration::from_secs(5) };
+    const LIMITS: MessageLimits = MessageLimits { bytes: 12, time: Duration::from_secs(5) };
 
     /// A body with these pieces that never ends.
     fn endless(pieces: &[&'static [u8]]) -> Body {
@@ -159,25 +159,28 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn single_message_has_a_deadline() {
-        let whole = |body| read(AwaitedMessage::whole(body, BOUND, None));
+        let whole = |body| read(AwaitedMessage::whole(body, LIMITS, None));
         assert_eq!(whole(Body::from("\0\0\0\0\x01a")).await, (1, "the end".to_owned()));
         for slow in [endless(&[]), endless(&[b"\0\0\0\0\x01a"])] {
-            assert!(whole(slow).await.1.contains("did not come within 5s"));
+            assert!(whole(slow).await.1.contains("did not arrive within 5s"));
         }
-        let (pieces, why) = whole(endless(&[b"\0\0\0\0\x0a", b"12345", b"67890"])).await;
-        assert!(pieces == 2 && why.contains("too large: at most 7 bytes"), "{pieces}: {why}");
+        let (pieces, detail) = whole(endless(&[b"\0\0\0\0\x0a", b"12345", b"67890"])).await;
+        assert!(pieces == 2 && detail.contains("too large: at most 7 bytes"), "{pieces}: {detail}");
     }
 
     #[tokio::test(start_paused = true)]
     async fn first_message_of_a_stream_has_a_deadline() {
-        let first = |pieces: &[&'static [u8]]| read(AwaitedMessage::first(endless(pieces), BOUND, None));
+        let first = |pieces: &[&'static [u8]]| read(AwaitedMessage::first(endless(pieces), LIMITS, None));
         let open = |pieces| (pieces, "still open".to_owned());
         assert_eq!(first(&[b"\0\0\0", b"\0\x02a", b"b"]).await, open(3));
         assert_eq!(first(&[b"\0\0\0\0\0", b"a long time later, and of any size"]).await, open(2));
         let slow: [&[&'static [u8]]; 3] = [&[], &[b"\0\0\0"], &[b"\0\0\0", b"\0\x02a"]];
         for slow in slow {
-            let (pieces, why) = first(slow).await;
-            assert!(pieces == slow.len() && why.contains("did not come within 5s"), "{pieces}: {why}");
+            let (pieces, detail) = first(slow).await;
+            assert!(
+                pieces == slow.len() && detail.contains("did not arrive within 5s"),
+                "{pieces}: {detail}"
+            );
         }
     }
 }

@@ -17,7 +17,7 @@ use xebec_rpc::CLIENT_STREAMING;
 use xebec_rpc::error::to_status;
 
 use super::anonymous_calls::{AnonymousCall, AnonymousCalls};
-use super::awaited_message::{AwaitedMessage, MessageBound};
+use super::awaited_message::{AwaitedMessage, MessageLimits};
 use super::identity::timeout;
 use crate::authentication::impersonation;
 use crate::authentication::request_identity;
@@ -34,7 +34,7 @@ const ANONYMOUS: [&str; 4] = [
 const REFLECTION: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 /// Methods that nodes call for themselves. Impersonation is not allowed here, as they issue
 /// certificates and sessions.
-const OF_NODES: &str = "/xebec.v1.Nodes/";
+const NODES_SERVICE_PREFIX: &str = "/xebec.v1.Nodes/";
 
 /// The maximum size of an unauthenticated message. Certificate requests with a token need a tenth of
 /// it.
@@ -62,18 +62,20 @@ async fn admit(State(gate): State<Arc<CallGate>>, request: Request, next: Next) 
     let (parts, body) = request.into_parts();
     let anonymous = ANONYMOUS.into_iter().find(|method| *method == parts.uri.path());
     let admitted = match anonymous {
-        Some(method) => gate.admit_anybody(method, parts, body).map(|(request, call)| (request, Some(call))),
+        Some(method) => {
+            gate.admit_anonymous(method, parts, body).map(|(request, call)| (request, Some(call)))
+        }
         None => gate.admit_user(parts, body).await.map(|request| (request, None)),
     };
     match admitted {
         Ok((request, None)) => next.run(request).await,
-        Ok((request, Some(call))) => call.until_answered(next.run(request).await),
+        Ok((request, Some(call))) => call.hold_during_response(next.run(request).await),
         Err(error) => to_status(&error).into_http(),
     }
 }
 
 impl CallGate {
-    fn admit_anybody(
+    fn admit_anonymous(
         &self,
         method: &'static str,
         parts: Parts,
@@ -81,8 +83,8 @@ impl CallGate {
     ) -> Result<(Request, AnonymousCall), ApiError> {
         let source = request_identity::peer(&parts.extensions).map(|address| address.ip());
         let call = self.anonymous.begin(method, source)?;
-        let bound = MessageBound { bytes: ANONYMOUS_BYTES, time: ANONYMOUS_TIME };
-        let body = AwaitedMessage::whole(body, bound, None);
+        let limits = MessageLimits { bytes: ANONYMOUS_BYTES, time: ANONYMOUS_TIME };
+        let body = AwaitedMessage::whole(body, limits, None);
         Ok((Request::from_parts(parts, Body::new(body)), call))
     }
 
@@ -90,19 +92,19 @@ impl CallGate {
         let (path, headers) = (parts.uri.path(), &parts.headers);
         let context =
             request_identity::identify(&self.server, &parts.extensions, headers, timeout(headers)).await?;
-        if path.starts_with(OF_NODES) && impersonation::is_claimed(headers) {
+        if path.starts_with(NODES_SERVICE_PREFIX) && impersonation::is_requested(headers) {
             return Err(ApiError::new(
                 Reason::Forbidden,
-                "nobody acts as a node's agent: it has its own certificate",
+                "node agents cannot be impersonated: use the node's certificate",
             ));
         }
         // The sender holds a slot until the message has arrived.
-        let place = self.server.flow().acquire_body_slot(&context, Verb::Create).await?;
-        let bound = MessageBound { bytes: USER_BYTES, time: USER_TIME.min(context.timeout / 10 * 9) };
+        let slot = self.server.flow().acquire_body_slot(&context, Verb::Create).await?;
+        let limits = MessageLimits { bytes: USER_BYTES, time: USER_TIME.min(context.timeout / 10 * 9) };
         let body = if path == REFLECTION || CLIENT_STREAMING.contains(&path) {
-            AwaitedMessage::first(body, bound, place)
+            AwaitedMessage::first(body, limits, slot)
         } else {
-            AwaitedMessage::whole(body, bound, place)
+            AwaitedMessage::whole(body, limits, slot)
         };
         parts.extensions.insert::<RequestContext>(context);
         Ok(Request::from_parts(parts, Body::new(body)))

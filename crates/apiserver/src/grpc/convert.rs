@@ -22,7 +22,11 @@ pub(super) fn target(target: Option<v1::Target>) -> Result<Target, ApiError> {
 }
 
 /// The context with the options of a write.
-pub(super) fn writing(ctx: RequestContext, field_manager: String, dry_run: bool) -> RequestContext {
+pub(super) fn with_write_options(
+    ctx: RequestContext,
+    field_manager: String,
+    dry_run: bool,
+) -> RequestContext {
     let field_manager = if field_manager.is_empty() { ctx.field_manager } else { field_manager };
     RequestContext { field_manager, dry_run, ..ctx }
 }
@@ -51,11 +55,11 @@ pub(super) fn watch_options(request: &v1::WatchRequest) -> WatchOptions {
 }
 
 pub(super) fn delete_options(request: &v1::DeleteRequest) -> DeleteOptions {
-    let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     DeleteOptions {
         grace_seconds: request.grace_period_seconds.map(u64::from),
-        uid: some(&request.precondition_uid),
-        resource_version: some(&request.precondition_resource_version),
+        uid: non_empty(&request.precondition_uid),
+        resource_version: non_empty(&request.precondition_resource_version),
         propagation: match request.propagation() {
             v1::delete_request::Propagation::Foreground => Propagation::Foreground,
             v1::delete_request::Propagation::Orphan => Propagation::Orphan,

@@ -11,7 +11,7 @@ use crate::authentication::request_identity;
 use crate::{ApiServer, RequestContext};
 
 /// The maximum time reserved for sending the response.
-const ANSWER: Duration = Duration::from_millis(100);
+const RESPONSE_MARGIN: Duration = Duration::from_millis(100);
 
 /// The context of a request to any service of the client port: the one that the gate created, or
 /// without a gate one from the request's credentials.
@@ -23,8 +23,8 @@ pub fn authenticate<T>(server: &ApiServer, request: &Request<T>) -> Result<Reque
         return Ok(context.clone());
     }
     let headers = request.metadata().as_ref();
-    if impersonation::is_claimed(headers) {
-        return Err(ApiError::new(Reason::NotImplemented, "nobody is impersonated here"));
+    if impersonation::is_requested(headers) {
+        return Err(ApiError::new(Reason::NotImplemented, "impersonation is not supported on this endpoint"));
     }
     request_identity::authenticate(server, request.extensions(), headers, timeout(headers))
 }
@@ -32,12 +32,12 @@ pub fn authenticate<T>(server: &ApiServer, request: &Request<T>) -> Result<Reque
 /// The time for processing the request. The client's deadline started earlier, so part of it is
 /// reserved for the response: otherwise the client would not receive the error.
 pub(super) fn timeout(headers: &HeaderMap) -> Option<Duration> {
-    let whole = spelled_timeout(headers)?;
-    Some(whole - ANSWER.min(whole / 10))
+    let whole = parse_timeout(headers)?;
+    Some(whole - RESPONSE_MARGIN.min(whole / 10))
 }
 
 /// Parses `grpc-timeout`: digits and a unit.
-fn spelled_timeout(headers: &HeaderMap) -> Option<Duration> {
+fn parse_timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get("grpc-timeout")?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
@@ -69,7 +69,7 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             headers.insert("grpc-timeout", text.parse().expect("ASCII"));
-            assert_eq!(spelled_timeout(&headers), expected, "{text}");
+            assert_eq!(parse_timeout(&headers), expected, "{text}");
         }
     }
 

@@ -34,27 +34,27 @@ impl PodsService {
     }
 }
 
-fn opens_with_start(what: &str) -> Status {
-    to_status(&ApiError::new(Reason::BadRequest, format!("{what} opens with start")))
+fn missing_start_error(method: &str) -> Status {
+    to_status(&ApiError::new(Reason::BadRequest, format!("the first message of {method} must be `start`")))
 }
 
 /// The client's messages after the first. The stream ends when the client ends it or disconnects.
-fn rest<T: Send + 'static, M: Send + 'static>(
+fn remaining_messages<T: Send + 'static, M: Send + 'static>(
     requests: Streaming<T>,
     message: impl Fn(T) -> Option<M> + Send + 'static,
 ) -> BoxStream<'static, M> {
     requests.filter_map(move |request| std::future::ready(request.ok().and_then(&message))).boxed()
 }
 
-fn process(
+fn process_response(
     outputs: Result<ProcessOutputStream, ApiError>,
 ) -> Result<Response<ResponseStream<v1::ExecResponse>>, Status> {
     let outputs = outputs.map_err(|error| to_status(&error))?;
-    let answers = outputs.map(|output| match output {
+    let responses = outputs.map(|output| match output {
         Ok(message) => Ok(v1::ExecResponse { message: Some(message) }),
         Err(error) => Err(to_status(&error)),
     });
-    Ok(Response::new(answers.boxed()))
+    Ok(Response::new(responses.boxed()))
 }
 
 #[tonic::async_trait]
@@ -81,9 +81,11 @@ impl v1::pods_server::Pods for PodsService {
         let ctx = self.context(&request)?;
         let mut requests = request.into_inner();
         let first = requests.message().await?.and_then(|first| first.message);
-        let Some(exec_request::Message::Start(start)) = first else { return Err(opens_with_start("exec")) };
-        let input = rest(requests, |request| request.message);
-        process(self.server.pod_exec(&ctx, start, input).await)
+        let Some(exec_request::Message::Start(start)) = first else {
+            return Err(missing_start_error("exec"));
+        };
+        let input = remaining_messages(requests, |request| request.message);
+        process_response(self.server.pod_exec(&ctx, start, input).await)
     }
 
     async fn attach(
@@ -94,10 +96,10 @@ impl v1::pods_server::Pods for PodsService {
         let mut requests = request.into_inner();
         let first = requests.message().await?.and_then(|first| first.message);
         let Some(attach_request::Message::Start(start)) = first else {
-            return Err(opens_with_start("attach"));
+            return Err(missing_start_error("attach"));
         };
-        let input = rest(requests, |request| request.message);
-        process(self.server.pod_attach(&ctx, start, input).await)
+        let input = remaining_messages(requests, |request| request.message);
+        process_response(self.server.pod_attach(&ctx, start, input).await)
     }
 
     async fn port_forward(
@@ -108,18 +110,18 @@ impl v1::pods_server::Pods for PodsService {
         let mut requests = request.into_inner();
         let first = requests.message().await?.and_then(|first| first.message);
         let Some(port_forward_request::Message::Start(start)) = first else {
-            return Err(opens_with_start("port-forward"));
+            return Err(missing_start_error("port-forward"));
         };
-        let input = rest(requests, |request| request.message);
-        let answers = async {
+        let input = remaining_messages(requests, |request| request.message);
+        let responses = async {
             let port_forward_request::Start { namespace, pod, pod_uid, .. } = &start;
             let ports = self.server.pod_ports(&ctx, namespace, pod, pod_uid).await?;
             ports.connect(start.port, input).await
         };
-        let answers = answers.await.map_err(|error| to_status(&error))?.map(|answer| match answer {
+        let responses = responses.await.map_err(|error| to_status(&error))?.map(|response| match response {
             Ok(message) => Ok(v1::PortForwardResponse { message: Some(message) }),
             Err(error) => Err(to_status(&error)),
         });
-        Ok(Response::new(answers.boxed()))
+        Ok(Response::new(responses.boxed()))
     }
 }

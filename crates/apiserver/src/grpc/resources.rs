@@ -68,7 +68,7 @@ impl ResourcesService {
         let (ctx, request) = self.open(request)?;
         let encoding = request.encoding();
         let target = convert::target(request.target)?;
-        let ctx = convert::writing(ctx, request.field_manager, request.dry_run);
+        let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
         let body = async { object::decode(request.object) };
         let object = self.server.create_from(&ctx, &target, body).await?;
         Ok(convert::response(&ctx, &object, encoding))
@@ -81,7 +81,7 @@ impl ResourcesService {
         let (ctx, request) = self.open(request)?;
         let encoding = request.encoding();
         let target = convert::target(request.target)?;
-        let ctx = convert::writing(ctx, request.field_manager, request.dry_run);
+        let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
         let body = async { object::decode(request.object) };
         let object = self.server.update_from(&ctx, &target, body).await?;
         Ok(convert::response(&ctx, &object, encoding))
@@ -91,7 +91,7 @@ impl ResourcesService {
         let (ctx, request) = self.open(request)?;
         let (encoding, kind) = (request.encoding(), request.r#type());
         let target = convert::target(request.target)?;
-        let ctx = convert::writing(ctx, request.field_manager, request.dry_run);
+        let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
         let body = async { convert::patch(kind, request.patch) };
         let object = self.server.patch_from(&ctx, &target, body).await?;
         Ok(convert::response(&ctx, &object, encoding))
@@ -103,7 +103,7 @@ impl ResourcesService {
     ) -> Result<v1::ObjectResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         let (encoding, options) = (request.encoding(), convert::delete_options(&request));
-        let ctx = convert::writing(ctx, String::new(), request.dry_run);
+        let ctx = convert::with_write_options(ctx, String::new(), request.dry_run);
         let object = self.server.delete(&ctx, &convert::target(request.target)?, &options).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
@@ -111,7 +111,7 @@ impl ResourcesService {
 
 type EventStream = Pin<Box<dyn Stream<Item = Result<v1::WatchEvent, Status>> + Send>>;
 
-fn answer<T>(outcome: Result<T, ApiError>) -> GrpcResult<T> {
+fn to_grpc_result<T>(outcome: Result<T, ApiError>) -> GrpcResult<T> {
     outcome.map(Response::new).map_err(|error| to_status(&error))
 }
 
@@ -120,31 +120,31 @@ impl Resources for ResourcesService {
     type WatchStream = EventStream;
 
     async fn get(&self, request: Request<v1::GetRequest>) -> GrpcResult<v1::ObjectResponse> {
-        answer(self.get_object(request).await)
+        to_grpc_result(self.get_object(request).await)
     }
 
     async fn list(&self, request: Request<v1::ListRequest>) -> GrpcResult<v1::ListResponse> {
-        answer(self.list_objects(request).await)
+        to_grpc_result(self.list_objects(request).await)
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> GrpcResult<EventStream> {
-        answer(self.watch_objects(request).await)
+        to_grpc_result(self.watch_objects(request).await)
     }
 
     async fn create(&self, request: Request<v1::CreateRequest>) -> GrpcResult<v1::ObjectResponse> {
-        answer(self.create_object(request).await)
+        to_grpc_result(self.create_object(request).await)
     }
 
     async fn update(&self, request: Request<v1::UpdateRequest>) -> GrpcResult<v1::ObjectResponse> {
-        answer(self.update_object(request).await)
+        to_grpc_result(self.update_object(request).await)
     }
 
     async fn patch(&self, request: Request<v1::PatchRequest>) -> GrpcResult<v1::ObjectResponse> {
-        answer(self.patch_object(request).await)
+        to_grpc_result(self.patch_object(request).await)
     }
 
     async fn delete(&self, request: Request<v1::DeleteRequest>) -> GrpcResult<v1::ObjectResponse> {
-        answer(self.delete_object(request).await)
+        to_grpc_result(self.delete_object(request).await)
     }
 
     /// Every authenticated user may list the kinds.
@@ -153,6 +153,6 @@ impl Resources for ResourcesService {
             resources: resource_table::all().iter().map(convert::info).collect(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         });
-        answer(opened)
+        to_grpc_result(opened)
     }
 }

@@ -36,12 +36,13 @@ pub(crate) fn plan(
     new: Option<&mut Object>,
     seed: u64,
 ) -> Result<Allocation, ApiError> {
-    let held = old.map(allocated_keys).unwrap_or_default();
+    let allocated = old.map(allocated_keys).unwrap_or_default();
     let mut requested = BTreeSet::new();
     let mut owner = String::new();
     if let Some(new) = new {
         owner = format!("{}/{}", new.namespace(), new.name());
-        let mut planner = AllocationPlanner { state, settings, held: &held, seed, errors: Vec::new() };
+        let mut planner =
+            AllocationPlanner { state, settings, allocated: &allocated, seed, errors: Vec::new() };
         planner.cluster_ip(new, old);
         planner.node_ports(new, old);
         if !planner.errors.is_empty() {
@@ -50,12 +51,12 @@ pub(crate) fn plan(
         requested = self::allocated_keys(new);
     }
     let mut allocation = Allocation::default();
-    for key in requested.difference(&held) {
+    for key in requested.difference(&allocated) {
         allocation.preconditions.push(Precondition::Absent(key.clone()));
         let value = json!({"owner": owner}).to_string();
         allocation.operations.push(Operation::Put(key.clone(), value.into()));
     }
-    allocation.operations.extend(held.difference(&requested).cloned().map(Operation::Delete));
+    allocation.operations.extend(allocated.difference(&requested).cloned().map(Operation::Delete));
     Ok(allocation)
 }
 
@@ -91,7 +92,7 @@ fn protocol(port: &Value) -> &str {
 }
 
 /// Whether two ports are the same port of a Service, before and after an update.
-fn is_same(one: &Value, other: &Value) -> bool {
+fn is_same_port(one: &Value, other: &Value) -> bool {
     one.get("port") == other.get("port") && protocol(one) == protocol(other)
 }
 
@@ -113,15 +114,15 @@ impl NodePorts {
     fn add(&mut self, port: &Value) {
         if let Some(number) = node_port(port) {
             self.taken.insert(number);
-            let own = port.get("port").and_then(Value::as_u64);
-            self.list.push((own, protocol(port).to_owned(), number));
+            let service_port = port.get("port").and_then(Value::as_u64);
+            self.list.push((service_port, protocol(port).to_owned(), number));
         }
     }
 
     /// The node port of the same port in another protocol. DNS over TCP and UDP gets one node port.
     fn shared(&self, port: &Value) -> Option<u64> {
-        let own = port.get("port").and_then(Value::as_u64);
-        let (_, _, number) = self.list.iter().find(|(other, _, _)| *other == own)?;
+        let service_port = port.get("port").and_then(Value::as_u64);
+        let (_, _, number) = self.list.iter().find(|(other, _, _)| *other == service_port)?;
         let clashes =
             |(_, other, taken): &(Option<u64>, String, u64)| taken == number && other == protocol(port);
         (!self.list.iter().any(clashes)).then_some(*number)
@@ -131,14 +132,14 @@ impl NodePorts {
 struct AllocationPlanner<'a> {
     state: &'a State,
     settings: &'a Settings,
-    held: &'a BTreeSet<Key>,
+    allocated: &'a BTreeSet<Key>,
     seed: u64,
     errors: Vec<FieldError>,
 }
 
 impl AllocationPlanner<'_> {
     fn is_free(&self, key: &Key) -> bool {
-        self.held.contains(key) || self.state.get(key).is_none()
+        self.allocated.contains(key) || self.state.get(key).is_none()
     }
 
     fn cluster_ip(&mut self, new: &mut Object, old: Option<&Object>) {
@@ -160,9 +161,9 @@ impl AllocationPlanner<'_> {
                 Some(ip) => ip.to_string(),
                 None => return self.refuse("spec.clusterIP", "the service range has no free address".into()),
             },
-            requested => match self.fixed_ip(requested, new) {
+            requested => match self.check_requested_ip(requested, new) {
                 Ok(()) => requested.to_owned(),
-                Err(why) => return self.refuse("spec.clusterIP", why),
+                Err(detail) => return self.refuse("spec.clusterIP", detail),
             },
         };
         new.set(&["spec", "clusterIPs"], json!([ip]));
@@ -174,25 +175,25 @@ impl AllocationPlanner<'_> {
         }
     }
 
-    fn refuse(&mut self, field: &str, why: String) {
-        self.errors.push(FieldError::invalid(field, why));
+    fn refuse(&mut self, field: &str, detail: String) {
+        self.errors.push(FieldError::invalid(field, detail));
     }
 
     /// The first free address after a random offset.
     fn free_ip(&self) -> Option<Ipv4Addr> {
         let cidr = self.settings.service_cidr;
-        let places = cidr.size() - 2;
-        let start = u32::try_from(self.seed % u64::from(places)).expect("below a u32");
-        (0..places)
-            .map(|step| 1 + (start + step) % places)
+        let count = cidr.size() - 2;
+        let start = u32::try_from(self.seed % u64::from(count)).expect("below a u32");
+        (0..count)
+            .map(|step| 1 + (start + step) % count)
             .filter(|offset| RESERVED.iter().all(|(reserved, ..)| reserved != offset))
             .map(|offset| cidr.at(offset))
             .find(|ip| self.is_free(&Key::new(CLUSTER_IPS, "", &ip.to_string())))
     }
 
-    fn fixed_ip(&self, requested: &str, service: &Object) -> Result<(), String> {
+    fn check_requested_ip(&self, requested: &str, service: &Object) -> Result<(), String> {
         let key = Key::new(CLUSTER_IPS, "", requested);
-        if self.held.contains(&key) {
+        if self.allocated.contains(&key) {
             return Ok(());
         }
         let cidr = self.settings.service_cidr;
@@ -220,24 +221,24 @@ impl AllocationPlanner<'_> {
         let with_ports = matches!(new.text(&["spec", "type"]), "NodePort" | "LoadBalancer");
         let before: Vec<Value> = old.into_iter().flat_map(ports).cloned().collect();
         let mut list: Vec<Value> = ports(new).cloned().collect();
-        let mut given = NodePorts::from_ports(&list);
+        let mut assigned = NodePorts::from_ports(&list);
         for (index, port) in list.iter_mut().enumerate() {
             if !with_ports {
                 // A NodePort Service became a ClusterIP Service.
                 port.as_object_mut().and_then(|fields| fields.remove("nodePort"));
                 continue;
             }
-            let kept = before.iter().find(|old| is_same(old, port)).and_then(node_port);
-            let kept = kept.filter(|kept| !given.taken.contains(kept));
-            let number = node_port(port).or(kept).or_else(|| given.shared(port));
+            let kept = before.iter().find(|old| is_same_port(old, port)).and_then(node_port);
+            let kept = kept.filter(|kept| !assigned.taken.contains(kept));
+            let number = node_port(port).or(kept).or_else(|| assigned.shared(port));
             let path = format!("spec.ports[{index}].nodePort");
-            match number.or_else(|| self.free_port(&given.taken)) {
+            match number.or_else(|| self.free_port(&assigned.taken)) {
                 Some(number) => {
-                    if let Some(why) = self.refused_port(number) {
-                        self.refuse(&path, why);
+                    if let Some(detail) = self.port_violation(number) {
+                        self.refuse(&path, detail);
                     }
                     port["nodePort"] = number.into();
-                    given.add(port);
+                    assigned.add(port);
                 }
                 None => self.refuse(&path, "the node port range has no free port".into()),
             }
@@ -247,7 +248,7 @@ impl AllocationPlanner<'_> {
         }
     }
 
-    fn refused_port(&self, port: u64) -> Option<String> {
+    fn port_violation(&self, port: u64) -> Option<String> {
         let range = &self.settings.node_ports;
         if !u16::try_from(port).is_ok_and(|port| range.contains(&port)) {
             let (first, last) = (range.start(), range.end());
@@ -262,9 +263,9 @@ impl AllocationPlanner<'_> {
     fn free_port(&self, taken: &BTreeSet<u64>) -> Option<u64> {
         let (first, last) =
             (u64::from(*self.settings.node_ports.start()), u64::from(*self.settings.node_ports.end()));
-        let places = last.checked_sub(first)? + 1;
-        (0..places)
-            .map(|step| first + (self.seed + step) % places)
+        let count = last.checked_sub(first)? + 1;
+        (0..count)
+            .map(|step| first + (self.seed + step) % count)
             .find(|port| !taken.contains(port) && self.is_free(&port_key(*port)))
     }
 }

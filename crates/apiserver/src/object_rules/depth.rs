@@ -35,7 +35,7 @@ pub(crate) fn exceeds(value: &Value, levels: usize) -> bool {
 
 /// The error for an object that is nested too deeply.
 pub(crate) fn too_deep() -> ApiError {
-    let message = format!("the object has more than {MAX_LEVELS} lists and maps within each other");
+    let message = format!("the object is nested more than {MAX_LEVELS} levels deep");
     ApiError::new(Reason::BadRequest, message)
 }
 
@@ -56,6 +56,6 @@ mod tests {
         let object = |levels| Object::from_json(nested(levels).to_string().as_bytes()).expect("an object");
         assert_eq!(check(&object(MAX_LEVELS)), Ok(()));
         let refused = check(&object(MAX_LEVELS + 1)).expect_err("too deep");
-        assert_eq!(refused.message, "the object has more than 100 lists and maps within each other");
+        assert_eq!(refused.message, "the object is nested more than 100 levels deep");
     }
 }

@@ -11,10 +11,10 @@ use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 
 /// The path of a leaf, in steps of the `fieldsV1` notation.
-type Path = Vec<String>;
+type FieldPath = Vec<String>;
 
 /// Metadata fields without an owner.
-const UNOWNED: &[&str] = &[
+const UNOWNED_FIELDS: &[&str] = &[
     "name",
     "namespace",
     "uid",
@@ -29,7 +29,7 @@ const UNOWNED: &[&str] = &[
 
 /// The writer of a change.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Writer<'a> {
+pub(crate) struct FieldWriter<'a> {
     pub(crate) manager: &'a str,
     pub(crate) subresource: &'a str,
     /// RFC 3339.
@@ -37,10 +37,10 @@ pub(crate) struct Writer<'a> {
 }
 
 /// Records in `new` what the writer changed since `old` (`None` for a create).
-pub(crate) fn record(new: &mut Object, old: Option<&Object>, writer: Writer<'_>) {
+pub(crate) fn record(new: &mut Object, old: Option<&Object>, writer: FieldWriter<'_>) {
     let after = leaves(new);
     let before = old.map(leaves).unwrap_or_default();
-    let changed: BTreeSet<Path> = after
+    let changed: BTreeSet<FieldPath> = after
         .iter()
         .filter(|(path, value)| before.get(*path) != Some(value))
         .map(|(path, _)| path.clone())
@@ -50,24 +50,24 @@ pub(crate) fn record(new: &mut Object, old: Option<&Object>, writer: Writer<'_>)
     }
     let entries = new.get(&["metadata", "managedFields"]).and_then(Value::as_array).cloned();
     let mut entries = entries.unwrap_or_default();
-    let mine = entries.iter().position(|entry| is_of(entry, writer));
+    let writer_index = entries.iter().position(|entry| is_entry_for(entry, writer));
     for (index, entry) in entries.iter_mut().enumerate() {
         let owned = decode(entry.get("fieldsV1"));
-        let mut kept: BTreeSet<Path> =
+        let mut kept: BTreeSet<FieldPath> =
             owned.iter().filter(|path| after.contains_key(*path)).cloned().collect();
-        if Some(index) == mine {
+        if Some(index) == writer_index {
             kept.extend(changed.iter().cloned());
         } else {
             kept.retain(|path| !changed.contains(path));
         }
         if kept != owned {
             entry["fieldsV1"] = encode(&kept);
-            if Some(index) == mine {
+            if Some(index) == writer_index {
                 entry["time"] = writer.time.into();
             }
         }
     }
-    if mine.is_none() && !changed.is_empty() {
+    if writer_index.is_none() && !changed.is_empty() {
         entries.push(entry(new, writer, &changed));
     }
     entries
@@ -75,14 +75,14 @@ pub(crate) fn record(new: &mut Object, old: Option<&Object>, writer: Writer<'_>)
     new.set(&["metadata", "managedFields"], entries);
 }
 
-fn is_of(entry: &Value, writer: Writer<'_>) -> bool {
+fn is_entry_for(entry: &Value, writer: FieldWriter<'_>) -> bool {
     let text = |key: &str| entry.get(key).and_then(Value::as_str).unwrap_or_default();
     text("manager") == writer.manager
         && text("operation") == "Update"
         && text("subresource") == writer.subresource
 }
 
-fn entry(object: &Object, writer: Writer<'_>, changed: &BTreeSet<Path>) -> Value {
+fn entry(object: &Object, writer: FieldWriter<'_>, changed: &BTreeSet<FieldPath>) -> Value {
     let mut entry = json!({
         "manager": writer.manager, "operation": "Update", "apiVersion": object.api_version(),
         "time": writer.time, "fieldsType": "FieldsV1", "fieldsV1": encode(changed),
@@ -94,14 +94,14 @@ fn entry(object: &Object, writer: Writer<'_>, changed: &BTreeSet<Path>) -> Value
 }
 
 /// All leaves that can have an owner, with their values.
-fn leaves(object: &Object) -> BTreeMap<Path, Value> {
+fn leaves(object: &Object) -> BTreeMap<FieldPath, Value> {
     let mut found = BTreeMap::new();
     for (key, value) in object.as_map() {
         match key.as_str() {
             "apiVersion" | "kind" => {}
             "metadata" => {
                 let fields = value.as_object().into_iter().flatten();
-                for (key, value) in fields.filter(|(key, _)| !UNOWNED.contains(&key.as_str())) {
+                for (key, value) in fields.filter(|(key, _)| !UNOWNED_FIELDS.contains(&key.as_str())) {
                     walk(vec!["f:metadata".into(), format!("f:{key}")], key, value, &mut found);
                 }
             }
@@ -111,7 +111,7 @@ fn leaves(object: &Object) -> BTreeMap<Path, Value> {
     found
 }
 
-fn walk(path: Path, field: &str, value: &Value, found: &mut BTreeMap<Path, Value>) {
+fn walk(path: FieldPath, field: &str, value: &Value, found: &mut BTreeMap<FieldPath, Value>) {
     let below = |step: String| {
         let mut path = path.clone();
         path.push(step);
@@ -145,7 +145,7 @@ enum ListKind {
     Set,
 }
 
-/// The associative lists of the built-in kinds, recognised by field name and the keys of the first
+/// The associative lists of the built-in kinds, recognized by field name and the keys of the first
 /// item.
 fn list_kind(field: &str, first: &Value) -> Option<ListKind> {
     let has = |key: &str| first.get(key).is_some();
@@ -185,7 +185,7 @@ fn steps(field: &str, items: &[Value]) -> Option<Vec<String>> {
 }
 
 /// Encodes paths as the nested maps of `fieldsV1`. A list item contains `.` for itself.
-fn encode(paths: &BTreeSet<Path>) -> Value {
+fn encode(paths: &BTreeSet<FieldPath>) -> Value {
     let mut root = Map::new();
     for path in paths {
         let mut map = &mut root;
@@ -201,7 +201,7 @@ fn encode(paths: &BTreeSet<Path>) -> Value {
 }
 
 /// The leaves of a `fieldsV1` map.
-fn decode(fields: Option<&Value>) -> BTreeSet<Path> {
+fn decode(fields: Option<&Value>) -> BTreeSet<FieldPath> {
     let mut found = BTreeSet::new();
     if let Some(fields) = fields {
         collect(&mut Vec::new(), fields, &mut found);
@@ -209,7 +209,7 @@ fn decode(fields: Option<&Value>) -> BTreeSet<Path> {
     found
 }
 
-fn collect(path: &mut Path, fields: &Value, found: &mut BTreeSet<Path>) {
+fn collect(path: &mut FieldPath, fields: &Value, found: &mut BTreeSet<FieldPath>) {
     let below: Vec<_> = fields.as_object().into_iter().flatten().filter(|(step, _)| *step != ".").collect();
     if below.is_empty() && !path.is_empty() {
         found.insert(path.clone());
@@ -231,11 +231,11 @@ mod tests {
         Object::from_json(value.to_string().as_bytes()).expect("an object")
     }
 
-    fn writer(manager: &str) -> Writer<'_> {
-        Writer { manager, subresource: "", time: "2026-11-24T10:00:00Z" }
+    fn writer(manager: &str) -> FieldWriter<'_> {
+        FieldWriter { manager, subresource: "", time: "2026-11-24T10:00:00Z" }
     }
 
-    fn shown(object: &Object) -> String {
+    fn format_owners(object: &Object) -> String {
         let entries = object.get(&["metadata", "managedFields"]).and_then(Value::as_array);
         let entries = entries.into_iter().flatten();
         entries.map(|e| format!("{} {}\n", e["manager"].as_str().unwrap_or("?"), e["fieldsV1"])).collect()
@@ -251,7 +251,7 @@ mod tests {
         expect![[r#"
             one {"f:metadata":{"f:finalizers":{"v:\"x/y\"":{}},"f:labels":{"f:app":{},"f:tier":{}}},"f:spec":{"f:containers":{"k:{\"name\":\"c\"}":{".":{},"f:command":{},"f:image":{},"f:name":{}}}}}
         "#]]
-        .assert_eq(&shown(&old));
+        .assert_eq(&format_owners(&old));
         let mut new = old.clone();
         new.set(&["metadata", "labels", "app"], "api");
         new.remove(&["metadata", "labels", "tier"]);
@@ -261,7 +261,7 @@ mod tests {
             one {"f:spec":{"f:containers":{"k:{\"name\":\"c\"}":{".":{},"f:command":{},"f:image":{},"f:name":{}}}}}
             two {"f:metadata":{"f:labels":{"f:app":{}}}}
         "#]]
-        .assert_eq(&shown(&new));
+        .assert_eq(&format_owners(&new));
         let mut same = new.clone();
         record(&mut same, Some(&new), writer("three"));
         assert_eq!(same, new, "a write that changes nothing owns nothing");
@@ -281,12 +281,12 @@ mod tests {
                 new.set(&["data"], json!(data));
                 let name = format!("m{}", index % 3);
                 record(&mut new, current.as_ref(), writer(&name));
-                let mut owned: Vec<Path> = Vec::new();
+                let mut owned: Vec<FieldPath> = Vec::new();
                 for entry in new.get(&["metadata", "managedFields"]).and_then(Value::as_array).into_iter().flatten() {
                     owned.extend(decode(entry.get("fieldsV1")));
                 }
                 owned.sort();
-                let all: Vec<Path> = leaves(&new).into_keys().collect();
+                let all: Vec<FieldPath> = leaves(&new).into_keys().collect();
                 prop_assert_eq!(owned, all);
                 current = Some(new);
             }

@@ -29,7 +29,7 @@ impl ContinueToken {
             let revision = value.get("rv").and_then(Value::as_u64);
             Some(Self { revision, namespace: part("ns")?, name: part("name")? })
         };
-        let message = "continue: not a token that this server made";
+        let message = "continue: invalid token";
         parse().ok_or_else(|| ApiError::new(Reason::BadRequest, message))
     }
 

@@ -16,11 +16,11 @@ const MAX_REVISIONS: usize = 64;
 
 /// The states that a `continue` token can refer to, oldest first.
 #[derive(Default)]
-pub(crate) struct History {
+pub(crate) struct RevisionHistory {
     states: Mutex<VecDeque<(Timestamp, Arc<State>)>>,
 }
 
-impl History {
+impl RevisionHistory {
     /// Keeps a state for the next pages of a list.
     pub(crate) fn keep(&self, now: Timestamp, state: &Arc<State>) {
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);

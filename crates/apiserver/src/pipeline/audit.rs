@@ -9,7 +9,7 @@ use crate::{RequestContext, Target, Verb};
 pub(crate) fn record(ctx: &RequestContext, verb: Verb, target: &Target, error: Option<&ApiError>) {
     let (user, audit_id, verb) = (&ctx.user.name, &ctx.audit_id, verb.as_str());
     match error {
-        Some(error) if is_ours(error.reason) => {
+        Some(error) if is_server_error(error.reason) => {
             tracing::warn!(audit_id, user, verb, ?target, %error, "request failed");
         }
         Some(error) => {
@@ -19,6 +19,6 @@ pub(crate) fn record(ctx: &RequestContext, verb: Verb, target: &Target, error: O
     }
 }
 
-fn is_ours(reason: Reason) -> bool {
+fn is_server_error(reason: Reason) -> bool {
     matches!(reason, Reason::InternalError | Reason::ServiceUnavailable | Reason::Timeout)
 }

@@ -1,4 +1,4 @@
-//! Stage 2: authorises the request.
+//! Stage 2: authorizes the request.
 //!
 //! The applied state may be stale, so a refusal is decided again behind a barrier. A barrier costs
 //! a request to the leader and runs before flow control. These second decisions therefore have
@@ -23,20 +23,20 @@ impl ApiServer {
         selectors: Selectors<'_>,
     ) -> Result<(), ApiError> {
         let resource = target.resource();
-        let namespace = target.rights_namespace(verb.as_str());
+        let namespace = target.rbac_namespace(verb.as_str());
         let mut attributes =
             AccessRequest::new(verb.as_str(), target.row.group, &resource, namespace, &target.name);
         attributes.field_selector = selectors.field;
         self.check_access(ctx, &attributes).await
     }
 
-    /// Authorises a request by this master's own state, for services such as logs and exec.
+    /// Authorizes a request by this master's own state, for services such as logs and exec.
     ///
     /// # Errors
     /// `Forbidden`, logged, with the message of Kubernetes.
     pub fn authorize(&self, ctx: &RequestContext, verb: &str, target: &Target) -> Result<(), ApiError> {
         let resource = target.resource();
-        let namespace = target.rights_namespace(verb);
+        let namespace = target.rbac_namespace(verb);
         let attributes = AccessRequest::new(verb, target.row.group, &resource, namespace, &target.name);
         if self.authorizer().allows(&self.state(), &ctx.user, &attributes) {
             return Ok(());
@@ -44,7 +44,7 @@ impl ApiServer {
         Err(refused(ctx, &attributes))
     }
 
-    /// Authorises a request for a path that is not a resource.
+    /// Authorizes a request for a path that is not a resource.
     ///
     /// # Errors
     /// `Forbidden`, logged, with the message of Kubernetes.
@@ -65,7 +65,7 @@ impl ApiServer {
         if self.authorizer().allows(&self.state(), &ctx.user, attributes) {
             return Ok(());
         }
-        let _place = self.flow().acquire_recheck_slot(ctx).await?;
+        let _slot = self.flow().acquire_recheck_slot(ctx).await?;
         self.barrier().await?;
         if self.authorizer().allows(&self.state(), &ctx.user, attributes) {
             return Ok(());
@@ -77,7 +77,7 @@ impl ApiServer {
 /// The error for a refused request. Logs it.
 pub(crate) fn refused(ctx: &RequestContext, attributes: &AccessRequest<'_>) -> ApiError {
     let message = attributes.refusal(&ctx.user);
-    tracing::warn!(audit_id = ctx.audit_id, user = ctx.user.name, message, "refused: not authorised");
+    tracing::warn!(audit_id = ctx.audit_id, user = ctx.user.name, message, "refused: not authorized");
     let mut error = ApiError::new(Reason::Forbidden, message);
     for (key, value) in
         [("name", attributes.name), ("group", attributes.group), ("kind", attributes.resource)]

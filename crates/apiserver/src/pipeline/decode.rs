@@ -28,38 +28,38 @@ pub(crate) fn run(
     ctx: &RequestContext,
     object: &mut Object,
     target: &Target,
-    sent: BodyKind,
+    body_kind: BodyKind,
 ) -> Result<(), ApiError> {
     // This check comes first, because the following ones recurse into the object.
     depth::check(object)?;
     check_metadata_shape(object)?;
     check_type(object, target)?;
-    check_place(object, target)?;
-    check_fields(ctx, object, target, sent)
+    check_name_and_namespace(object, target)?;
+    check_fields(ctx, object, target, body_kind)
 }
 
 /// Handles duplicate fields, which only the REST API can detect.
 pub(crate) fn check_duplicates(
     ctx: &RequestContext,
     row: &Resource,
-    sent: BodyKind,
+    body_kind: BodyKind,
     duplicates: &[String],
 ) -> Result<(), ApiError> {
-    let reported = duplicates.iter().map(|field| format!("duplicate field {field:?}"));
-    report_fields(ctx, row, sent, reported.collect())
+    let messages = duplicates.iter().map(|field| format!("duplicate field {field:?}"));
+    report_fields(ctx, row, body_kind, messages.collect())
 }
 
 /// Refuses the request, adds warnings, or does nothing, as the request's field validation says.
 fn report_fields(
     ctx: &RequestContext,
     row: &Resource,
-    sent: BodyKind,
-    reported: Vec<String>,
+    body_kind: BodyKind,
+    messages: Vec<String>,
 ) -> Result<(), ApiError> {
     match ctx.field_validation {
-        FieldValidation::Strict if !reported.is_empty() => Err(strict_error(row, sent, &reported)),
+        FieldValidation::Strict if !messages.is_empty() => Err(strict_error(row, body_kind, &messages)),
         FieldValidation::Warn => {
-            reported.into_iter().for_each(|reported| ctx.warnings.add(reported));
+            messages.into_iter().for_each(|messages| ctx.warnings.add(messages));
             Ok(())
         }
         _ => Ok(()),
@@ -67,21 +67,21 @@ fn report_fields(
 }
 
 /// The error for unknown fields, with the message of Kubernetes, which clients parse.
-fn strict_error(row: &Resource, sent: BodyKind, reported: &[String]) -> ApiError {
-    let why = format!("strict decoding error: {}", reported.join(", "));
-    match sent {
-        BodyKind::Whole => not_an_object(row, &why),
+fn strict_error(row: &Resource, body_kind: BodyKind, messages: &[String]) -> ApiError {
+    let detail = format!("strict decoding error: {}", messages.join(", "));
+    match body_kind {
+        BodyKind::Whole => not_an_object(row, &detail),
         BodyKind::Patch => {
-            let cause = FieldError::new("FieldValueInvalid", "patch", format!("Invalid value: {why}"));
+            let cause = FieldError::new("FieldValueInvalid", "patch", format!("Invalid value: {detail}"));
             ApiError::invalid(row.group, row.kind, "", vec![cause])
         }
     }
 }
 
 /// The error for a body that is not an object of its kind, as in Kubernetes.
-fn not_an_object(row: &Resource, why: &str) -> ApiError {
+fn not_an_object(row: &Resource, detail: &str) -> ApiError {
     let (version, kind) = (row.versions[0], row.kind);
-    bad(format!("{kind} in version {version:?} cannot be handled as a {kind}: {why}"))
+    bad_request(format!("{kind} in version {version:?} cannot be handled as a {kind}: {detail}"))
 }
 
 /// Checks the fields and the size.
@@ -89,11 +89,11 @@ fn check_fields(
     ctx: &RequestContext,
     object: &mut Object,
     target: &Target,
-    sent: BodyKind,
+    body_kind: BodyKind,
 ) -> Result<(), ApiError> {
     let size = object.to_json().len();
     if size > MAX_BYTES {
-        return Err(bad(format!("the object has {size} bytes; {MAX_BYTES} are the limit")));
+        return Err(bad_request(format!("the object has {size} bytes; the limit is {MAX_BYTES}")));
     }
     let row = target.row;
     let explained = ctx.field_validation == FieldValidation::Explained;
@@ -102,10 +102,10 @@ fn check_fields(
         Ok(unknown) if unknown.is_empty() => Ok(()),
         Ok(unknown) if explained => Err(ApiError::invalid(row.group, row.kind, object.name(), unknown)),
         Ok(unknown) => {
-            let reported = unknown.iter().map(|error| format!("unknown field {:?}", error.field));
-            report_fields(ctx, row, sent, reported.collect())
+            let messages = unknown.iter().map(|error| format!("unknown field {:?}", error.field));
+            report_fields(ctx, row, body_kind, messages.collect())
         }
-        Err(cause) if explained || sent == BodyKind::Patch => {
+        Err(cause) if explained || body_kind == BodyKind::Patch => {
             Err(ApiError::invalid(row.group, row.kind, object.name(), vec![cause]))
         }
         Err(cause) => Err(not_an_object(row, &format!("{}: {}", cause.field, cause.message))),
@@ -116,7 +116,7 @@ fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {
     match object.as_map().get("metadata") {
         None | Some(serde_json::Value::Null) => object.set(&["metadata"], serde_json::Map::new()),
         Some(value) if value.is_object() => {}
-        Some(_) => return Err(bad("metadata: expected an object".into())),
+        Some(_) => return Err(bad_request("metadata: expected an object".into())),
     }
     for field in ["name", "generateName", "namespace", "uid", "resourceVersion"] {
         match object.get(&["metadata", field]) {
@@ -124,7 +124,7 @@ fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {
             Some(serde_json::Value::Null) => {
                 object.remove(&["metadata", field]);
             }
-            Some(_) => return Err(bad(format!("metadata.{field}: expected a string"))),
+            Some(_) => return Err(bad_request(format!("metadata.{field}: expected a string"))),
         }
     }
     Ok(())
@@ -141,20 +141,20 @@ fn check_type(object: &mut Object, target: &Target) -> Result<(), ApiError> {
                 "the object provided is unrecognized: {field} is {found:?}, but {} takes {expected:?}",
                 target.qualified()
             );
-            return Err(bad(message));
+            return Err(bad_request(message));
         }
     }
     Ok(())
 }
 
-fn check_place(object: &mut Object, target: &Target) -> Result<(), ApiError> {
+fn check_name_and_namespace(object: &mut Object, target: &Target) -> Result<(), ApiError> {
     let name = object.name();
     if !target.name.is_empty() && !name.is_empty() && name != target.name {
         let message = format!(
             "the name of the object ({name}) does not match the name on the request ({})",
             target.name
         );
-        return Err(bad(message));
+        return Err(bad_request(message));
     }
     if !target.name.is_empty() && name.is_empty() {
         object.set(&["metadata", "name"], target.name.as_str());
@@ -169,12 +169,12 @@ fn check_place(object: &mut Object, target: &Target) -> Result<(), ApiError> {
             "the namespace of the object ({namespace}) does not match the namespace on the request ({})",
             target.namespace
         );
-        return Err(bad(message));
+        return Err(bad_request(message));
     }
     object.set(&["metadata", "namespace"], target.namespace.as_str());
     Ok(())
 }
 
-fn bad(message: String) -> ApiError {
+fn bad_request(message: String) -> ApiError {
     ApiError::new(Reason::BadRequest, message)
 }

@@ -4,6 +4,6 @@ use xebec_api::object::Object;
 
 use super::AdmissionContext;
 
-pub(crate) fn run(work: &AdmissionContext<'_>, object: &mut Object) {
-    work.target.row.strategy.default_fields(object);
+pub(crate) fn run(admission: &AdmissionContext<'_>, object: &mut Object) {
+    admission.target.row.strategy.default_fields(object);
 }

@@ -3,7 +3,7 @@
 //!
 //! Two more limits apply earlier, each with a share per user. One is for bodies that are being
 //! received, so that slow senders do not block others. The other is for refusals that are decided
-//! again, so that unauthorised users do not overload the leader.
+//! again, so that unauthorized users do not overload the leader.
 //!
 //! The cluster's own components are exempt: without them the cluster could not recover from the
 //! overload.
@@ -33,10 +33,10 @@ pub(crate) struct FlowControl {
 
 impl FlowControl {
     pub(crate) fn new(max_in_flight: usize) -> Self {
-        let places = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
-        let bound = || Arc::new(Semaphore::new(places));
-        let (bodies, refusals) = (FairShareLimit::new(places), FairShareLimit::new(places));
-        Self { reads: bound(), writes: bound(), bodies, refusals }
+        let slots = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
+        let limit = || Arc::new(Semaphore::new(slots));
+        let (bodies, refusals) = (FairShareLimit::new(slots), FairShareLimit::new(slots));
+        Self { reads: limit(), writes: limit(), bodies, refusals }
     }
 
     /// Takes a slot for processing a request, or returns `TooManyRequests` after a timeout. A watch
@@ -49,8 +49,8 @@ impl FlowControl {
         if is_exempt(ctx) {
             return Ok(None);
         }
-        let bound = if verb.is_read() { &self.reads } else { &self.writes };
-        or_too_many_requests(async { bound.clone().acquire_owned().await.ok() }).await
+        let limit = if verb.is_read() { &self.reads } else { &self.writes };
+        or_too_many_requests(async { limit.clone().acquire_owned().await.ok() }).await
     }
 
     /// Takes a slot for receiving a request body, held until the write is processed, or returns
@@ -87,13 +87,13 @@ struct FairShareLimit {
 }
 
 impl FairShareLimit {
-    fn new(places: usize) -> Self {
-        let (all, share) = (Arc::new(Semaphore::new(places)), places.div_ceil(MAX_SHARE_DIVISOR));
+    fn new(slots: usize) -> Self {
+        let (all, share) = (Arc::new(Semaphore::new(slots)), slots.div_ceil(MAX_SHARE_DIVISOR));
         Self { all, share, shares: Mutex::default() }
     }
 
     async fn take(&self, user: &str) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
-        let (own, all) = (self.share_of(user), self.all.clone());
+        let (own, all) = (self.user_share(user), self.all.clone());
         // The user's own share comes first: waiting for it does not block others.
         or_too_many_requests(async {
             Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?])
@@ -101,7 +101,7 @@ impl FairShareLimit {
         .await
     }
 
-    fn share_of(&self, user: &str) -> Arc<Semaphore> {
+    fn user_share(&self, user: &str) -> Arc<Semaphore> {
         let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
         shares.retain(|_, share| Arc::strong_count(share) > 1);
         shares.entry(user.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(self.share))).clone()
@@ -112,9 +112,9 @@ fn is_exempt(ctx: &RequestContext) -> bool {
     ctx.user.is_in(MASTERS_GROUP) || ctx.user.is_in(NODES_GROUP)
 }
 
-async fn or_too_many_requests<T>(place: impl Future<Output = Option<T>>) -> Result<Option<T>, ApiError> {
-    tokio::time::timeout(SLOT_TIMEOUT, place).await.map_err(|_| {
-        let message = "too many requests are in work on this master: try again, or another master";
+async fn or_too_many_requests<T>(slot: impl Future<Output = Option<T>>) -> Result<Option<T>, ApiError> {
+    tokio::time::timeout(SLOT_TIMEOUT, slot).await.map_err(|_| {
+        let message = "too many concurrent requests on this master: try again, or use another master";
         ApiError::new(Reason::TooManyRequests, message)
     })
 }
@@ -124,16 +124,16 @@ mod tests {
     use super::*;
     use crate::User;
 
-    fn named(name: &str) -> RequestContext {
+    fn user_context(name: &str) -> RequestContext {
         RequestContext::new(User { name: name.into(), ..User::default() }, "a".into())
     }
 
     #[tokio::test(start_paused = true)]
     async fn limits_apply_to_users_but_not_to_system_components() {
         let flow = FlowControl::new(1);
-        let user = named("jane");
-        let held = flow.acquire_request_slot(&user, Verb::Get).await.expect("the first place");
-        let refused = flow.acquire_request_slot(&user, Verb::List).await.expect_err("no second place");
+        let user = user_context("jane");
+        let held = flow.acquire_request_slot(&user, Verb::Get).await.expect("the first slot");
+        let refused = flow.acquire_request_slot(&user, Verb::List).await.expect_err("no second slot");
         assert_eq!(refused.reason, Reason::TooManyRequests);
         assert!(flow.acquire_request_slot(&user, Verb::Create).await.is_ok(), "writes have their own bound");
         assert!(flow.acquire_request_slot(&RequestContext::internal("test"), Verb::Get).await.is_ok());
@@ -147,39 +147,45 @@ mod tests {
         let mut held = Vec::new();
         for name in ["a", "a", "b", "b", "c", "c", "d"] {
             held.push(
-                flow.acquire_body_slot(&named(name), Verb::Create).await.expect("a place of its share"),
+                flow.acquire_body_slot(&user_context(name), Verb::Create).await.expect("within the share"),
             );
         }
-        let refused =
-            flow.acquire_body_slot(&named("a"), Verb::Create).await.expect_err("a quarter is its share");
+        let refused = flow
+            .acquire_body_slot(&user_context("a"), Verb::Create)
+            .await
+            .expect_err("a quarter is its share");
         assert_eq!(refused.reason, Reason::TooManyRequests);
-        held.push(flow.acquire_body_slot(&named("e"), Verb::Create).await.expect("the last place"));
-        flow.acquire_body_slot(&named("d"), Verb::Create).await.expect_err("all places are held");
+        held.push(flow.acquire_body_slot(&user_context("e"), Verb::Create).await.expect("the last slot"));
+        flow.acquire_body_slot(&user_context("d"), Verb::Create).await.expect_err("all slots are held");
         assert!(flow.acquire_body_slot(&RequestContext::internal("test"), Verb::Create).await.is_ok());
         assert!(
-            flow.acquire_body_slot(&named("a"), Verb::Get).await.is_ok(),
-            "what is read comes without a body"
+            flow.acquire_body_slot(&user_context("a"), Verb::Get).await.is_ok(),
+            "reads need no body slot"
         );
-        assert!(flow.acquire_request_slot(&named("a"), Verb::Create).await.is_ok(), "nothing is in work");
+        assert!(
+            flow.acquire_request_slot(&user_context("a"), Verb::Create).await.is_ok(),
+            "request slots are unaffected"
+        );
         held.clear();
-        assert!(flow.acquire_body_slot(&named("a"), Verb::Create).await.is_ok());
-        let known = flow.bodies.shares.lock().expect("not poisoned").len();
-        assert_eq!(known, 1, "who sends nothing is forgotten");
+        assert!(flow.acquire_body_slot(&user_context("a"), Verb::Create).await.is_ok());
+        let known = flow.bodies.shares.lock().expect("lock is not poisoned").len();
+        assert_eq!(known, 1, "idle users are removed");
     }
 
     #[tokio::test(start_paused = true)]
     async fn each_user_has_a_share_of_the_recheck_slots() {
         let flow = FlowControl::new(4);
-        let held = flow.acquire_recheck_slot(&named("a")).await.expect("its share");
-        let refused = flow.acquire_recheck_slot(&named("a")).await.expect_err("a quarter is its share");
+        let held = flow.acquire_recheck_slot(&user_context("a")).await.expect("within the share");
+        let refused =
+            flow.acquire_recheck_slot(&user_context("a")).await.expect_err("a quarter is its share");
         assert_eq!(refused.reason, Reason::TooManyRequests);
-        assert!(flow.acquire_recheck_slot(&named("b")).await.is_ok(), "others have theirs");
+        assert!(flow.acquire_recheck_slot(&user_context("b")).await.is_ok(), "others have theirs");
         assert!(flow.acquire_recheck_slot(&RequestContext::internal("test")).await.is_ok());
         assert!(
-            flow.acquire_body_slot(&named("a"), Verb::Create).await.is_ok(),
+            flow.acquire_body_slot(&user_context("a"), Verb::Create).await.is_ok(),
             "bodies have their own bound"
         );
         drop(held);
-        assert!(flow.acquire_recheck_slot(&named("a")).await.is_ok());
+        assert!(flow.acquire_recheck_slot(&user_context("a")).await.is_ok());
     }
 }

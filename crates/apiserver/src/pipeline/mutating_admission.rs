@@ -8,32 +8,32 @@ use super::AdmissionContext;
 use super::plugins::{account_token, memory_toleration, node_tolerations, priority};
 
 pub(crate) fn run(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = work.target.row;
+    let row = admission.target.row;
     match old {
         None => row.strategy.prepare_create(new),
         Some(old) => row.strategy.prepare_update(new, old),
     }
     if row.storage_name() == "secrets" {
-        account_token::add(work, new)?;
+        account_token::add(admission, new)?;
     }
     if row.storage_name() == "pods" {
         memory_toleration::add(new, old);
         node_tolerations::add(new, old);
         if old.is_none() {
-            admit_pod(work, new)?;
+            admit_pod(admission, new)?;
         }
     }
     Ok(())
 }
 
 /// The ServiceAccount of a pod must exist. `default` is created automatically.
-fn account_exists(work: &AdmissionContext<'_>, pod: &Object, name: &str) -> Result<(), ApiError> {
+fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) -> Result<(), ApiError> {
     let namespace = pod.namespace();
-    if name == "default" || work.state.get(&Key::new("serviceaccounts", namespace, name)).is_some() {
+    if name == "default" || admission.state.get(&Key::new("serviceaccounts", namespace, name)).is_some() {
         return Ok(());
     }
     let message = format!(
@@ -44,8 +44,8 @@ fn account_exists(work: &AdmissionContext<'_>, pod: &Object, name: &str) -> Resu
 }
 
 /// Sets the ServiceAccount `default` unless the pod names one. Node agents cannot create pods.
-fn admit_pod(work: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    if let Some(node) = work.ctx.user.node() {
+fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
+    if let Some(node) = admission.ctx.user.node() {
         let message = format!("node {node:?} may not create pods");
         return Err(ApiError::new(Reason::Forbidden, message));
     }
@@ -55,7 +55,7 @@ fn admit_pod(work: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiErr
         pod.set(&["spec", "serviceAccountName"], name);
     }
     let name = pod.text(&["spec", "serviceAccountName"]).to_owned();
-    account_exists(work, pod, &name)?;
+    account_exists(admission, pod, &name)?;
     pod.set(&["spec", "serviceAccount"], name);
-    priority::resolve(work, pod)
+    priority::resolve(admission, pod)
 }

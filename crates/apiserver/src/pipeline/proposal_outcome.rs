@@ -23,19 +23,19 @@ pub(super) fn find_outcome(
     id: ProposalId,
     base: u64,
 ) -> ProposalOutcome {
-    let (mut revisions, mut last, mut applied, mut nameless) = (Vec::new(), base, false, false);
+    let (mut revisions, mut last, mut applied, mut is_ambiguous) = (Vec::new(), base, false, false);
     for operation in &transaction.operations {
         let (Operation::Put(key, _) | Operation::Delete(key)) = operation;
         let Ok(events) = state.events_after(&key.resource, base) else { return ProposalOutcome::Unknown };
         let own = events.iter().find(|event| event.key == *key && event.proposal == Some(id));
-        nameless |= events.iter().any(|event| event.proposal.is_none() && is_effect(operation, event));
+        is_ambiguous |= events.iter().any(|event| event.proposal.is_none() && is_effect(operation, event));
         if let Some(event) = own {
             (last, applied) = (event.revision, true);
         }
         // A delete of a missing key has no event. It has the revision of the previous operation.
         revisions.push(last);
     }
-    match (applied, nameless) {
+    match (applied, is_ambiguous) {
         (true, _) => ProposalOutcome::Applied(revisions),
         (false, true) => ProposalOutcome::Unknown,
         (false, false) => ProposalOutcome::NotApplied,
@@ -95,8 +95,8 @@ mod tests {
 
     #[test]
     fn events_without_an_id_are_ambiguous_only_if_they_match() {
-        let by_nobody = |name: &str| transaction(vec![put(name)], None);
-        assert_eq!(outcome(vec![put("a")], &[by_nobody("b")]), ProposalOutcome::NotApplied);
-        assert_eq!(outcome(vec![put("a")], &[by_nobody("a")]), ProposalOutcome::Unknown);
+        let without_id = |name: &str| transaction(vec![put(name)], None);
+        assert_eq!(outcome(vec![put("a")], &[without_id("b")]), ProposalOutcome::NotApplied);
+        assert_eq!(outcome(vec![put("a")], &[without_id("a")]), ProposalOutcome::Unknown);
     }
 }

@@ -27,7 +27,7 @@ use crate::{ApiServer, RequestContext, StoreError};
 const MAX_ATTEMPTS: usize = 32;
 
 /// A decided write, and how to build the response once it is applied.
-pub(crate) struct Decision<T> {
+pub(crate) struct WriteDecision<T> {
     /// The transaction. Without operations nothing is proposed.
     pub(crate) transaction: Transaction,
     /// Builds the response from the revisions of the operations, which are empty if nothing was
@@ -37,13 +37,13 @@ pub(crate) struct Decision<T> {
 
 type ResponseBuilder<T> = Box<dyn FnOnce(&[u64]) -> T + Send>;
 
-impl<T: 'static> Decision<T> {
+impl<T: 'static> WriteDecision<T> {
     /// A decision that changes nothing.
-    pub(crate) fn without_changes(answer: T) -> Self
+    pub(crate) fn without_changes(response: T) -> Self
     where
         T: Send,
     {
-        Self { transaction: Transaction::default(), finish: Box::new(|_| answer) }
+        Self { transaction: Transaction::default(), finish: Box::new(|_| response) }
     }
 }
 
@@ -60,7 +60,7 @@ struct PendingProposal<T> {
 enum ProposalResult<T> {
     Done(T),
     /// The state has changed: decide again.
-    Moved,
+    StateChanged,
     Unknown(PendingProposal<T>, String),
 }
 
@@ -74,14 +74,14 @@ impl ApiServer {
     pub(crate) async fn commit<T>(
         &self,
         ctx: &RequestContext,
-        mut decide: impl FnMut(&Arc<State>) -> Result<Decision<T>, ApiError> + Send,
+        mut decide: impl FnMut(&Arc<State>) -> Result<WriteDecision<T>, ApiError> + Send,
     ) -> Result<T, ApiError> {
         let mut unknown: Vec<PendingProposal<T>> = Vec::new();
         let mut fresh = false;
         for _ in 0..MAX_ATTEMPTS {
             let state = self.state();
-            if let Some(answer) = find_applied(&state, &mut unknown)? {
-                return Ok(answer);
+            if let Some(response) = find_applied(&state, &mut unknown)? {
+                return Ok(response);
             }
             let decision = match decide(&state) {
                 Ok(decision) if !ctx.dry_run && !decision.transaction.operations.is_empty() => decision,
@@ -99,28 +99,28 @@ impl ApiServer {
             let result = self.propose_once(ctx, decision, state.revision()).await;
             let result = result.map_err(|error| still_unknown(error, &unknown))?;
             match result {
-                ProposalResult::Done(answer) => return Ok(answer),
-                ProposalResult::Moved => {
+                ProposalResult::Done(response) => return Ok(response),
+                ProposalResult::StateChanged => {
                     self.barrier().await.map_err(|error| still_unknown(error, &unknown))?
                 }
-                ProposalResult::Unknown(attempt, why) => {
-                    self.store().barrier().await.map_err(|_| unknown_outcome(&why))?;
+                ProposalResult::Unknown(attempt, detail) => {
+                    self.store().barrier().await.map_err(|_| unknown_outcome(&detail))?;
                     unknown.push(attempt);
                 }
             }
             fresh = true;
         }
         if !unknown.is_empty() {
-            return Err(unknown_outcome("the objects of this write kept changing"));
+            return Err(unknown_outcome("too many concurrent changes to the same objects"));
         }
-        let message = "the objects of this write kept changing: try again";
+        let message = "too many concurrent changes to the same objects: try again";
         Err(ApiError::new(Reason::Conflict, message))
     }
 
     async fn propose_once<T>(
         &self,
         ctx: &RequestContext,
-        decision: Decision<T>,
+        decision: WriteDecision<T>,
         base: u64,
     ) -> Result<ProposalResult<T>, ApiError> {
         let id = self.settings().ids.proposal();
@@ -128,10 +128,10 @@ impl ApiServer {
         match self.store().propose(transaction.clone()).await {
             Ok(Reply::Applied { revisions }) => Ok(ProposalResult::Done((decision.finish)(&revisions))),
             Ok(Reply::Refused(Refusal::Fenced { term })) => Err(term_ended_error(term)),
-            Ok(Reply::Refused(Refusal::Precondition { .. })) => Ok(ProposalResult::Moved),
-            Err(StoreError::Unknown(why)) => Ok(ProposalResult::Unknown(
+            Ok(Reply::Refused(Refusal::Precondition { .. })) => Ok(ProposalResult::StateChanged),
+            Err(StoreError::Unknown(detail)) => Ok(ProposalResult::Unknown(
                 PendingProposal { transaction, id, base, finish: decision.finish },
-                why,
+                detail,
             )),
             Err(error) => Err(error.into()),
         }
@@ -146,15 +146,15 @@ fn find_applied<T>(state: &State, unknown: &mut Vec<PendingProposal<T>>) -> Resu
             ProposalOutcome::Applied(revisions) => {
                 return Ok(Some((unknown.swap_remove(index).finish)(&revisions)));
             }
-            ProposalOutcome::Unknown => return Err(unknown_outcome("its events are gone")),
+            ProposalOutcome::Unknown => return Err(unknown_outcome("its events are no longer available")),
             ProposalOutcome::NotApplied => {}
         }
     }
     Ok(None)
 }
 
-fn unknown_outcome(why: &str) -> ApiError {
-    StoreError::Unknown(why.to_owned()).into()
+fn unknown_outcome(detail: &str) -> ApiError {
+    StoreError::Unknown(detail.to_owned()).into()
 }
 
 /// The error says that the last proposal was not applied. Earlier ones may still be applied.
@@ -166,6 +166,6 @@ fn still_unknown<T>(error: ApiError, unknown: &[PendingProposal<T>]) -> ApiError
 }
 
 fn term_ended_error(term: u64) -> ApiError {
-    let message = format!("this master no longer leads (term {term} does now): nothing was changed");
+    let message = format!("this master is no longer the leader (current term: {term}): nothing was changed");
     ApiError::new(Reason::Conflict, message)
 }

@@ -17,35 +17,35 @@ const QUOTAS: &str = "resourcequotas";
 
 /// The conditions and operations that update the quotas; empty if no quota counts the object.
 pub(crate) fn charge(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &Object,
     old: Option<&Object>,
 ) -> Result<Allocation, ApiError> {
-    let (row, namespace) = (work.target.row, work.target.namespace.as_str());
+    let (row, namespace) = (admission.target.row, admission.target.namespace.as_str());
     let mut charged = Allocation::default();
     let (before, after) = (old.map(|old| quota::usage(row, old)).unwrap_or_default(), quota::usage(row, new));
     if !row.namespaced || !has_increased(&before, &after) {
         return Ok(charged);
     }
     let list = |resource: &str| -> Vec<Object> {
-        let found = work.state.list(resource, Some(namespace));
+        let found = admission.state.list(resource, Some(namespace));
         found.filter_map(|(_, _, entry)| codec::decode(entry).ok()).collect()
     };
-    for (_, name, entry) in work.state.list(QUOTAS, Some(namespace)) {
+    for (_, name, entry) in admission.state.list(QUOTAS, Some(namespace)) {
         let mut quota = codec::decode(entry)?;
         if !quota::counts_kind(&quota, row) || !quota::covers(&quota, row, new) {
             continue;
         }
-        let silent = old.is_none() && row.storage_name() == "pods";
-        if let Some(why) = quota::missing_resources(&quota, new).filter(|_| silent) {
-            return Err(forbidden(row, new.name(), &format!("failed quota: {name}: {why}")));
+        let is_new_pod = old.is_none() && row.storage_name() == "pods";
+        if let Some(detail) = quota::missing_resources(&quota, new).filter(|_| is_new_pod) {
+            return Err(forbidden(row, new.name(), &format!("failed quota: {name}: {detail}")));
         }
         let used = quota::count_usage(&quota, list);
-        let then = quota::charge(&quota, used.clone(), &before, &after)
-            .map_err(|why| forbidden(row, new.name(), &format!("exceeded quota: {name}, {why}")))?;
-        if then != used {
+        let updated = quota::charge(&quota, used.clone(), &before, &after)
+            .map_err(|detail| forbidden(row, new.name(), &format!("exceeded quota: {name}, {detail}")))?;
+        if updated != used {
             let key = Key::new(QUOTAS, namespace, name);
-            quota::set_used(&mut quota, &then);
+            quota::set_used(&mut quota, &updated);
             charged.preconditions.push(Precondition::AtRevision(key.clone(), entry.revision));
             charged.operations.push(codec::put(key, &quota));
         }

@@ -23,8 +23,8 @@ pub(crate) fn check_manager(ctx: &RequestContext) -> Result<(), ApiError> {
         return Ok(());
     }
     if manager.len() > MAX_MANAGER_BYTES {
-        let why = format!("Too long: may not be more than {MAX_MANAGER_BYTES} bytes");
-        return Err(option_parsing::invalid("fieldManager", why));
+        let detail = format!("Too long: may not be more than {MAX_MANAGER_BYTES} bytes");
+        return Err(option_parsing::invalid("fieldManager", detail));
     }
     if manager.chars().any(char::is_control) {
         return Err(option_parsing::invalid(
@@ -37,7 +37,7 @@ pub(crate) fn check_manager(ctx: &RequestContext) -> Result<(), ApiError> {
 
 /// Validates only the metadata, for an update that changes no other field.
 pub(crate) fn check_metadata(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &Object,
     old: &Object,
 ) -> Result<(), ApiError> {
@@ -45,12 +45,16 @@ pub(crate) fn check_metadata(
     if causes.is_empty() {
         return Ok(());
     }
-    let row = work.target.row;
+    let row = admission.target.row;
     Err(ApiError::invalid(row.group, row.kind, new.name(), causes))
 }
 
-pub(crate) fn run(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
-    let row = work.target.row;
+pub(crate) fn run(
+    admission: &AdmissionContext<'_>,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    let row = admission.target.row;
     let mut causes = match old {
         None => metadata::validate(row, new),
         Some(old) => metadata::validate_update(new, old),
@@ -75,5 +79,5 @@ pub(crate) fn run(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object
     if !causes.is_empty() {
         return Err(ApiError::invalid(row.group, row.kind, new.name(), causes));
     }
-    escalation::check(work, new)
+    escalation::check(admission, new)
 }

@@ -8,24 +8,24 @@ use super::AdmissionContext;
 
 /// The fields without effect. This runs before the server adds fields that the sender did not write.
 pub(super) fn find_without_effect(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &Object,
     old: Option<&Object>,
 ) -> Vec<String> {
-    if work.ctx.takes_warnings() { effect::warnings(work.target.row, new, old) } else { Vec::new() }
+    if admission.ctx.wants_warnings() { effect::warnings(admission.target.row, new, old) } else { Vec::new() }
 }
 
 /// Adds the warnings once the object has passed all checks.
 pub(super) fn add(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     without_effect: Vec<String>,
     new: &Object,
     old: Option<&Object>,
 ) {
-    let (ctx, row) = (work.ctx, work.target.row);
+    let (ctx, row) = (admission.ctx, admission.target.row);
     // As in Kubernetes, updates of labels and of pods do not repeat the warnings.
-    let is_due = old.is_none_or(|old| row.kind != "Pod" && row.has_new_content(new, old));
-    if ctx.takes_warnings() && is_due {
+    let is_needed = old.is_none_or(|old| row.kind != "Pod" && row.has_new_content(new, old));
+    if ctx.wants_warnings() && is_needed {
         warnings::warnings(row, new, old.is_none()).into_iter().for_each(|text| ctx.warnings.add(text));
     }
     without_effect.into_iter().for_each(|text| ctx.warnings.add(text));

@@ -9,16 +9,16 @@ use futures::{FutureExt, StreamExt};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
-use crate::authentication::{is_account_gone, unauthorized};
+use crate::authentication::{is_token_revoked, unauthorized};
 use crate::pipeline::refused;
-use crate::verbs::CHECK_RIGHT_EVERY;
+use crate::verbs::PERMISSION_CHECK_INTERVAL;
 use crate::{AccessRequest, ApiServer, Authorizer, RequestContext, Store};
 
 /// Completes with the refusal when the user loses the permission for a stream. Both directions of the
 /// stream wait for it.
-pub(super) type LostRight = Shared<BoxFuture<'static, ApiError>>;
+pub(super) type PermissionLost = Shared<BoxFuture<'static, ApiError>>;
 
-struct StreamRight {
+struct StreamPermission {
     authorizer: Authorizer,
     store: Arc<dyn Store>,
     ctx: RequestContext,
@@ -28,12 +28,12 @@ struct StreamRight {
     pod: String,
 }
 
-impl StreamRight {
+impl StreamPermission {
     /// The refusal that the stream would get now, by this master's own state.
     fn refusal(&self) -> Option<ApiError> {
         let (state, user) = (self.store.state(), &self.ctx.user);
-        if is_account_gone(user, &state) {
-            return Some(unauthorized("the bearer token's ServiceAccount or pod is gone"));
+        if is_token_revoked(user, &state) {
+            return Some(unauthorized("the bearer token's ServiceAccount or pod was deleted"));
         }
         let attributes = AccessRequest::new(self.verb, "", &self.resource, &self.namespace, &self.pod);
         let allowed = self.authorizer.allows(&state, user, &attributes);
@@ -42,15 +42,15 @@ impl StreamRight {
 }
 
 impl ApiServer {
-    /// Monitors the permission for a stream that was just authorised.
+    /// Monitors the permission for a stream that was just authorized.
     pub(super) fn watch_permission(
         &self,
         ctx: &RequestContext,
         verb: &'static str,
         pod: &Object,
         subresource: &str,
-    ) -> LostRight {
-        let right = StreamRight {
+    ) -> PermissionLost {
+        let permission = StreamPermission {
             authorizer: self.authorizer().clone(),
             store: Arc::clone(self.store()),
             ctx: ctx.clone(),
@@ -61,8 +61,8 @@ impl ApiServer {
         };
         let lost = async move {
             loop {
-                tokio::time::sleep(CHECK_RIGHT_EVERY).await;
-                if let Some(refusal) = right.refusal() {
+                tokio::time::sleep(PERMISSION_CHECK_INTERVAL).await;
+                if let Some(refusal) = permission.refusal() {
                     return refusal;
                 }
             }
@@ -76,23 +76,23 @@ type ResponseStream<T> = BoxStream<'static, Result<T, ApiError>>;
 /// The responses until the permission is lost, then the refusal. Dropping them ends the stream on the
 /// node.
 pub(super) fn responses_until<T: Send + 'static>(
-    lost: LostRight,
-    answers: ResponseStream<T>,
+    lost: PermissionLost,
+    responses: ResponseStream<T>,
 ) -> ResponseStream<T> {
-    let next = |state: Option<(ResponseStream<T>, LostRight)>| async move {
-        let (mut answers, mut lost) = state?;
+    let next = |state: Option<(ResponseStream<T>, PermissionLost)>| async move {
+        let (mut responses, mut lost) = state?;
         tokio::select! {
             biased;
             refusal = &mut lost => Some((Err(refusal), None)),
-            answer = answers.next() => answer.map(|answer| (answer, Some((answers, lost)))),
+            response = responses.next() => response.map(|response| (response, Some((responses, lost)))),
         }
     };
-    futures::stream::unfold(Some((answers, lost)), next).boxed()
+    futures::stream::unfold(Some((responses, lost)), next).boxed()
 }
 
 /// The user's input until the permission is lost, even if nobody reads the responses.
 pub(super) fn input_until<M: Send + 'static>(
-    lost: &LostRight,
+    lost: &PermissionLost,
     input: BoxStream<'static, M>,
 ) -> BoxStream<'static, M> {
     input.take_until(lost.clone()).boxed()

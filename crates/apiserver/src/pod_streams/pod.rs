@@ -1,4 +1,4 @@
-//! Finds the pod and container of a stream and authorises the user.
+//! Finds the pod and container of a stream and authorizes the user.
 
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
@@ -9,7 +9,7 @@ use crate::{AccessRequest, ApiServer, RequestContext, Target};
 
 /// The verb that exec, attach and port-forward require. A WebSocket starts with a GET request, but the
 /// permission to read must not allow running commands.
-pub(super) const OPEN: &str = "create";
+pub(super) const STREAM_VERB: &str = "create";
 
 impl ApiServer {
     /// The pod, if the user may open this stream. Opening a stream includes the permission to read the
@@ -27,7 +27,7 @@ impl ApiServer {
         target.check_name()?;
         let resource = target.resource();
         self.check_access(ctx, &AccessRequest::new(verb, "", &resource, namespace, name)).await?;
-        tracing::info!(audit_id = ctx.audit_id, user = ctx.user.name, verb, ?target, "a stream is opened");
+        tracing::info!(audit_id = ctx.audit_id, user = ctx.user.name, verb, ?target, "opening a pod stream");
         self.get(&RequestContext::internal("streams"), &target.subresource("")).await
     }
 
@@ -39,44 +39,46 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        named: &str,
+        requested: &str,
     ) -> Result<(), ApiError> {
         let (namespace, name) = (&target.namespace, &target.name);
-        let pod = self.streaming_pod(ctx, OPEN, namespace, name, &target.subresource).await?;
-        let container = container(&pod, named)?;
-        check_not_over(&pod, "exec into")?;
+        let pod = self.streaming_pod(ctx, STREAM_VERB, namespace, name, &target.subresource).await?;
+        let container = container(&pod, requested)?;
+        check_not_completed(&pod, "exec into")?;
         self.agent_client(&pod).await?;
-        check_runs(&pod, &container)
+        check_running(&pod, &container)
     }
 }
 
 /// The requested container, or the only one.
-pub(super) fn container(pod: &Object, named: &str) -> Result<String, ApiError> {
+pub(super) fn container(pod: &Object, requested: &str) -> Result<String, ApiError> {
     let names = |field: &str| -> Vec<String> {
         let list = pod.get(&["spec", field]).and_then(Value::as_array);
         let names = list.into_iter().flatten().filter_map(|container| container["name"].as_str());
         names.map(str::to_owned).collect()
     };
     let (own, init) = (names("containers"), names("initContainers"));
-    let bad = |why: String| Err(ApiError::new(Reason::BadRequest, why));
+    let bad_request = |detail: String| Err(ApiError::new(Reason::BadRequest, detail));
     match own.as_slice() {
         _ if [&own, &init, &names("ephemeralContainers")]
             .iter()
-            .any(|all| all.iter().any(|it| it == named)) =>
+            .any(|all| all.iter().any(|it| it == requested)) =>
         {
-            Ok(named.to_owned())
+            Ok(requested.to_owned())
         }
-        [only] if named.is_empty() => Ok(only.clone()),
-        _ if named.is_empty() => {
+        [only] if requested.is_empty() => Ok(only.clone()),
+        _ if requested.is_empty() => {
             let also = if init.is_empty() {
                 String::new()
             } else {
                 format!(" or one of the init containers: [{}]", init.join(" "))
             };
             let (name, own) = (pod.name(), own.join(" "));
-            bad(format!("a container name must be specified for pod {name}, choose one of: [{own}]{also}"))
+            bad_request(format!(
+                "a container name must be specified for pod {name}, choose one of: [{own}]{also}"
+            ))
         }
-        _ => bad(format!("container {named} is not valid for pod {}", pod.name())),
+        _ => bad_request(format!("container {requested} is not valid for pod {}", pod.name())),
     }
 }
 
@@ -87,29 +89,28 @@ pub(super) fn uid(pod: &Object, requested: &str) -> Result<String, ApiError> {
         return Ok(pod.uid().to_owned());
     }
     let (name, found) = (pod.name(), pod.uid());
-    let why = format!(
-        "the pod {name:?} that was asked for, uid {requested}, is gone: another, uid {found}, has its name"
-    );
-    Err(ApiError::new(Reason::Conflict, why))
+    let detail = format!("pod {name:?} with uid {requested} was replaced by a pod with uid {found}");
+    Err(ApiError::new(Reason::Conflict, detail))
 }
 
 /// Rejects a pod whose containers have all terminated.
-pub(super) fn check_not_over(object: &Object, what: &str) -> Result<(), ApiError> {
+pub(super) fn check_not_completed(object: &Object, action: &str) -> Result<(), ApiError> {
     if !pod::is_terminal(object) {
         return Ok(());
     }
     let phase = pod::phase(object);
-    let why = format!("cannot {what} a container in a completed pod; current phase is {phase}");
-    Err(ApiError::new(Reason::BadRequest, why))
+    let detail = format!("cannot {action} a container in a completed pod; current phase is {phase}");
+    Err(ApiError::new(Reason::BadRequest, detail))
 }
 
 /// Rejects a container that is not running according to the pod's status.
-fn check_runs(pod: &Object, container: &str) -> Result<(), ApiError> {
+fn check_running(pod: &Object, container: &str) -> Result<(), ApiError> {
     match state(pod, container) {
         Some(state) if state.get("running").is_none() => {
-            let why =
-                waiting(state).map(|why| format!(", which is waiting to start: {why}")).unwrap_or_default();
-            Err(ApiError::new(Reason::BadRequest, format!("container not found ({container:?}){why}")))
+            let detail = waiting(state)
+                .map(|detail| format!(", which is waiting to start: {detail}"))
+                .unwrap_or_default();
+            Err(ApiError::new(Reason::BadRequest, format!("container not found ({container:?}){detail}")))
         }
         _ => Ok(()),
     }
@@ -117,10 +118,10 @@ fn check_runs(pod: &Object, container: &str) -> Result<(), ApiError> {
 
 /// Rejects a container that has not started, with the reason.
 pub(super) fn check_started(pod: &Object, container: &str) -> Result<(), ApiError> {
-    let Some(why) = state(pod, container).and_then(waiting) else { return Ok(()) };
+    let Some(detail) = state(pod, container).and_then(waiting) else { return Ok(()) };
     let name = pod.name();
-    let why = format!("container {container:?} in pod {name:?} is waiting to start: {why}");
-    Err(ApiError::new(Reason::BadRequest, why))
+    let detail = format!("container {container:?} in pod {name:?} is waiting to start: {detail}");
+    Err(ApiError::new(Reason::BadRequest, detail))
 }
 
 /// The state of a container in the pod's status.
@@ -154,7 +155,7 @@ mod tests {
         };
         let one = pod(json!([{"name": "a"}]), json!([{"name": "i"}]));
         let two = pod(json!([{"name": "a"}, {"name": "b"}]), json!([{"name": "i"}]));
-        let words = |pod: &Object, named: &str| match container(pod, named) {
+        let words = |pod: &Object, requested: &str| match container(pod, requested) {
             Ok(name) => name,
             Err(error) => error.message,
         };
@@ -176,13 +177,13 @@ mod tests {
         };
         let output = |state: Value| {
             let pod = pod(state);
-            [check_started(&pod, "a"), check_runs(&pod, "a")].map(|it| it.err().map(|error| error.message))
+            [check_started(&pod, "a"), check_running(&pod, "a")].map(|it| it.err().map(|error| error.message))
         };
         let waits = |reason: &str| output(json!({"waiting": {"reason": reason}}));
-        let words = |why: &str| {
+        let words = |detail: &str| {
             [
-                Some(format!("container \"a\" in pod \"web\" is waiting to start: {why}")),
-                Some(format!("container not found (\"a\"), which is waiting to start: {why}")),
+                Some(format!("container \"a\" in pod \"web\" is waiting to start: {detail}")),
+                Some(format!("container not found (\"a\"), which is waiting to start: {detail}")),
             ]
         };
         assert_eq!(waits("ErrImagePull"), words("image can't be pulled"));
@@ -199,7 +200,7 @@ mod tests {
         let pod = Object::from_json(pod.to_string().as_bytes()).expect("an object");
         assert_eq!((uid(&pod, ""), uid(&pod, "u2")), (Ok("u2".into()), Ok("u2".into())));
         let refused = uid(&pod, "u1").expect_err("another");
-        let words = "the pod \"web\" that was asked for, uid u1, is gone: another, uid u2, has its name";
+        let words = "pod \"web\" with uid u1 was replaced by a pod with uid u2";
         assert_eq!((refused.reason, refused.message.as_str()), (Reason::Conflict, words));
     }
 }

@@ -10,31 +10,36 @@ use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
 
 use super::first_response;
-use super::permission::{LostRight, input_until, responses_until};
-use super::requests::Requests;
+use super::permission::{PermissionLost, input_until, responses_until};
+use super::requests::RequestStream;
 use crate::RequestContext;
 
 /// The responses from a port; the first one is `connected`.
-pub type PortAnswers = BoxStream<'static, Result<port_forward_response::Message, ApiError>>;
+pub type PortResponseStream = BoxStream<'static, Result<port_forward_response::Message, ApiError>>;
 
 /// A pod whose ports can be connected to.
 #[derive(Clone)]
-pub struct Ports {
+pub struct PodPorts {
     node: NodeClient<Channel>,
     ctx: RequestContext,
     namespace: String,
     pod: String,
     uid: String,
-    lost: LostRight,
+    lost: PermissionLost,
 }
 
-impl Ports {
-    pub(super) fn new(node: NodeClient<Channel>, ctx: RequestContext, pod: &Object, lost: LostRight) -> Self {
+impl PodPorts {
+    pub(super) fn new(
+        node: NodeClient<Channel>,
+        ctx: RequestContext,
+        pod: &Object,
+        lost: PermissionLost,
+    ) -> Self {
         let [namespace, pod, uid] = [pod.namespace(), pod.name(), pod.uid()].map(str::to_owned);
         Self { node, ctx, namespace, pod, uid, lost }
     }
 
-    /// The namespace and name of the pod, for messages.
+    /// The name and uid of the pod, for messages.
     #[must_use]
     pub fn pod(&self) -> String {
         format!("pod {}, uid {}", self.pod, self.uid)
@@ -54,7 +59,7 @@ impl Ports {
         &self,
         port: u32,
         input: BoxStream<'static, port_forward_request::Message>,
-    ) -> Result<PortAnswers, ApiError> {
+    ) -> Result<PortResponseStream, ApiError> {
         if !(1..=65535).contains(&port) {
             return Err(ApiError::new(Reason::BadRequest, format!("port: {port} must be 1 to 65535")));
         }
@@ -65,12 +70,12 @@ impl Ports {
         let start = port_forward_request::Start { namespace, pod, port, pod_uid };
         let message = |message| v1::PortForwardRequest { message: Some(message) };
         let input = input_until(&self.lost, input);
-        let requests = Requests::new(port_forward_request::Message::Start(start), input, message);
-        let answers = first_response(&self.ctx, self.node.clone().port_forward(requests)).await?;
-        let known = answers.filter_map(|answer| {
-            let message = answer.map(|answer| answer.message).map_err(|status| from_status(&status));
+        let requests = RequestStream::new(port_forward_request::Message::Start(start), input, message);
+        let responses = first_response(&self.ctx, self.node.clone().port_forward(requests)).await?;
+        let messages = responses.filter_map(|response| {
+            let message = response.map(|response| response.message).map_err(|status| from_status(&status));
             std::future::ready(message.transpose())
         });
-        Ok(responses_until(self.lost.clone(), known.boxed()))
+        Ok(responses_until(self.lost.clone(), messages.boxed()))
     }
 }

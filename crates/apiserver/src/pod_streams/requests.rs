@@ -9,9 +9,9 @@ use std::task::{Context, Poll};
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 
-pub(super) struct Requests<T>(BoxStream<'static, T>);
+pub(super) struct RequestStream<T>(BoxStream<'static, T>);
 
-impl<T: 'static> Requests<T> {
+impl<T: 'static> RequestStream<T> {
     pub(super) fn new<M: Send + 'static>(
         first: M,
         input: BoxStream<'static, M>,
@@ -21,7 +21,7 @@ impl<T: 'static> Requests<T> {
     }
 }
 
-impl<T> Stream for Requests<T> {
+impl<T> Stream for RequestStream<T> {
     type Item = T;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {

@@ -141,9 +141,9 @@ impl RequestContext {
         context
     }
 
-    /// Whether anybody reads the warnings. The leader's loops and node agents do not.
+    /// Whether the sender reads the warnings. The leader's loops and node agents do not.
     #[must_use]
-    pub fn takes_warnings(&self) -> bool {
+    pub fn wants_warnings(&self) -> bool {
         self.fence.is_none() && self.user.node().is_none()
     }
 

@@ -19,10 +19,7 @@ pub(crate) fn parse_delete_options(body: &Object) -> Result<(DeleteOptions, bool
     let grace_seconds = match body.get(&["gracePeriodSeconds"]) {
         None | Some(Value::Null) => None,
         Some(value) => Some(value.as_u64().ok_or_else(|| {
-            invalid(
-                "gracePeriodSeconds",
-                format!("Invalid value: {value}: must be a number that is not negative"),
-            )
+            invalid("gracePeriodSeconds", format!("Invalid value: {value}: must be a non-negative integer"))
         })?),
     };
     let precondition = |field: &str| {
@@ -36,9 +33,9 @@ pub(crate) fn parse_delete_options(body: &Object) -> Result<(DeleteOptions, bool
         resource_version: precondition("resourceVersion"),
         propagation: propagation(body.text(&["propagationPolicy"]), orphan)?,
     };
-    let tried = body.get(&["dryRun"]).and_then(Value::as_array);
-    let tried = tried.into_iter().flatten().map(|value| value.as_str().unwrap_or_default());
-    Ok((options, dry_run(tried)?))
+    let dry_run_values = body.get(&["dryRun"]).and_then(Value::as_array);
+    let dry_run_values = dry_run_values.into_iter().flatten().map(|value| value.as_str().unwrap_or_default());
+    Ok((options, dry_run(dry_run_values)?))
 }
 
 /// The propagation policy, from `propagationPolicy` or the deprecated `orphanDependents`.
@@ -48,8 +45,8 @@ pub(crate) fn propagation(policy: &str, orphan: Option<bool>) -> Result<Propagat
         ("Foreground", None) => Ok(Propagation::Foreground),
         ("Orphan", None) | ("", Some(true)) => Ok(Propagation::Orphan),
         (_, Some(_)) => {
-            let why = "Invalid value: orphanDependents and deletionPropagation cannot be both set";
-            Err(invalid("propagationPolicy", why))
+            let detail = "Invalid value: orphanDependents and deletionPropagation cannot be both set";
+            Err(invalid("propagationPolicy", detail))
         }
         (other, None) => {
             Err(not_supported("propagationPolicy", other, &["Foreground", "Background", "Orphan"]))
@@ -73,11 +70,11 @@ pub(crate) fn dry_run<'a>(values: impl Iterator<Item = &'a str>) -> Result<bool,
 /// The error for an option with an unsupported value.
 pub(crate) fn not_supported(name: &str, value: &str, supported: &[&str]) -> ApiError {
     let supported: Vec<String> = supported.iter().map(|value| format!("{value:?}")).collect();
-    let why = format!("Unsupported value: {value:?}: supported values: {}", supported.join(", "));
-    invalid(name, why)
+    let detail = format!("Unsupported value: {value:?}: supported values: {}", supported.join(", "));
+    invalid(name, detail)
 }
 
 /// The error for an option with an invalid value.
-pub(crate) fn invalid(name: &str, why: impl Into<String>) -> ApiError {
-    ApiError::invalid("meta.k8s.io", "Options", "", vec![FieldError::invalid(name, why)])
+pub(crate) fn invalid(name: &str, detail: impl Into<String>) -> ApiError {
+    ApiError::invalid("meta.k8s.io", "Options", "", vec![FieldError::invalid(name, detail)])
 }

@@ -106,7 +106,7 @@ impl Target {
 
     /// The namespace whose roles apply. As in Kubernetes, a Namespace is inside itself, so that a role
     /// in it can grant access to it, except for creating it.
-    pub(crate) fn rights_namespace(&self, verb: &str) -> &str {
+    pub(crate) fn rbac_namespace(&self, verb: &str) -> &str {
         let is_namespace = self.row.group.is_empty() && self.row.plural == "namespaces";
         if is_namespace && verb != "create" { &self.name } else { &self.namespace }
     }
@@ -119,10 +119,10 @@ impl Target {
 
     /// The error `Operation cannot be fulfilled on pods "web": …`.
     #[must_use]
-    pub fn conflict(&self, why: &str) -> ApiError {
+    pub fn conflict(&self, detail: &str) -> ApiError {
         let mut error = ApiError::conflict(self.row.group, self.row.plural, &self.name);
         let resource = self.qualified();
-        error.message = format!("Operation cannot be fulfilled on {resource} {:?}: {why}", self.name);
+        error.message = format!("Operation cannot be fulfilled on {resource} {:?}: {detail}", self.name);
         error
     }
 
@@ -142,12 +142,12 @@ impl Target {
     /// # Errors
     /// `BadRequest`.
     pub fn check_scope(&self, needs_namespace: bool) -> Result<(), ApiError> {
-        let bad = |message: String| Err(ApiError::new(Reason::BadRequest, message));
+        let bad_request = |message: String| Err(ApiError::new(Reason::BadRequest, message));
         if !self.row.namespaced && !self.namespace.is_empty() {
-            return bad(format!("{} are cluster-scoped: leave the namespace out", self.qualified()));
+            return bad_request(format!("{} are cluster-scoped: leave the namespace out", self.qualified()));
         }
         if self.row.namespaced && self.namespace.is_empty() && needs_namespace {
-            return bad(format!("a namespace is required for {}", self.qualified()));
+            return bad_request(format!("a namespace is required for {}", self.qualified()));
         }
         Ok(())
     }
@@ -168,7 +168,7 @@ fn unknown(group: &str, version: &str, plural: &str) -> ApiError {
     let group = if group.is_empty() { "core" } else { group };
     let version = if version.is_empty() { String::new() } else { format!(" in version {version:?}") };
     let message = format!(
-        "the server has no resource {plural:?} in group {group:?}{version}; `Discover` lists what there is"
+        "the server has no resource {plural:?} in group {group:?}{version}; `Discover` lists all resources"
     );
     ApiError::new(Reason::NotFound, message)
 }

@@ -50,15 +50,14 @@ pub(super) async fn receive(request: Request<Body>, within: Duration) -> Result<
     let media_type = media_type(request.headers());
     let body = Limited::new(request.into_body(), MAX_BYTES);
     let read = tokio::time::timeout(RECEIVE_TIMEOUT.min(within / 10 * 9), body.collect()).await;
-    let read =
-        read.map_err(|_| ApiError::new(Reason::Timeout, "the body of the request did not come in time"))?;
+    let read = read.map_err(|_| ApiError::new(Reason::Timeout, "timed out reading the request body"))?;
     match read {
         Ok(read) => Ok(RawBody { bytes: read.to_bytes(), media_type }),
         Err(error) if error.is::<LengthLimitError>() => {
             let message = format!("Request entity too large: limit is {MAX_BYTES}");
             Err(ApiError::new(Reason::RequestEntityTooLarge, message))
         }
-        Err(error) => Err(bad(format!("the body of the request broke off: {error}"))),
+        Err(error) => Err(bad_request(format!("cannot read the request body: {error}"))),
     }
 }
 
@@ -81,8 +80,8 @@ impl RawBody {
         let ParsedValue { value, duplicates } = self.parse(self.encoding()?, row)?;
         match value {
             Value::Object(map) => Ok((Object::from_map(map), duplicates)),
-            Value::Null => Err(bad("the request has no body: send the object".into())),
-            _ => Err(bad("the body of the request is no object".into())),
+            Value::Null => Err(bad_request("the request has no body: send the object".into())),
+            _ => Err(bad_request("the request body is not an object".into())),
         }
     }
 
@@ -101,16 +100,16 @@ impl RawBody {
         }
         match encoding {
             Encoding::Json => json::parse(&self.bytes)
-                .map_err(|error| bad(format!("the body of the request is no JSON: {error}"))),
+                .map_err(|error| bad_request(format!("the request body is not valid JSON: {error}"))),
             Encoding::Yaml => {
                 let text = text_file::decode(self.bytes.to_vec())
-                    .map_err(|error| bad(format!("the body of the request is no YAML: {error}")))?;
+                    .map_err(|error| bad_request(format!("the request body is not valid YAML: {error}")))?;
                 let object_type = row.and_then(|row| facts::of_kind(&row.api_version(), row.kind));
-                yaml::parse(&text, object_type, MAX_BYTES).map_err(|error| no_yaml(&error))
+                yaml::parse(&text, object_type, MAX_BYTES).map_err(|error| yaml_error(&error))
             }
             Encoding::Protobuf => protobuf::decode(&self.bytes)
                 .map(|map| ParsedValue { value: Value::Object(map), duplicates: Vec::new() })
-                .map_err(|error| bad(format!("the body of the request cannot be read as protobuf: {error}"))),
+                .map_err(|error| bad_request(format!("the request body is not valid protobuf: {error}"))),
         }
     }
 
@@ -142,14 +141,14 @@ fn media_type(headers: &HeaderMap) -> String {
     value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()
 }
 
-fn no_yaml(error: &YamlError) -> ApiError {
+fn yaml_error(error: &YamlError) -> ApiError {
     if error.is_too_large {
         let message = format!("Request entity too large: as JSON it has more than {MAX_BYTES} bytes");
         return ApiError::new(Reason::RequestEntityTooLarge, message);
     }
-    bad(format!("the body of the request is no YAML: {error}"))
+    bad_request(format!("the request body is not valid YAML: {error}"))
 }
 
-fn bad(message: String) -> ApiError {
+fn bad_request(message: String) -> ApiError {
     ApiError::new(Reason::BadRequest, message)
 }

@@ -1,4 +1,4 @@
-//! The first step of every REST request: authenticates the user, sets the deadline, and authorises
+//! The first step of every REST request: authenticates the user, sets the deadline, and authorizes
 //! paths that are not resources.
 //!
 //! Only health and version accept anonymous requests.
@@ -64,7 +64,7 @@ async fn identify(api: &RestApi, parts: &Parts) -> Result<Option<RequestContext>
     Ok(Some(context))
 }
 
-/// Whether a path is below a group version. There the verbs authorise the request.
+/// Whether a path is below a group version. There the verbs authorize the request.
 fn is_resource(path: &str) -> bool {
     let mut segments = path.split('/').filter(|segment| !segment.is_empty());
     let parts = match segments.next() {

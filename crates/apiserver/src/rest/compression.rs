@@ -9,10 +9,10 @@ use http::HeaderMap;
 use http::header::ACCEPT_ENCODING;
 
 /// Smaller responses are not compressed.
-const SMALLEST_BYTES: usize = 128 * 1024;
+const MIN_BYTES: usize = 128 * 1024;
 
 /// Whether a client accepts gzip.
-pub(super) fn is_taken(headers: &HeaderMap) -> bool {
+pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
     let values = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).any(|coding| {
         let mut parts = coding.split(';').map(str::trim);
@@ -23,7 +23,7 @@ pub(super) fn is_taken(headers: &HeaderMap) -> bool {
 
 /// The compressed bytes, or `None` if compression is not worthwhile.
 pub(super) fn compressed(bytes: &[u8]) -> Option<Vec<u8>> {
-    if bytes.len() < SMALLEST_BYTES {
+    if bytes.len() < MIN_BYTES {
         return None;
     }
     let mut encoder = GzEncoder::new(Vec::with_capacity(bytes.len() / 4), Compression::fast());
@@ -49,12 +49,12 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             headers.insert(ACCEPT_ENCODING, header.parse().expect("a header"));
-            assert_eq!(is_taken(&headers), expected, "{header}");
+            assert_eq!(accepts_gzip(&headers), expected, "{header}");
         }
-        assert_eq!(compressed(&[7; SMALLEST_BYTES - 1]), None);
-        let packed = compressed(&[7; SMALLEST_BYTES]).expect("large");
+        assert_eq!(compressed(&[7; MIN_BYTES - 1]), None);
+        let packed = compressed(&[7; MIN_BYTES]).expect("large");
         let mut unpacked = Vec::new();
         flate2::read::GzDecoder::new(packed.as_slice()).read_to_end(&mut unpacked).expect("gzip");
-        assert_eq!(unpacked, [7; SMALLEST_BYTES]);
+        assert_eq!(unpacked, [7; MIN_BYTES]);
     }
 }

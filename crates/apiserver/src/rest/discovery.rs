@@ -69,13 +69,17 @@ async fn resources(Path((group, version)): Path<(String, String)>, request: Requ
 }
 
 /// Returns the aggregated form if the client requests it, otherwise the plain one.
-fn negotiate_form(request: &Request, wanted: impl Fn(&str) -> bool, plain: impl Fn() -> Value) -> Response {
+fn negotiate_form(
+    request: &Request,
+    is_selected: impl Fn(&str) -> bool,
+    plain: impl Fn() -> Value,
+) -> Response {
     let reply = Reply::for_request(request);
     for range in negotiate::ranges(request.headers()) {
         match (range.kind.as_str(), aggregated::content_type(&range)) {
-            ("", _) => return reply.in_media(range.media).send(StatusCode::OK, &plain()),
+            ("", _) => return reply.with_media_type(range.media).send(StatusCode::OK, &plain()),
             ("APIGroupDiscoveryList", Some((content_type, api_version))) => {
-                let groups = group_names().into_iter().filter(|name| wanted(name));
+                let groups = group_names().into_iter().filter(|name| is_selected(name));
                 return reply.send_as(content_type, &aggregated::document(api_version, groups));
             }
             _ => {}
@@ -129,7 +133,7 @@ fn describe(group: &str) -> Option<Value> {
 
 fn list(group: &str, version: &str, request: &Request) -> Response {
     let reply = Reply::for_request(request);
-    let resources: Vec<Value> = rows(group, version).flat_map(|row| row_and_parts(row, version)).collect();
+    let resources: Vec<Value> = rows(group, version).flat_map(|row| api_resources(row, version)).collect();
     if resources.is_empty() {
         return reply.fail(&no_such_resource());
     }
@@ -140,7 +144,7 @@ fn list(group: &str, version: &str, request: &Request) -> Response {
 }
 
 /// The `APIResource` entries of a resource and its subresources.
-fn row_and_parts(row: &'static Resource, version: &str) -> Vec<Value> {
+fn api_resources(row: &'static Resource, version: &str) -> Vec<Value> {
     let mut whole = json!({"name": row.plural, "singularName": row.singular, "namespaced": row.namespaced,
         "kind": row.kind, "verbs": verbs::for_resource(row)});
     if !row.short_names.is_empty() {
@@ -149,14 +153,14 @@ fn row_and_parts(row: &'static Resource, version: &str) -> Vec<Value> {
     if let Some(categories) = verbs::categories(row) {
         whole["categories"] = json!(categories);
     }
-    let parts = verbs::parts(row).map(|part| {
-        let mut value = json!({"name": format!("{}/{}", row.plural, part.name), "singularName": "",
-            "namespaced": row.namespaced, "kind": part.kind, "verbs": part.verbs});
-        if (part.group, part.version) != (row.group, version) {
-            value["group"] = part.group.into();
-            value["version"] = part.version.into();
+    let subresources = verbs::subresources(row).map(|subresource| {
+        let mut value = json!({"name": format!("{}/{}", row.plural, subresource.name), "singularName": "",
+            "namespaced": row.namespaced, "kind": subresource.kind, "verbs": subresource.verbs});
+        if (subresource.group, subresource.version) != (row.group, version) {
+            value["group"] = subresource.group.into();
+            value["version"] = subresource.version.into();
         }
         value
     });
-    std::iter::once(whole).chain(parts).collect()
+    std::iter::once(whole).chain(subresources).collect()
 }

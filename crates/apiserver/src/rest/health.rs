@@ -55,32 +55,32 @@ impl HealthCheck {
 
 /// A path and its checks.
 #[derive(Clone, Copy)]
-struct Endpoint {
+struct HealthEndpoint {
     name: &'static str,
     checks: &'static [HealthCheck],
 }
 
-const ENDPOINTS: [Endpoint; 3] = [
-    Endpoint { name: "livez", checks: &[HealthCheck::Ping] },
-    Endpoint {
+const ENDPOINTS: [HealthEndpoint; 3] = [
+    HealthEndpoint { name: "livez", checks: &[HealthCheck::Ping] },
+    HealthEndpoint {
         name: "readyz",
         checks: &[HealthCheck::Ping, HealthCheck::Raft, HealthCheck::TokenKeys, HealthCheck::Shutdown],
     },
-    Endpoint { name: "healthz", checks: &[HealthCheck::Ping, HealthCheck::Raft] },
+    HealthEndpoint { name: "healthz", checks: &[HealthCheck::Ping, HealthCheck::Raft] },
 ];
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     ENDPOINTS.into_iter().fold(Router::new(), |router, endpoint| {
         let all = move |State(api): State<Arc<RestApi>>, request: Request| async move {
             let query = Query::from_uri(request.uri());
-            let left_out = |check: &HealthCheck| query.all("exclude").any(|name| name == check.name());
+            let is_excluded = |check: &HealthCheck| query.all("exclude").any(|name| name == check.name());
             let checks: Vec<HealthCheck> =
-                endpoint.checks.iter().copied().filter(|check| !left_out(check)).collect();
-            answer(&api.server, endpoint.name, &checks, query.flag("verbose")).await
+                endpoint.checks.iter().copied().filter(|check| !is_excluded(check)).collect();
+            run_checks(&api.server, endpoint.name, &checks, query.flag("verbose")).await
         };
         let one = move |State(api): State<Arc<RestApi>>, Path(name): Path<String>| async move {
             match endpoint.checks.iter().find(|check| check.name() == name) {
-                Some(check) => answer(&api.server, endpoint.name, &[*check], false).await,
+                Some(check) => run_checks(&api.server, endpoint.name, &[*check], false).await,
                 None => text(StatusCode::NOT_FOUND, "404 page not found\n".into()),
             }
         };
@@ -90,17 +90,17 @@ pub(super) fn routes() -> Router<Arc<RestApi>> {
     })
 }
 
-async fn answer(server: &ApiServer, name: &str, checks: &[HealthCheck], verbose: bool) -> Response {
-    let (mut lines, mut fine) = (String::new(), true);
+async fn run_checks(server: &ApiServer, name: &str, checks: &[HealthCheck], verbose: bool) -> Response {
+    let (mut lines, mut is_healthy) = (String::new(), true);
     for check in checks {
         if check.passes(server).await {
             lines.push_str(&format!("[+]{} ok\n", check.name()));
         } else {
             lines.push_str(&format!("[-]{} failed: see this master's log\n", check.name()));
-            fine = false;
+            is_healthy = false;
         }
     }
-    match (fine, verbose) {
+    match (is_healthy, verbose) {
         (true, false) => text(StatusCode::OK, "ok".into()),
         (true, true) => text(StatusCode::OK, format!("{lines}{name} check passed\n")),
         (false, _) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{lines}{name} check failed\n")),

@@ -37,17 +37,24 @@ async fn serve(
 ) -> Response {
     let reply = Reply::for_request(&request);
     let (parts, _) = request.into_parts();
-    match answer(&api, &ctx, &parts).await {
-        Ok((media, value)) => reply.in_media(media).send(StatusCode::OK, &value),
+    match read_metrics(&api, &ctx, &parts).await {
+        Ok((media, value)) => reply.with_media_type(media).send(StatusCode::OK, &value),
         Err(error) => reply.fail(&error),
     }
 }
 
-async fn answer(api: &RestApi, ctx: &RequestContext, parts: &Parts) -> Result<(MediaType, Value), ApiError> {
+async fn read_metrics(
+    api: &RestApi,
+    ctx: &RequestContext,
+    parts: &Parts,
+) -> Result<(MediaType, Value), ApiError> {
     let (media, _) = negotiate::form(&parts.headers, false)?;
     let query = Query::from_uri(&parts.uri);
     if !query.get("fieldSelector").is_empty() {
-        return Err(ApiError::new(Reason::BadRequest, "metrics are not selected by fields here: use labels"));
+        return Err(ApiError::new(
+            Reason::BadRequest,
+            "metrics do not support field selectors: use a label selector",
+        ));
     }
     let labels = query.get("labelSelector");
     let segments: Vec<&str> = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).collect();
@@ -78,7 +85,9 @@ fn only_item(mut list: Value, plural: &str, name: &str) -> Result<Value, ApiErro
 
 fn agents(api: &RestApi) -> Result<&Arc<dyn NodeUsage>, ApiError> {
     let agents = api.server.usage_slot().get();
-    agents.ok_or_else(|| ApiError::new(Reason::ServiceUnavailable, "this server has no way to the nodes"))
+    agents.ok_or_else(|| {
+        ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
+    })
 }
 
 fn list(kind: &str, items: Vec<Value>) -> Value {

@@ -59,11 +59,11 @@ pub(super) fn ranges(headers: &HeaderMap) -> Vec<MediaRange> {
 /// `NotAcceptable` if no form is supported.
 pub(super) fn form(headers: &HeaderMap, has_table: bool) -> Result<(MediaType, ObjectForm), ApiError> {
     let ranges = ranges(headers);
-    let fits = ranges.iter().find_map(|range| Some((range.media, form_of(range, has_table)?)));
+    let fits = ranges.iter().find_map(|range| Some((range.media, requested_form(range, has_table)?)));
     fits.ok_or_else(not_acceptable)
 }
 
-fn form_of(range: &MediaRange, has_table: bool) -> Option<ObjectForm> {
+fn requested_form(range: &MediaRange, has_table: bool) -> Option<ObjectForm> {
     let version = match range.version.as_str() {
         "v1" => "meta.k8s.io/v1",
         "v1beta1" => "meta.k8s.io/v1beta1",
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn asked(accept: &str, has_table: bool) -> Option<(MediaType, ObjectForm)> {
+    fn negotiate(accept: &str, has_table: bool) -> Option<(MediaType, ObjectForm)> {
         let mut headers = HeaderMap::new();
         headers.insert(ACCEPT, accept.parse().expect("a header"));
         form(&headers, has_table).ok()
@@ -127,31 +127,31 @@ mod tests {
     #[test]
     fn first_supported_media_range_wins() {
         const KUBECTL: &str = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
-        assert_eq!(asked(KUBECTL, true), Some((MediaType::Json, ObjectForm::Table("meta.k8s.io/v1"))));
-        assert_eq!(asked(KUBECTL, false), Some((MediaType::Json, ObjectForm::Whole)));
-        assert_eq!(asked("application/json;as=Table;v=v1;g=meta.k8s.io", false), None);
+        assert_eq!(negotiate(KUBECTL, true), Some((MediaType::Json, ObjectForm::Table("meta.k8s.io/v1"))));
+        assert_eq!(negotiate(KUBECTL, false), Some((MediaType::Json, ObjectForm::Whole)));
+        assert_eq!(negotiate("application/json;as=Table;v=v1;g=meta.k8s.io", false), None);
         assert_eq!(
-            asked("application/vnd.kubernetes.protobuf, */*", true),
+            negotiate("application/vnd.kubernetes.protobuf, */*", true),
             Some((MediaType::Json, ObjectForm::Whole))
         );
-        assert_eq!(asked("application/vnd.kubernetes.protobuf", true), None);
+        assert_eq!(negotiate("application/vnd.kubernetes.protobuf", true), None);
         assert_eq!(
-            asked("application/json;q=0.2, application/yaml;q=0.9", true),
+            negotiate("application/json;q=0.2, application/yaml;q=0.9", true),
             Some((MediaType::Yaml, ObjectForm::Whole))
         );
-        assert_eq!(asked("application/json;q=0", true), None);
+        assert_eq!(negotiate("application/json;q=0", true), None);
         assert_eq!(
-            asked("application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", true),
+            negotiate("application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", true),
             Some((MediaType::Json, ObjectForm::Metadata("meta.k8s.io/v1")))
         );
-        assert_eq!(asked("application/json;as=Table;g=else;v=v1,text/html", true), None);
+        assert_eq!(negotiate("application/json;as=Table;g=else;v=v1,text/html", true), None);
         assert_eq!(form(&HeaderMap::new(), true).ok(), Some((MediaType::Json, ObjectForm::Whole)));
     }
 
     proptest! {
         #[test]
         fn parsing_headers_never_panics(text in "[ -~]{0,60}") {
-            let _ = asked(&text, true);
+            let _ = negotiate(&text, true);
         }
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn routes() -> Router<Arc<RestApi>> {
 
 async fn index(request: Request) -> Response {
     let reply = Reply::for_request(&request);
-    if let Err(error) = ready().await {
+    if let Err(error) = generate_documents().await {
         return reply.fail(&error);
     }
     let paths: Map<String, Value> = documents::all()
@@ -46,7 +46,7 @@ async fn index(request: Request) -> Response {
 
 async fn document(Path(path): Path<String>, request: Request) -> Response {
     let reply = Reply::for_request(&request);
-    if let Err(error) = ready().await {
+    if let Err(error) = generate_documents().await {
         return reply.fail(&error);
     }
     match documents::all().get(path.trim_end_matches('/')) {
@@ -56,7 +56,7 @@ async fn document(Path(path): Path<String>, request: Request) -> Response {
 }
 
 /// Generates the documents in a blocking task, so that other requests are not delayed.
-async fn ready() -> Result<(), ApiError> {
+async fn generate_documents() -> Result<(), ApiError> {
     let created = tokio::task::spawn_blocking(|| documents::all().len()).await;
     created.map(|_| ()).map_err(|error| ApiError::new(Reason::InternalError, format!("OpenAPI: {error}")))
 }
@@ -68,22 +68,26 @@ fn address(path: &str, document: &Document) -> String {
 fn send(path: &str, document: &Document, request: &Request) -> Response {
     let requested = Query::from_uri(request.uri()).get("hash").to_owned();
     if !requested.is_empty() && requested != document.hash {
-        return with(StatusCode::MOVED_PERMANENTLY, Body::empty(), &[(LOCATION, &address(path, document))]);
+        return build_response(
+            StatusCode::MOVED_PERMANENTLY,
+            Body::empty(),
+            &[(LOCATION, &address(path, document))],
+        );
     }
     let tag = format!("\"{}\"", document.hash);
     let caching =
         if requested.is_empty() { "no-cache, private" } else { "public, immutable, max-age=31536000" };
     let mut headers = vec![(ETAG, tag.as_str()), (CACHE_CONTROL, caching), (VARY, "Accept-Encoding")];
-    let asking = request.headers();
-    if has_tag(asking, &tag) {
-        return with(StatusCode::NOT_MODIFIED, Body::empty(), &headers);
+    let request_headers = request.headers();
+    if has_tag(request_headers, &tag) {
+        return build_response(StatusCode::NOT_MODIFIED, Body::empty(), &headers);
     }
     headers.push((CONTENT_TYPE, "application/json"));
-    if compression::is_taken(asking) {
+    if compression::accepts_gzip(request_headers) {
         headers.push((CONTENT_ENCODING, "gzip"));
-        return with(StatusCode::OK, document.gzip().into(), &headers);
+        return build_response(StatusCode::OK, document.gzip().into(), &headers);
     }
-    with(StatusCode::OK, document.plain().into(), &headers)
+    build_response(StatusCode::OK, document.plain().into(), &headers)
 }
 
 /// Whether the client already has this response in its cache.
@@ -91,7 +95,7 @@ fn has_tag(headers: &HeaderMap, tag: &str) -> bool {
     headers.get_all(IF_NONE_MATCH).iter().any(|value| value.to_str().is_ok_and(|tags| tags.contains(tag)))
 }
 
-fn with(code: StatusCode, body: Body, headers: &[(HeaderName, &str)]) -> Response {
+fn build_response(code: StatusCode, body: Body, headers: &[(HeaderName, &str)]) -> Response {
     let mut response = Response::new(body);
     *response.status_mut() = code;
     for (name, value) in headers {

@@ -37,16 +37,16 @@ pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
 }
 
 pub(super) fn watch(query: &Query) -> Result<WatchOptions, ApiError> {
-    let initial_events = query.choice("sendInitialEvents");
+    let initial_events = query.optional_flag("sendInitialEvents");
     match (initial_events, query.get("resourceVersionMatch")) {
         (None, "") | (Some(_), "NotOlderThan") => {}
         (None, _) => {
-            let why = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided";
-            return Err(forbidden(why));
+            let detail = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided";
+            return Err(forbidden(detail));
         }
         (Some(_), _) => {
-            let why = "sendInitialEvents requires resourceVersionMatch to be NotOlderThan";
-            return Err(invalid("sendInitialEvents", format!("Forbidden: {why}")));
+            let detail = "sendInitialEvents requires resourceVersionMatch to be NotOlderThan";
+            return Err(invalid("sendInitialEvents", format!("Forbidden: {detail}")));
         }
     }
     let seconds = query.number("timeoutSeconds")?.filter(|seconds| *seconds > 0);
@@ -88,17 +88,20 @@ pub(super) fn delete(query: &Query, body: Option<&Object>) -> Result<(DeleteOpti
     let Some(body) = body else {
         let options = DeleteOptions {
             grace_seconds: query.number("gracePeriodSeconds")?,
-            propagation: propagation(query.get("propagationPolicy"), query.choice("orphanDependents"))?,
+            propagation: propagation(
+                query.get("propagationPolicy"),
+                query.optional_flag("orphanDependents"),
+            )?,
             ..DeleteOptions::default()
         };
         return Ok((options, dry_run(query.all("dryRun"))?));
     };
-    let (options, tried) = parse_delete_options(body)?;
-    Ok((options, tried || dry_run(query.all("dryRun"))?))
+    let (options, is_dry_run) = parse_delete_options(body)?;
+    Ok((options, is_dry_run || dry_run(query.all("dryRun"))?))
 }
 
-fn forbidden(why: &str) -> ApiError {
-    invalid("resourceVersionMatch", format!("Forbidden: {why}"))
+fn forbidden(detail: &str) -> ApiError {
+    invalid("resourceVersionMatch", format!("Forbidden: {detail}"))
 }
 
 #[cfg(test)]
@@ -118,9 +121,10 @@ mod tests {
 
     #[test]
     fn invalid_list_options_are_reported() {
-        let fine = list(&query("limit=5&labelSelector=a%3Db&resourceVersion=7&resourceVersionMatch=Exact"));
-        let fine = fine.expect("options");
-        assert_eq!((fine.limit, fine.label_selector.as_str(), fine.exact), (5, "a=b", true));
+        let options =
+            list(&query("limit=5&labelSelector=a%3Db&resourceVersion=7&resourceVersionMatch=Exact"));
+        let options = options.expect("options");
+        assert_eq!((options.limit, options.label_selector.as_str(), options.exact), (5, "a=b", true));
         for text in [
             "limit=-1",
             "resourceVersionMatch=Exact",
@@ -149,25 +153,25 @@ mod tests {
             propagation: Propagation::Orphan,
         };
         assert_eq!(delete(&query("gracePeriodSeconds=0"), Some(&sent)), Ok((expected, false)));
-        for wrong in [
+        for invalid in [
             json!({"kind": "Pod"}),
             json!({"gracePeriodSeconds": -1}),
             json!({"propagationPolicy": "Nearly"}),
             json!({"propagationPolicy": "Orphan", "orphanDependents": true}),
             json!({"dryRun": ["Some"]}),
         ] {
-            assert!(delete(&query(""), Some(&body(wrong.clone()))).is_err(), "{wrong}");
+            assert!(delete(&query(""), Some(&body(invalid.clone()))).is_err(), "{invalid}");
         }
     }
 
     #[test]
     fn write_options_set_field_manager_and_validation() {
         let ctx = || RequestContext::internal("test");
-        let written =
-            write(ctx(), &query("fieldManager=me&fieldValidation=Strict&dryRun=All")).expect("fine");
+        let written = write(ctx(), &query("fieldManager=me&fieldValidation=Strict&dryRun=All"))
+            .expect("write succeeds");
         assert_eq!((written.field_manager.as_str(), written.dry_run), ("me", true));
         assert_eq!(written.field_validation, FieldValidation::Strict);
-        assert_eq!(write(ctx(), &query("")).expect("fine").field_validation, FieldValidation::Warn);
+        assert_eq!(write(ctx(), &query("")).expect("write succeeds").field_validation, FieldValidation::Warn);
         let long = "x".repeat(129);
         for text in ["fieldValidation=Maybe", "dryRun=1", &format!("fieldManager={long}")] {
             assert_eq!(write(ctx(), &query(text)).expect_err(text).reason, Reason::Invalid, "{text}");

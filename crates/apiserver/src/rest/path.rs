@@ -66,7 +66,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn shown(path: &str) -> String {
+    fn describe(path: &str) -> String {
         match parse(path) {
             Ok(ResourcePath { target, watch }) => {
                 let how = if watch { "watch " } else { "" };
@@ -104,7 +104,7 @@ mod tests {
             ("/apis/nowhere/v1/things", "NotFound"),
             ("/api/v1/%ff", "NotFound"),
         ] {
-            assert_eq!(shown(path), expected, "{path}");
+            assert_eq!(describe(path), expected, "{path}");
         }
     }
 

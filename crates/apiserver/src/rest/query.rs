@@ -46,7 +46,7 @@ impl Query {
 
     /// An optional boolean parameter.
     #[must_use]
-    pub fn choice(&self, name: &str) -> Option<bool> {
+    pub fn optional_flag(&self, name: &str) -> Option<bool> {
         self.has(name).then(|| self.flag(name))
     }
 
@@ -60,8 +60,8 @@ impl Query {
             text => match text.parse() {
                 Ok(number) => Ok(Some(number)),
                 Err(_) => {
-                    let why = format!("Invalid value: {text:?}: must be a number that is not negative");
-                    Err(invalid(name, why))
+                    let detail = format!("Invalid value: {text:?}: must be a non-negative integer");
+                    Err(invalid(name, detail))
                 }
             },
         }
@@ -80,7 +80,7 @@ mod tests {
         let query = Query::from_uri(&uri);
         assert_eq!(query.get("labelSelector"), "a=b,c d");
         assert!(query.flag("watch") && query.flag("bare") && !query.flag("off") && !query.flag("none"));
-        assert_eq!((query.choice("off"), query.choice("none")), (Some(false), None));
+        assert_eq!((query.optional_flag("off"), query.optional_flag("none")), (Some(false), None));
         assert_eq!(query.number("limit"), Ok(Some(500)));
         assert_eq!(query.number("none"), Ok(None));
         assert_eq!(query.all("command").collect::<Vec<_>>(), ["a", "b"]);

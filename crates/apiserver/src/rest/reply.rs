@@ -35,13 +35,13 @@ impl Reply {
     pub fn for_request(request: &Request) -> Self {
         let ranges = negotiate::ranges(request.headers());
         let media = ranges.first().map(|range| range.media).unwrap_or_default();
-        let pretty = Query::from_uri(request.uri()).choice("pretty");
+        let pretty = Query::from_uri(request.uri()).optional_flag("pretty");
         let pretty = pretty.unwrap_or_else(|| is_interactive(request.headers()));
-        Self { media, pretty, gzip: compression::is_taken(request.headers()) }
+        Self { media, pretty, gzip: compression::accepts_gzip(request.headers()) }
     }
 
     /// The same with another media type.
-    pub(super) fn in_media(self, media: MediaType) -> Self {
+    pub(super) fn with_media_type(self, media: MediaType) -> Self {
         Self { media, ..self }
     }
 
@@ -54,12 +54,12 @@ impl Reply {
                 ("application/yaml", yaml::to_string(&value).into_bytes())
             }
         };
-        self.bytes_of(code, content_type, bytes)
+        self.bytes_response(code, content_type, bytes)
     }
 
     /// A JSON response with its own content type, such as a discovery document.
     pub(super) fn send_as<T: Serialize>(&self, content_type: &'static str, value: &T) -> Response {
-        self.bytes_of(StatusCode::OK, content_type, self.json(value))
+        self.bytes_response(StatusCode::OK, content_type, self.json(value))
     }
 
     /// An error response with a `Status`.
@@ -68,22 +68,22 @@ impl Reply {
             StatusCode::from_u16(error.reason.http_code()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let mut response = self.send(code, &status(error));
         let given = error.details.get("retryAfterSeconds").and_then(Value::as_u64);
-        let again = matches!(error.reason, Reason::TooManyRequests | Reason::ServiceUnavailable);
-        let seconds = given.or(again.then_some(RETRY_SECONDS));
+        let is_retryable = matches!(error.reason, Reason::TooManyRequests | Reason::ServiceUnavailable);
+        let seconds = given.or(is_retryable.then_some(RETRY_SECONDS));
         if let Some(seconds) = seconds.filter(|seconds| *seconds > 0) {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
         }
         response
     }
 
-    fn bytes_of(&self, code: StatusCode, content_type: &'static str, bytes: Vec<u8>) -> Response {
-        let packed = if self.gzip { compression::compressed(&bytes) } else { None };
-        let is_packed = packed.is_some();
-        let mut response = Response::new(Body::from(packed.unwrap_or(bytes)));
+    fn bytes_response(&self, code: StatusCode, content_type: &'static str, bytes: Vec<u8>) -> Response {
+        let compressed_bytes = if self.gzip { compression::compressed(&bytes) } else { None };
+        let is_compressed = compressed_bytes.is_some();
+        let mut response = Response::new(Body::from(compressed_bytes.unwrap_or(bytes)));
         *response.status_mut() = code;
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-        if is_packed {
+        if is_compressed {
             headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
             headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
         }
@@ -92,7 +92,7 @@ impl Reply {
 
     fn json<T: Serialize>(&self, value: &T) -> Vec<u8> {
         let written = if self.pretty { serde_json::to_vec_pretty(value) } else { serde_json::to_vec(value) };
-        let mut bytes = written.expect("what is answered is JSON with text keys");
+        let mut bytes = written.expect("responses have only string keys");
         bytes.push(b'\n');
         bytes
     }

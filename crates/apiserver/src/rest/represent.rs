@@ -6,14 +6,14 @@ use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 
 use super::negotiate::ObjectForm;
-use super::table_response::{Include, Table};
+use super::table_response::{IncludeObject, Table};
 use crate::{Page, Target};
 
 /// The representation of objects in a response.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Representation {
     pub(super) form: ObjectForm,
-    pub(super) include: Include,
+    pub(super) include: IncludeObject,
     /// The current time in Unix seconds, for ages.
     pub(super) now: i64,
 }
@@ -81,7 +81,7 @@ impl Representation {
     }
 }
 
-/// A list as it is serialised.
+/// A list as it is serialized.
 #[derive(Serialize)]
 #[serde(untagged)]
 pub(super) enum PageView {

@@ -16,13 +16,13 @@ use super::body::{self, RawBody, unsupported};
 use super::path::{self, ResourcePath};
 use super::represent::Representation;
 use super::streams::{self, StreamRequest};
-use super::table_response::Include;
+use super::table_response::IncludeObject;
 use super::{Query, Reply, RestApi, negotiate, options, reply, watch};
 use crate::pipeline::decode::{self, BodyKind};
 use crate::{ApiServer, DeleteOptions, Patch, RequestContext, Target, Verb};
 
 /// Kinds whose delete returns the object even if it is deleted at once.
-const ANSWER_WITH_OBJECT: [&str; 7] = [
+const DELETE_RETURNS_OBJECT: [&str; 7] = [
     "persistentvolumeclaims",
     "persistentvolumes",
     "pods",
@@ -33,13 +33,13 @@ const ANSWER_WITH_OBJECT: [&str; 7] = [
 ];
 const PATCH_TYPES: &str = "application/json-patch+json, application/merge-patch+json";
 
-/// A request for a resource. The body is received after the verb has authorised the request.
+/// A request for a resource. The body is received after the verb has authorized the request.
 struct ResourceRequest {
     server: Arc<ApiServer>,
     ctx: RequestContext,
     target: Target,
     query: Query,
-    shown: Representation,
+    representation: Representation,
     reply: Reply,
 }
 
@@ -49,13 +49,13 @@ pub(super) async fn handle(
     request: Request,
 ) -> Response {
     let (reply, warnings) = (Reply::for_request(&request), ctx.warnings.clone());
-    let answered = answer(&api, ctx, reply, request).await;
-    let mut response = answered.unwrap_or_else(|error| reply.fail(&error));
+    let result = dispatch(&api, ctx, reply, request).await;
+    let mut response = result.unwrap_or_else(|error| reply.fail(&error));
     reply::warn(&mut response, &warnings);
     response
 }
 
-async fn answer(
+async fn dispatch(
     api: &RestApi,
     ctx: RequestContext,
     reply: Reply,
@@ -70,14 +70,14 @@ async fn answer(
     let verb = verb(request.method(), &target, watch || query.flag("watch"))?;
     let (media, form) = negotiate::form(request.headers(), !resource_table::is_review(target.row))?;
     let now = api.server.settings().clock.now().as_second();
-    let shown = Representation { form, include: Include::from_query(&query)?, now };
+    let representation = Representation { form, include: IncludeObject::from_query(&query)?, now };
     let call = ResourceRequest {
         server: api.server.clone(),
         ctx,
         target,
         query,
-        shown,
-        reply: reply.in_media(media),
+        representation,
+        reply: reply.with_media_type(media),
     };
     match verb {
         Verb::Get => call.get().await,
@@ -119,15 +119,16 @@ impl ResourceRequest {
 
     async fn list(self) -> Result<Response, ApiError> {
         let page = self.server.list(&self.ctx, &self.target, &options::list(&self.query)?).await?;
-        Ok(self.reply.send(StatusCode::OK, &self.shown.page(&self.target, page)))
+        Ok(self.reply.send(StatusCode::OK, &self.representation.page(&self.target, page)))
     }
 
     async fn watch(self) -> Result<Response, ApiError> {
         let options = options::watch(&self.query)?;
         let opened = self.server.watch(&self.ctx, &self.target, &options).await;
-        let (server, shown) = (self.server, self.shown);
-        let shown = move || Representation { now: server.settings().clock.now().as_second(), ..shown };
-        watch::respond(opened, self.target, shown)
+        let (server, representation) = (self.server, self.representation);
+        let representation =
+            move || Representation { now: server.settings().clock.now().as_second(), ..representation };
+        watch::respond(opened, self.target, representation)
     }
 
     async fn create(self, request: Request) -> Result<Response, ApiError> {
@@ -165,17 +166,18 @@ impl ResourceRequest {
     async fn delete(self, request: Request) -> Result<Response, ApiError> {
         let requested = self.delete_options(request);
         let object = self.server.delete_from(&self.ctx, &self.target, requested).await?;
-        let stays = object.is_terminating() || ANSWER_WITH_OBJECT.contains(&self.target.row.plural);
-        if stays {
+        let returns_object =
+            object.is_terminating() || DELETE_RETURNS_OBJECT.contains(&self.target.row.plural);
+        if returns_object {
             return Ok(self.send(StatusCode::OK, object));
         }
         Ok(self.reply.send(StatusCode::OK, &deleted_status(&self.target, &object)))
     }
 
     async fn delete_collection(self, request: Request) -> Result<Response, ApiError> {
-        let (which, requested) = (options::list(&self.query)?, self.delete_options(request));
-        let page = self.server.delete_collection(&self.ctx, &self.target, &which, requested).await?;
-        Ok(self.reply.send(StatusCode::OK, &self.shown.page(&self.target, page)))
+        let (selection, requested) = (options::list(&self.query)?, self.delete_options(request));
+        let page = self.server.delete_collection(&self.ctx, &self.target, &selection, requested).await?;
+        Ok(self.reply.send(StatusCode::OK, &self.representation.page(&self.target, page)))
     }
 
     async fn receive(&self, request: Request) -> Result<RawBody, ApiError> {
@@ -190,7 +192,7 @@ impl ResourceRequest {
     }
 
     fn send(&self, code: StatusCode, object: Object) -> Response {
-        self.reply.send(code, &self.shown.object(&self.target, object))
+        self.reply.send(code, &self.representation.object(&self.target, object))
     }
 }
 

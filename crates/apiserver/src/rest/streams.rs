@@ -1,7 +1,7 @@
 //! Pod streams over REST: `log` is a plain response; `exec`, `attach` and `portforward` are
 //! WebSockets.
 //!
-//! [`crate::pod_streams`] authorises the user and finds the node. The stream is opened before the
+//! [`crate::pod_streams`] authorizes the user and finds the node. The stream is opened before the
 //! response is sent, so that a refusal has an HTTP code and a `Status`. The older SPDY upgrade is
 //! not supported: clients since 1.31 request a WebSocket first.
 
@@ -25,7 +25,7 @@ use crate::{ApiServer, RequestContext, Target};
 /// The stream subresources of pods.
 pub(super) const SUBRESOURCES: [&str; 4] = ["log", "exec", "attach", "portforward"];
 
-/// A request for a stream. It is not authorised yet, because the verb depends on the stream.
+/// A request for a stream. It is not authorized yet, because the verb depends on the stream.
 pub(super) struct StreamRequest {
     /// The context of the user.
     pub(super) context: RequestContext,
@@ -50,6 +50,6 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
     served.unwrap_or_else(|error| reply.fail(&error))
 }
 
-fn bad(why: impl Into<String>) -> ApiError {
-    ApiError::new(Reason::BadRequest, why)
+fn bad_request(detail: impl Into<String>) -> ApiError {
+    ApiError::new(Reason::BadRequest, detail)
 }

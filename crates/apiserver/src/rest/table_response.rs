@@ -13,7 +13,7 @@ use crate::request::option_parsing::invalid;
 
 /// What each row contains of its object (`includeObject`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Include {
+pub(super) enum IncludeObject {
     /// Nothing.
     None,
     /// The object's metadata.
@@ -23,7 +23,7 @@ pub(super) enum Include {
     Object,
 }
 
-impl Include {
+impl IncludeObject {
     /// The value of the query parameter `includeObject`.
     pub(super) fn from_query(query: &Query) -> Result<Self, ApiError> {
         match query.get("includeObject") {
@@ -38,7 +38,7 @@ impl Include {
     }
 }
 
-/// A Table as it is serialised.
+/// A Table as it is serialized.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Table {
@@ -62,12 +62,12 @@ impl Table {
         }
     }
 
-    pub(super) fn push(&mut self, row: &Resource, object: Object, include: Include, now: i64) {
+    pub(super) fn push(&mut self, row: &Resource, object: Object, include: IncludeObject, now: i64) {
         let cells = table_view::cells(row, &object, true, false, now);
         let object = match include {
-            Include::None => Value::Null,
-            Include::Metadata => metadata_only(&object, self.api_version),
-            Include::Object => object.into_value(),
+            IncludeObject::None => Value::Null,
+            IncludeObject::Metadata => metadata_only(&object, self.api_version),
+            IncludeObject::Object => object.into_value(),
         };
         self.rows.push(json!({"cells": cells, "object": object}));
     }

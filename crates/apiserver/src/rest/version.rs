@@ -10,7 +10,7 @@ use super::Reply;
 /// The minor version of the Kubernetes release in the resource table.
 const MINOR: &str = "35";
 
-pub(super) async fn answer(request: Request) -> Response {
+pub(super) async fn serve(request: Request) -> Response {
     let version = json!({
         "major": "1",
         "minor": MINOR,

@@ -21,10 +21,10 @@ use crate::{Target, WatchEvent, WatchKind, WatchStream};
 pub(super) fn respond(
     opened: Result<WatchStream, ApiError>,
     target: Target,
-    shown: impl Fn() -> Representation + Send + 'static,
+    representation: impl Fn() -> Representation + Send + 'static,
 ) -> Result<Response, ApiError> {
     let body = match opened {
-        Ok(events) => Body::from_stream(lines(events, target, shown)),
+        Ok(events) => Body::from_stream(lines(events, target, representation)),
         Err(error) if error.reason == Reason::Expired => Body::from(line("ERROR", &reply::status(&error))),
         Err(error) => return Err(error),
     };
@@ -37,19 +37,19 @@ pub(super) fn respond(
 fn lines(
     events: WatchStream,
     target: Target,
-    shown: impl Fn() -> Representation + Send + 'static,
+    representation: impl Fn() -> Representation + Send + 'static,
 ) -> impl Stream<Item = Result<Bytes, Infallible>> + Send {
     let mut first = true;
     events.map(move |event| {
         let line = match event {
-            Ok(event) => written(event, &target, &shown(), std::mem::take(&mut first)),
+            Ok(event) => event_line(event, &target, &representation(), std::mem::take(&mut first)),
             Err(error) => line("ERROR", &reply::status(&error)),
         };
         Ok(line)
     })
 }
 
-fn written(event: WatchEvent, target: &Target, shown: &Representation, first: bool) -> Bytes {
+fn event_line(event: WatchEvent, target: &Target, representation: &Representation, first: bool) -> Bytes {
     let bookmark = event.kind == WatchKind::Bookmark;
     let kind = match event.kind {
         WatchKind::Added => "ADDED",
@@ -57,7 +57,7 @@ fn written(event: WatchEvent, target: &Target, shown: &Representation, first: bo
         WatchKind::Deleted => "DELETED",
         WatchKind::Bookmark => "BOOKMARK",
     };
-    line(kind, &shown.event(target, event.object, first, bookmark))
+    line(kind, &representation.event(target, event.object, first, bookmark))
 }
 
 fn line(kind: &str, object: &Value) -> Bytes {

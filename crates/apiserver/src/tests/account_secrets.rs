@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 use xebec_api::object::Object;
 
-use super::tokens::{prove, with_keys};
+use super::tokens::{authenticate, with_keys};
 use super::{admin, object, target};
 use crate::testing::Fixture;
 use crate::{DeleteOptions, Patch, RequestContext};
@@ -20,7 +20,7 @@ async fn complete(fixture: &Fixture, name: &str, uid: &str) -> Object {
     fixture.server.create(&admin(), &target("secrets", ""), secret).await.expect("a secret")
 }
 
-async fn uid_of_bot(fixture: &Fixture) -> String {
+async fn bot_uid(fixture: &Fixture) -> String {
     let account = fixture.server.get(&admin(), &target("serviceaccounts", "bot")).await.expect("an account");
     account.uid().to_owned()
 }
@@ -33,13 +33,13 @@ fn token(secret: &Object) -> String {
 #[tokio::test]
 async fn secret_tokens_end_with_their_secret() {
     let fixture = with_keys().await;
-    let uid = uid_of_bot(&fixture).await;
+    let uid = bot_uid(&fixture).await;
     let secret = complete(&fixture, "bot-token", &uid).await;
     let token = token(&secret);
-    let user = prove(&fixture, &token).expect("its account");
+    let user = authenticate(&fixture, &token).expect("its account");
     assert_eq!((user.name.as_str(), &user.uid), ("system:serviceaccount:default:bot", &uid));
     fixture.clock.advance(10 * 365 * 86_400);
-    assert!(prove(&fixture, &token).is_ok(), "it has no end of its own");
+    assert!(authenticate(&fixture, &token).is_ok(), "the token does not expire");
 
     let claims = token.split('.').nth(1).expect("three parts");
     let claims = base64::engine::general_purpose::URL_SAFE_NO_PAD.decode(claims).expect("base64");
@@ -51,38 +51,38 @@ async fn secret_tokens_end_with_their_secret() {
         "kubernetes.io/serviceaccount/service-account.name": "bot",
         "kubernetes.io/serviceaccount/service-account.uid": uid,
     });
-    assert_eq!(claims, expected, "as programs that look into it expect it");
+    assert_eq!(claims, expected, "the claims match Kubernetes");
 
     let kept = json!({"metadata": {"labels": {"a": "b"}}});
     let place = target("secrets", "bot-token");
     let same = fixture.server.patch(&admin(), &place, &Patch::Merge(kept)).await.expect("patched");
     assert_eq!(same.get(&["data"]), secret.get(&["data"]), "a change elsewhere keeps the token");
     fixture.server.delete(&admin(), &place, &DeleteOptions::default()).await.expect("gone");
-    let why = "Unauthorized: the bearer token was refused: its Secret is gone or has another token";
-    assert_eq!(prove(&fixture, &token), Err(why.into()));
+    let detail = "Unauthorized: invalid bearer token: its Secret was deleted or contains another token";
+    assert_eq!(authenticate(&fixture, &token), Err(detail.into()));
     complete(&fixture, "bot-token", &uid).await;
     let new = fixture.server.get(&admin(), &place).await.expect("another one of the same name");
-    assert!(prove(&fixture, &self::token(&new)).is_ok());
+    assert!(authenticate(&fixture, &self::token(&new)).is_ok());
 }
 
 #[tokio::test]
 async fn secret_tokens_end_with_their_account() {
     let fixture = with_keys().await;
-    let uid = uid_of_bot(&fixture).await;
+    let uid = bot_uid(&fixture).await;
     let token = token(&complete(&fixture, "bot-token", &uid).await);
     let account = target("serviceaccounts", "bot");
     fixture.server.delete(&admin(), &account, &DeleteOptions::default()).await.expect("gone");
-    let why = "Unauthorized: the bearer token was refused: its ServiceAccount is gone";
-    assert_eq!(prove(&fixture, &token), Err(why.into()));
+    let detail = "Unauthorized: invalid bearer token: its ServiceAccount was deleted";
+    assert_eq!(authenticate(&fixture, &token), Err(detail.into()));
     let again = object(json!({"metadata": {"name": "bot"}}));
     fixture.server.create(&admin(), &target("serviceaccounts", ""), again).await.expect("another one");
-    assert_eq!(prove(&fixture, &token), Err(why.into()), "another account of the same name");
+    assert_eq!(authenticate(&fixture, &token), Err(detail.into()), "another account of the same name");
 }
 
 #[tokio::test]
 async fn other_secrets_get_no_token() {
     let fixture = with_keys().await;
-    let uid = uid_of_bot(&fixture).await;
+    let uid = bot_uid(&fixture).await;
     let stranger = complete(&fixture, "stranger", "another-uid").await;
     assert_eq!(stranger.text(&["data", "token"]), "");
     let dry = RequestContext { dry_run: true, ..admin() };
@@ -91,10 +91,11 @@ async fn other_secrets_get_no_token() {
     let half = object(json!({"metadata": {"name": "half", "annotations": annotations},
         "type": "kubernetes.io/service-account-token", "data": {"namespace": "eA=="}}));
     let half = fixture.server.create(&admin(), &target("secrets", ""), half).await.expect("a secret");
-    assert_eq!(half.text(&["data", "token"]), "", "the rest comes first");
+    assert_eq!(half.text(&["data", "token"]), "", "an incomplete Secret gets no token");
     let rest = Patch::Merge(json!({"data": {"ca.crt": "UEVN"}}));
-    let tried = fixture.server.patch(&dry, &target("secrets", "half"), &rest).await.expect("tried");
-    assert_eq!(tried.text(&["data", "token"]), "", "what is not written needs no token");
+    let dry_run_result =
+        fixture.server.patch(&dry, &target("secrets", "half"), &rest).await.expect("patch succeeds");
+    assert_eq!(dry_run_result.text(&["data", "token"]), "", "a dry run gets no token");
     let whole = fixture.server.patch(&admin(), &target("secrets", "half"), &rest).await.expect("patched");
-    assert!(prove(&fixture, &token(&whole)).is_ok());
+    assert!(authenticate(&fixture, &token(&whole)).is_ok());
 }

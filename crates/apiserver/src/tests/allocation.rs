@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 use xebec_state::{Key, Operation, Precondition, Transaction};
 
 use super::{TestServer, admin, api, object, target};
-use crate::testing::{CountedIds, Fixture};
+use crate::testing::{Fixture, SequentialIds};
 use crate::{ApiServer, DeleteOptions, Settings, Target};
 
 fn service(name: &str, spec: Value) -> Object {
@@ -24,12 +24,12 @@ async fn refusal(api: &TestServer, target: &Target, service: Object) -> String {
     api.0.create(&admin(), target, service).await.expect_err("refused").message
 }
 
-fn held(api: &TestServer) -> Vec<String> {
+fn allocated(api: &TestServer) -> Vec<String> {
     let state = api.0.state();
-    let mut held: Vec<String> =
+    let mut allocated: Vec<String> =
         state.list("xebec/clusterips", None).map(|(_, name, _)| name.to_string()).collect();
-    held.extend(state.list("xebec/nodeports", None).map(|(_, name, _)| name.to_string()));
-    held
+    allocated.extend(state.list("xebec/nodeports", None).map(|(_, name, _)| name.to_string()));
+    allocated
 }
 
 #[tokio::test]
@@ -55,7 +55,7 @@ async fn requested_addresses_are_allocated_or_refused() {
     assert_eq!(kubernetes.text(&["spec", "clusterIP"]), "10.43.0.1");
     let headless = api.create("services", service("headless", json!({"clusterIP": "None"}))).await;
     assert_eq!(headless.get(&["spec", "clusterIPs"]), Some(&json!(["None"])));
-    assert_eq!(held(&api), ["10.43.0.1", "10.43.7.7"]);
+    assert_eq!(allocated(&api), ["10.43.0.1", "10.43.7.7"]);
 }
 
 #[tokio::test]
@@ -67,26 +67,26 @@ async fn released_addresses_are_free_again() {
     spec["ports"][0]["name"] = "t".into();
     let created = api.create("services", service("a", spec)).await;
     let ip = created.text(&["spec", "clusterIP"]).to_owned();
-    let given =
+    let assigned =
         created.get(&["spec", "ports"]).and_then(|ports| ports[1].get("nodePort")).and_then(Value::as_u64);
-    let given = given.expect("a port is given").to_string();
-    assert_eq!(held(&api).len(), 3);
+    let assigned = assigned.expect("a port is given").to_string();
+    assert_eq!(allocated(&api).len(), 3);
 
     let target = target("services", "a");
     let narrowed = api.patch(&target, json!({"spec": {"type": "ClusterIP"}})).await;
     assert_eq!(narrowed.text(&["spec", "clusterIP"]), ip, "an address is kept");
-    assert_eq!(held(&api), [ip.as_str()], "30080 and {given} are free");
+    assert_eq!(allocated(&api), [ip.as_str()], "30080 and {assigned} are free");
     let widened = api.patch(&target, json!({"spec": {"type": "NodePort"}})).await;
-    assert_eq!(held(&api).len(), 3, "{widened:?}");
+    assert_eq!(allocated(&api).len(), 3, "{widened:?}");
     let patch = json!({"spec": {"type": "ExternalName", "externalName": "example.com", "ports": null}});
     let external = api.patch(&target, patch).await;
-    assert_eq!((external.get(&["spec", "clusterIP"]), held(&api)), (None, vec![]));
+    assert_eq!((external.get(&["spec", "clusterIP"]), allocated(&api)), (None, vec![]));
     let back = api
         .patch(&target, json!({"spec": {"type": "ClusterIP", "externalName": null, "ports": [{"port": 80}]}}))
         .await;
-    assert_eq!(held(&api), [back.text(&["spec", "clusterIP"])]);
+    assert_eq!(allocated(&api), [back.text(&["spec", "clusterIP"])]);
     api.0.delete(&admin(), &target, &DeleteOptions::default()).await.expect("deleted");
-    assert_eq!(held(&api), Vec::<String>::new());
+    assert_eq!(allocated(&api), Vec::<String>::new());
 }
 
 /// One port number in two protocols gets a single node port. No other Service gets it, and it is free
@@ -98,11 +98,11 @@ async fn same_port_in_two_protocols_shares_a_node_port() {
     let ports = json!([{"name": "u", "port": 53, "protocol": "UDP"}, {"name": "t", "port": 53},
         {"name": "other", "port": 9153}]);
     let created = api.create("services", service("dns", json!({"type": "NodePort", "ports": ports}))).await;
-    let given = |service: &Object| -> Vec<u64> {
+    let assigned = |service: &Object| -> Vec<u64> {
         let ports = service.get(&["spec", "ports"]).and_then(Value::as_array).expect("ports");
         ports.iter().filter_map(|port| port.get("nodePort")?.as_u64()).collect()
     };
-    let numbers = given(&created);
+    let numbers = assigned(&created);
     assert!(numbers[0] == numbers[1] && numbers[1] != numbers[2], "{numbers:?}");
     let taken =
         json!({"type": "NodePort", "ports": [{"port": 53, "protocol": "UDP", "nodePort": numbers[0]}]});
@@ -110,13 +110,13 @@ async fn same_port_in_two_protocols_shares_a_node_port() {
     assert!(message.contains("provided port is already allocated"), "{message}");
     let ports = json!([{"name": "t", "port": 53}, {"name": "other", "port": 9153}]);
     let narrowed = api.patch(&dns, json!({"spec": {"ports": ports}})).await;
-    assert_eq!(given(&narrowed), numbers[1..], "each port keeps its own");
-    assert_eq!(held(&api).len(), 3);
+    assert_eq!(assigned(&narrowed), numbers[1..], "each port keeps its own");
+    assert_eq!(allocated(&api).len(), 3);
     let ports =
         json!([{"name": "t", "port": 54, "nodePort": 31000}, {"name": "u", "port": 54, "protocol": "UDP"}]);
     let moved = api.patch(&dns, json!({"spec": {"ports": ports}})).await;
-    assert_eq!(given(&moved), [31000, 31000]);
-    assert_eq!(held(&api)[1..], ["31000"]);
+    assert_eq!(assigned(&moved), [31000, 31000]);
+    assert_eq!(allocated(&api)[1..], ["31000"]);
 }
 
 /// Three masters with the same random numbers allocate a whole range concurrently: no port is allocated
@@ -127,7 +127,7 @@ async fn concurrent_masters_allocate_without_collisions() {
     let Fixture { store, clock, .. } = Fixture::new().await;
     let master = |_| {
         let node_ports = 30_000..=30_000 + 3 * EACH - 1;
-        let ids = Arc::new(CountedIds::default());
+        let ids = Arc::new(SequentialIds::default());
         let settings = Settings { clock: clock.clone(), ids, node_ports, ..Settings::default() };
         Arc::new(ApiServer::new(store.clone(), settings))
     };
@@ -140,7 +140,7 @@ async fn concurrent_masters_allocate_without_collisions() {
     }
     let (mut addresses, mut node_ports) = (BTreeSet::new(), BTreeSet::new());
     while let Some(created) = writes.join_next().await {
-        let created = created.expect("it did not panic").expect("there is one for everybody");
+        let created = created.expect("it did not panic").expect("the range has enough ports");
         assert!(addresses.insert(created.text(&["spec", "clusterIP"]).to_owned()), "{created:?}");
         let port = created.get(&["spec", "ports"]).and_then(|ports| ports[0]["nodePort"].as_u64());
         assert!(node_ports.insert(port.expect("a port is given")), "{created:?}");
@@ -159,7 +159,7 @@ async fn concurrent_masters_never_allocate_the_same_address() {
     // Another master has just allocated the port that this one would try next.
     let dry = crate::RequestContext { dry_run: true, ..admin() };
     let services = target("services", "");
-    let drawn = server.create(&dry, &services, service("a", json!({}))).await.expect("drawn");
+    let drawn = server.create(&dry, &services, service("a", json!({}))).await.expect("create succeeds");
     let next: u32 =
         u32::from(drawn.text(&["spec", "clusterIP"]).parse::<std::net::Ipv4Addr>().expect("an address"));
     let operations = (0..50)

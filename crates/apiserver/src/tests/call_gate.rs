@@ -22,13 +22,13 @@ use super::{TestServer, api, certificate, config_map, object};
 use crate::Target;
 use crate::grpc::{ResourcesService, guard};
 
-fn face(api: &TestServer) -> Router {
+fn grpc_router(api: &TestServer) -> Router {
     let routes = Routes::new(ResourcesServer::new(ResourcesService::new(api.0.clone())));
     guard(routes.prepare().into_axum_router(), api.0.clone())
 }
 
 /// A call whose message never arrives, by a member of a group or without credentials.
-fn silent(method: &str, user: Option<(&str, &str)>) -> Request<Body> {
+fn stalled_call(method: &str, user: Option<(&str, &str)>) -> Request<Body> {
     let body = Body::from_stream(stream::pending::<Result<Bytes, Infallible>>());
     let mut request = Request::post(method).body(body).expect("a request");
     if let Some((name, group)) = user {
@@ -37,14 +37,14 @@ fn silent(method: &str, user: Option<(&str, &str)>) -> Request<Body> {
     request
 }
 
-fn status(answer: &Response<Body>) -> (Code, String) {
-    let status = Status::from_header_map(answer.headers()).expect("a status");
+fn status(response: &Response<Body>) -> (Code, String) {
+    let status = Status::from_header_map(response.headers()).expect("a status");
     (status.code(), status.message().to_owned())
 }
 
 #[tokio::test(start_paused = true)]
 async fn unauthenticated_messages_are_not_awaited() {
-    let face = face(&api().await);
+    let grpc_router = grpc_router(&api().await);
     let unknown =
         "Unauthorized: no credentials: present a client certificate of this cluster's CA, or a bearer token";
     for (method, user, seconds, expected) in [
@@ -55,14 +55,14 @@ async fn unauthenticated_messages_are_not_awaited() {
             "/xebec.v1.Resources/Create",
             Some(("jane", "people")),
             30,
-            (Code::DeadlineExceeded, "the message did not come within 30s"),
+            (Code::DeadlineExceeded, "the message did not arrive within 30s"),
         ),
         ("/xebec.v1.Nowhere/At", Some(("jane", "people")), 0, (Code::Unimplemented, "")),
     ] {
         let started_at = Instant::now();
-        let answer = face.clone().oneshot(silent(method, user)).await.expect("infallible");
+        let response = grpc_router.clone().oneshot(stalled_call(method, user)).await.expect("infallible");
         assert_eq!(
-            (started_at.elapsed().as_secs(), status(&answer)),
+            (started_at.elapsed().as_secs(), status(&response)),
             (seconds, (expected.0, expected.1.to_owned())),
             "{method}"
         );
@@ -79,20 +79,20 @@ async fn joining_nodes_have_a_deadline_and_size_limit() {
             Err(error) => error.to_string(),
         }
     };
-    let face = guard(Router::new().fallback(read), api.0.clone());
-    let ask = async |request: Request<Body>| {
-        let answer = face.clone().oneshot(request).await.expect("infallible");
-        let bytes = axum::body::to_bytes(answer.into_body(), usize::MAX).await.expect("a text");
+    let grpc_router = guard(Router::new().fallback(read), api.0.clone());
+    let call = async |request: Request<Body>| {
+        let response = grpc_router.clone().oneshot(request).await.expect("infallible");
+        let bytes = axum::body::to_bytes(response.into_body(), usize::MAX).await.expect("a text");
         String::from_utf8_lossy(&bytes).into_owned()
     };
     for method in ["/xebec.v1.Nodes/Join", "/xebec.v1.Cluster/JoinMaster", "/grpc.health.v1.Health/Watch"] {
         let started_at = Instant::now();
-        let late = ask(silent(method, None)).await;
-        assert!(late.contains("the message did not come within 5s"), "{method}: {late}");
+        let late = call(stalled_call(method, None)).await;
+        assert!(late.contains("the message did not arrive within 5s"), "{method}: {late}");
         assert_eq!(started_at.elapsed(), Duration::from_secs(5), "{method}");
         let sized = |bytes: usize| Request::post(method).body(Body::from(vec![0; bytes])).expect("a request");
-        assert_eq!(ask(sized(64 * 1024)).await, "65536 bytes", "{method}");
-        let large = ask(sized(64 * 1024 + 1)).await;
+        assert_eq!(call(sized(64 * 1024)).await, "65536 bytes", "{method}");
+        let large = call(sized(64 * 1024 + 1)).await;
         assert!(large.contains("the message is too large"), "{method}: {large}");
     }
 }
@@ -114,7 +114,7 @@ async fn impersonation_has_only_the_permissions_of_the_target() {
         let target = Target::from_object(&object).expect("a kind");
         api.0.create(&super::admin(), &target, object).await.expect("created");
     }
-    let face = face(&api);
+    let grpc_router = grpc_router(&api);
     let get = async |headers: &[(&'static str, &str)]| {
         let target = v1::Target {
             version: "v1".into(),
@@ -129,10 +129,10 @@ async fn impersonation_has_only_the_permissions_of_the_target() {
         for (name, value) in headers {
             request.metadata_mut().append(*name, value.parse().expect("ASCII"));
         }
-        let answer = ResourcesClient::new(face.clone()).get(request).await;
-        answer.map(|answer| decode(answer.into_inner().object).expect("an object").name().to_owned())
+        let response = ResourcesClient::new(grpc_router.clone()).get(request).await;
+        response.map(|response| decode(response.into_inner().object).expect("an object").name().to_owned())
     };
-    assert_eq!(get(&[]).await.expect("its own right"), "a");
+    assert_eq!(get(&[]).await.expect("the proxy itself has access"), "a");
     for (headers, expected) in [
         (&[("impersonate-user", "jane")][..], r#"User "jane" cannot get resource "configmaps""#),
         (&[("impersonate-user", "joe")], r#"User "proxy" cannot impersonate resource "users""#),
@@ -140,7 +140,7 @@ async fn impersonation_has_only_the_permissions_of_the_target() {
             &[("impersonate-user", "jane"), ("impersonate-group", "system:masters")],
             r#"User "proxy" cannot impersonate resource "groups""#,
         ),
-        (&[("impersonate-group", "system:masters")], "needs impersonate-user beside it"),
+        (&[("impersonate-group", "system:masters")], "requires impersonate-user"),
         (&[("impersonate-uid", "7")], "only a user and groups can be impersonated here"),
     ] {
         let refused = get(headers).await.expect_err(expected);

@@ -40,16 +40,16 @@ async fn external_ips_must_be_in_the_ranges_unless_they_exist() {
     expect![[r#"
         free 192.0.2.7: fine
         free 203.0.113.7: fine
-        free 10.42.1.2: services "a" is forbidden: spec.externalIPs: 10.42.1.2 is an address of the cluster's own pods and Services
-        free 10.43.0.1: services "a" is forbidden: spec.externalIPs: 10.43.0.1 is an address of the cluster's own pods and Services
-        some 192.0.2.7: services "a" is forbidden: spec.externalIPs: 192.0.2.7 is in none of the ranges that the masters allow: 203.0.113.0/24, 2001:db8::/32
+        free 10.42.1.2: services "a" is forbidden: spec.externalIPs: 10.42.1.2 is in the cluster's pod or Service range
+        free 10.43.0.1: services "a" is forbidden: spec.externalIPs: 10.43.0.1 is in the cluster's pod or Service range
+        some 192.0.2.7: services "a" is forbidden: spec.externalIPs: 192.0.2.7 is not in an allowed range: 203.0.113.0/24, 2001:db8::/32
         some 203.0.113.7: fine
-        some 10.42.1.2: services "a" is forbidden: spec.externalIPs: 10.42.1.2 is an address of the cluster's own pods and Services
-        some 10.43.0.1: services "a" is forbidden: spec.externalIPs: 10.43.0.1 is an address of the cluster's own pods and Services
+        some 10.42.1.2: services "a" is forbidden: spec.externalIPs: 10.42.1.2 is in the cluster's pod or Service range
+        some 10.43.0.1: services "a" is forbidden: spec.externalIPs: 10.43.0.1 is in the cluster's pod or Service range
         none 192.0.2.7: services "a" is forbidden: Use of external IPs is denied by admission control
         none 203.0.113.7: services "a" is forbidden: Use of external IPs is denied by admission control
-        none 10.42.1.2: services "a" is forbidden: spec.externalIPs: 10.42.1.2 is an address of the cluster's own pods and Services
-        none 10.43.0.1: services "a" is forbidden: spec.externalIPs: 10.43.0.1 is an address of the cluster's own pods and Services
+        none 10.42.1.2: services "a" is forbidden: spec.externalIPs: 10.42.1.2 is in the cluster's pod or Service range
+        none 10.43.0.1: services "a" is forbidden: spec.externalIPs: 10.43.0.1 is in the cluster's pod or Service range
     "#]]
     .assert_eq(&output);
 
@@ -63,7 +63,10 @@ async fn external_ips_must_be_in_the_ranges_unless_they_exist() {
     now.patch(&old, json!({"spec": {"externalIPs": ["192.0.2.8"]}})).await;
     let more = Patch::Merge(json!({"spec": {"externalIPs": ["192.0.2.8", "192.0.2.7"]}}));
     let refused = now.0.patch(&admin(), &old, &more).await;
-    assert!(reason(refused).contains("denied by admission control"), "it was given up");
+    assert!(
+        reason(refused).contains("denied by admission control"),
+        "a removed address cannot be added again"
+    );
 }
 
 #[tokio::test]
@@ -89,5 +92,5 @@ async fn namespaces_without_labels_use_the_configured_level() {
     let label = json!({"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "privileged"}}});
     let namespace = Target::object(resource_table::resolve("namespaces").expect("a kind"), "", "default");
     api.patch(&namespace, label).await;
-    assert_eq!(make("default", "a").await, ("fine\n".to_owned(), 1), "its own label counts for more");
+    assert_eq!(make("default", "a").await, ("fine\n".to_owned(), 1), "the label overrides the default");
 }

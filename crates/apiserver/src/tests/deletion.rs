@@ -48,8 +48,11 @@ async fn grace_period_can_only_be_shortened() {
     assert_eq!(same, marked, "a longer grace changes nothing");
     let sooner = delete(&api, &target, grace(5)).await;
     assert_eq!(ends(&sooner), ("2026-11-24T10:00:05Z", Some(&json!(5))));
-    let wrong = DeleteOptions { uid: Some("another".into()), ..grace(0) };
-    assert_eq!(api.0.delete(&admin(), &target, &wrong).await.expect_err("another").reason, Reason::Conflict);
+    let invalid = DeleteOptions { uid: Some("another".into()), ..grace(0) };
+    assert_eq!(
+        api.0.delete(&admin(), &target, &invalid).await.expect_err("another").reason,
+        Reason::Conflict
+    );
     let agent = DeleteOptions { uid: Some(marked.uid().into()), ..grace(0) };
     delete(&api, &target, agent).await;
     assert!(is_gone(&api, &target).await);
@@ -70,7 +73,10 @@ async fn unscheduled_pods_are_removed_at_once() {
         object(json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "evicted"},
         "deleteOptions": {"gracePeriodSeconds": 3}}));
     api.0.create(&admin(), &evicted.clone().subresource("eviction"), eviction).await.expect("evicted");
-    assert_eq!(ends(&api.0.get(&admin(), &evicted).await.expect("on its way out")).1, Some(&json!(3)));
+    assert_eq!(
+        ends(&api.0.get(&admin(), &evicted).await.expect("the pod is terminating")).1,
+        Some(&json!(3))
+    );
 }
 
 /// The request of `kubectl drain --dry-run=server`.
@@ -84,20 +90,22 @@ async fn dry_run_evictions_evict_nothing() {
         api.0.create(&admin(), &target.clone().subresource("eviction"), eviction).await
     };
     evict(json!({"dryRun": ["All"]})).await.expect("it would be evicted");
-    for wrong in [
+    for invalid in [
         json!({"dryRun": ["Some"]}),
         json!({"gracePeriodSeconds": -1}),
         json!({"propagationPolicy": "Nearly"}),
         json!({"kind": "Pod"}),
         json!([]),
     ] {
-        assert!(evict(wrong.clone()).await.is_err(), "{wrong}");
+        assert!(evict(invalid.clone()).await.is_err(), "{invalid}");
     }
     let another = json!({"preconditions": {"uid": "another"}});
     assert_eq!(evict(another).await.expect_err("refused").reason, Reason::Conflict);
     assert_eq!(api.0.get(&admin(), &target).await.expect("it is left alone"), before);
     evict(json!({"dryRun": []})).await.expect("evicted");
-    assert!(api.0.get(&admin(), &target).await.expect("for its grace").is_terminating());
+    assert!(
+        api.0.get(&admin(), &target).await.expect("the pod stays during its grace period").is_terminating()
+    );
 }
 
 /// A ready pod of a ReplicaSet.
@@ -125,18 +133,18 @@ async fn disruption_budgets_refuse_evictions() {
         let eviction = object(json!({"deleteOptions": options}));
         api.0.create(&admin(), &pod.clone().subresource("eviction"), eviction).await
     };
-    evict(&one, json!({"dryRun": ["All"]})).await.expect("it would go");
+    evict(&one, json!({"dryRun": ["All"]})).await.expect("the budget allows one eviction");
     let (first, second) = tokio::join!(evict(&one, json!({})), evict(&two, json!({})));
     // Either eviction succeeds, but never both.
     let (two, refused) = match (first, second) {
         (Ok(_), Err(refused)) => (two, refused),
         (Err(refused), Ok(_)) => (one, refused),
-        _ => panic!("one of two may go"),
+        _ => panic!("exactly one eviction must succeed"),
     };
-    let words = "Cannot evict pod as it would violate the pod's disruption budget.";
-    assert_eq!((refused.reason, refused.message.as_str()), (Reason::TooManyRequests, words));
-    let why = "The disruption budget b needs 1 healthy pods and has 1 currently";
-    assert_eq!(refused.causes, [FieldError::new("DisruptionBudget", "", why)]);
+    let expected_message = "Cannot evict pod as it would violate the pod's disruption budget.";
+    assert_eq!((refused.reason, refused.message.as_str()), (Reason::TooManyRequests, expected_message));
+    let detail = "The disruption budget b needs 1 healthy pods and has 1 currently";
+    assert_eq!(refused.causes, [FieldError::new("DisruptionBudget", "", detail)]);
     let budget = target("poddisruptionbudgets", "b");
     let output = api.0.get(&admin(), &budget).await.expect("a budget");
     let expected = json!({"currentHealthy": 1, "desiredHealthy": 1, "disruptionsAllowed": 0, "expectedPods": 2,
@@ -145,10 +153,10 @@ async fn disruption_budgets_refuse_evictions() {
 
     let unready = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
     api.patch(&two.clone().subresource("status"), unready).await;
-    evict(&two, json!({})).await.expect_err("there are too few healthy ones as it is");
+    evict(&two, json!({})).await.expect_err("too few pods are healthy");
     api.patch(&budget, json!({"spec": {"unhealthyPodEvictionPolicy": "AlwaysAllow"}})).await;
-    evict(&two, json!({})).await.expect("it serves nobody");
-    api.0.delete(&admin(), &two, &grace(0)).await.expect("a delete asks no budget");
+    evict(&two, json!({})).await.expect("an unready pod may be evicted");
+    api.0.delete(&admin(), &two, &grace(0)).await.expect("a delete ignores budgets");
 }
 
 #[tokio::test]
@@ -161,10 +169,11 @@ async fn two_budgets_for_one_pod_are_an_error() {
         api.create("poddisruptionbudgets", object(budget)).await;
     }
     let eviction = pod.subresource("eviction");
-    let refused = api.0.create(&admin(), &eviction, object(json!({}))).await.expect_err("which one?");
-    let words =
+    let refused =
+        api.0.create(&admin(), &eviction, object(json!({}))).await.expect_err("the request is ambiguous");
+    let expected_message =
         "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
-    assert_eq!((refused.reason, refused.message.as_str()), (Reason::InternalError, words));
+    assert_eq!((refused.reason, refused.message.as_str()), (Reason::InternalError, expected_message));
 }
 
 #[tokio::test]
@@ -179,7 +188,7 @@ async fn propagation_waits_for_the_garbage_collector() {
         assert_eq!(marked.get(&["metadata", "finalizers"]), Some(&json!([finalizer])));
         assert!(marked.is_terminating());
         let again = delete(&api, &target, DeleteOptions::default()).await;
-        assert_eq!(again, marked, "a second delete does not hurry the first");
+        assert_eq!(again, marked, "a second delete changes nothing");
         api.patch(&target, json!({"metadata": {"finalizers": []}})).await;
         assert!(is_gone(&api, &target).await);
     }
@@ -190,10 +199,10 @@ async fn terminating_namespaces_reject_new_objects() {
     let api = api().await;
     let row = resource_table::resolve("namespaces").expect("a kind");
     let namespace = Target::object(row, "", "team");
-    let made = object(json!({"metadata": {"name": "team"}}));
-    let made = api.0.create(&admin(), &Target::collection(row, ""), made).await.expect("created");
+    let created = object(json!({"metadata": {"name": "team"}}));
+    let created = api.0.create(&admin(), &Target::collection(row, ""), created).await.expect("created");
     assert_eq!(
-        (made.get(&["spec"]), made.get(&["status"]), made.labels().collect::<Vec<_>>()),
+        (created.get(&["spec"]), created.get(&["status"]), created.labels().collect::<Vec<_>>()),
         (
             Some(&json!({"finalizers": ["kubernetes"]})),
             Some(&json!({"phase": "Active"})),
@@ -222,8 +231,12 @@ async fn terminating_namespaces_reject_new_objects() {
     api.0.update(&admin(), &namespace.clone().subresource("finalize"), open).await.expect("finalized");
     assert!(is_gone(&api, &namespace).await);
     for name in ["default", "kube-system", "kube-public"] {
-        let immortal = Target::object(row, "", name);
-        let error = api.0.delete(&admin(), &immortal, &DeleteOptions::default()).await.expect_err("immortal");
+        let protected = Target::object(row, "", name);
+        let error = api
+            .0
+            .delete(&admin(), &protected, &DeleteOptions::default())
+            .await
+            .expect_err("the namespace is protected");
         assert_eq!(error.reason, Reason::Forbidden, "{name}");
     }
 }
@@ -255,10 +268,10 @@ async fn scale_changes_only_the_replicas() {
         let mut fresh = read;
         fresh.remove(&["metadata", "resourceVersion"]);
         api.0.update(&admin(), &scale, fresh).await.expect("updated");
-        let whole = api.0.get(&admin(), &target(kind, "web")).await.expect("it is there");
+        let whole = api.0.get(&admin(), &target(kind, "web")).await.expect("exists");
         assert_eq!((whole.get(&["spec", "replicas"]), whole.generation()), (Some(&json!(2)), 3));
         let negative = Patch::Merge(json!({"spec": {"replicas": -1}}));
-        let error = api.0.patch(&admin(), &scale, &negative).await.expect_err("less than none");
+        let error = api.0.patch(&admin(), &scale, &negative).await.expect_err("replicas are negative");
         assert_eq!(error.causes[0].field, "spec.replicas");
     }
 }
@@ -270,15 +283,16 @@ async fn taken_generated_names_are_replaced() {
     request.remove(&["metadata", "name"]);
     request.set(&["metadata", "generateName"], "made-");
     let dry = RequestContext { dry_run: true, ..admin() };
-    let drawn = api.0.create(&dry, &target("configmaps", ""), request.clone()).await.expect("drawn");
+    let drawn =
+        api.0.create(&dry, &target("configmaps", ""), request.clone()).await.expect("create succeeds");
     assert!(drawn.name().starts_with("made-"));
     // Uses the next three ids of the generator.
     for step in 1..4 {
         let random = 1 + step + api.draws_before(&drawn);
         api.create("configmaps", config_map(&format!("made-{}", crate::clock::suffix(random)), "1")).await;
     }
-    let made = api.create("configmaps", request).await;
-    assert_eq!(made.text(&["data", "key"]), "1");
+    let created = api.create("configmaps", request).await;
+    assert_eq!(created.text(&["data", "key"]), "1");
 }
 
 impl TestServer {

@@ -14,7 +14,7 @@ use super::{api, certificate, config_map, object};
 use crate::grpc::ResourcesService;
 
 /// A request of the administrator.
-fn asked<T>(message: T) -> Request<T> {
+fn admin_request<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.extensions_mut().insert(certificate("admin", "system:masters"));
     request
@@ -42,17 +42,17 @@ async fn responses_have_the_requested_encoding() {
         field_manager: "grpcurl".into(),
         ..v1::CreateRequest::default()
     };
-    let made = service.create(asked(create)).await.expect("created").into_inner();
-    let made = decode(made.object).expect("an object");
+    let created = service.create(admin_request(create)).await.expect("created").into_inner();
+    let created = decode(created.object).expect("an object");
     assert_eq!(
-        made.get(&["metadata", "managedFields"]).map(|fields| &fields[0]["manager"]),
+        created.get(&["metadata", "managedFields"]).map(|fields| &fields[0]["manager"]),
         Some(&json!("grpcurl"))
     );
 
     let get = v1::GetRequest { target: target("configmaps", "a"), encoding: v1::Encoding::Json.into() };
-    let got = service.get(asked(get)).await.expect("it is there").into_inner().object.expect("an object");
+    let got = service.get(admin_request(get)).await.expect("exists").into_inner().object.expect("an object");
     assert!(matches!(got.body, Some(v1::object::Body::Json(_))));
-    assert_eq!(decode(Some(got)).expect("an object"), made);
+    assert_eq!(decode(Some(got)).expect("an object"), created);
 
     let patch = v1::PatchRequest {
         target: target("configmaps", "a"),
@@ -62,20 +62,20 @@ async fn responses_have_the_requested_encoding() {
         }),
         ..v1::PatchRequest::default()
     };
-    service.patch(asked(patch)).await.expect("patched");
+    service.patch(admin_request(patch)).await.expect("patched");
     let list = v1::ListRequest { target: target("configmaps", ""), ..v1::ListRequest::default() };
-    let list = service.list(asked(list)).await.expect("a list").into_inner();
+    let list = service.list(admin_request(list)).await.expect("a list").into_inner();
     assert_eq!((list.items.len(), list.kind.as_str(), list.api_version.as_str()), (1, "ConfigMap", "v1"));
     assert_eq!(list.resource_version, api.0.state().revision().to_string());
 
     let watch = v1::WatchRequest {
         target: target("configmaps", ""),
-        resource_version: made.resource_version().into(),
+        resource_version: created.resource_version().into(),
         ..v1::WatchRequest::default()
     };
-    let mut events = service.watch(asked(watch)).await.expect("a watch").into_inner();
+    let mut events = service.watch(admin_request(watch)).await.expect("a watch").into_inner();
     let delete = v1::DeleteRequest { target: target("configmaps", "a"), ..v1::DeleteRequest::default() };
-    service.delete(asked(delete)).await.expect("deleted");
+    service.delete(admin_request(delete)).await.expect("deleted");
     let mut seen = Vec::new();
     for _ in 0..2 {
         seen.push(events.next().await.expect("an event").expect("no error").r#type());
@@ -94,10 +94,10 @@ async fn responses_carry_warnings() {
         object: Some(encode(&object(pod), v1::Encoding::Struct)),
         ..v1::CreateRequest::default()
     };
-    let made = service.create(asked(create)).await.expect("created").into_inner();
-    assert_eq!(made.warnings, ["spec.setHostnameAsFQDN has no effect: the pod's host name has no domain"]);
+    let created = service.create(admin_request(create)).await.expect("created").into_inner();
+    assert_eq!(created.warnings, ["spec.setHostnameAsFQDN has no effect: the pod's host name has no domain"]);
     let get = v1::GetRequest { target: target("pods", "a"), ..v1::GetRequest::default() };
-    assert_eq!(service.get(asked(get)).await.expect("it is there").into_inner().warnings, [""; 0]);
+    assert_eq!(service.get(admin_request(get)).await.expect("exists").into_inner().warnings, [""; 0]);
 }
 
 #[tokio::test]
@@ -105,12 +105,12 @@ async fn errors_carry_their_status() {
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
     let get = || v1::GetRequest { target: target("configmaps", "a"), ..v1::GetRequest::default() };
-    let status = service.get(asked(get())).await.expect_err("not there");
+    let status = service.get(admin_request(get())).await.expect_err("not there");
     let error = from_status(&status);
     assert_eq!((status.code(), error.reason), (Code::NotFound, Reason::NotFound));
     assert_eq!(json!(error.details), json!({"kind": "configmaps", "name": "a"}));
 
-    let nobody = service.get(Request::new(get())).await.expect_err("nobody");
+    let nobody = service.get(Request::new(get())).await.expect_err("the identity is unknown");
     assert_eq!(
         (nobody.code(), nobody.message()),
         (
@@ -120,18 +120,18 @@ async fn errors_carry_their_status() {
     );
     let mut jane = Request::new(get());
     jane.extensions_mut().insert(certificate("jane", "people"));
-    assert_eq!(service.get(jane).await.expect_err("no right").code(), Code::PermissionDenied);
+    assert_eq!(service.get(jane).await.expect_err("no permission").code(), Code::PermissionDenied);
     let discover = service.discover(Request::new(v1::DiscoverRequest {})).await;
-    assert_eq!(discover.expect_err("nobody").code(), Code::Unauthenticated);
+    assert_eq!(discover.expect_err("the identity is unknown").code(), Code::Unauthenticated);
 
-    let wrong =
+    let invalid =
         object(json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "imag": "i"}]}}));
     let create = v1::CreateRequest {
         target: target("pods", ""),
-        object: Some(encode(&wrong, v1::Encoding::Struct)),
+        object: Some(encode(&invalid, v1::Encoding::Struct)),
         ..v1::CreateRequest::default()
     };
-    let status = service.create(asked(create)).await.expect_err("a typing mistake");
+    let status = service.create(admin_request(create)).await.expect_err("a typing mistake");
     assert_eq!(status.code(), Code::InvalidArgument);
     assert_eq!(
         status.message(),
@@ -141,9 +141,9 @@ async fn errors_carry_their_status() {
         let target =
             v1::Target { resource: resource.into(), version: version.into(), ..v1::Target::default() };
         let list = v1::ListRequest { target: Some(target), ..v1::ListRequest::default() };
-        assert_eq!(service.list(asked(list)).await.expect_err("not served").code(), Code::NotFound);
+        assert_eq!(service.list(admin_request(list)).await.expect_err("not served").code(), Code::NotFound);
     }
-    let empty = service.create(asked(v1::CreateRequest::default())).await.expect_err("nothing");
+    let empty = service.create(admin_request(v1::CreateRequest::default())).await.expect_err("nothing");
     assert_eq!(empty.code(), Code::NotFound);
 }
 
@@ -151,7 +151,8 @@ async fn errors_carry_their_status() {
 async fn everything_served_can_be_discovered() {
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
-    let found = service.discover(asked(v1::DiscoverRequest {})).await.expect("discovered").into_inner();
+    let found =
+        service.discover(admin_request(v1::DiscoverRequest {})).await.expect("discovered").into_inner();
     assert_eq!(found.resources.len(), xebec_api::resource_table::all().len());
     let pods = found.resources.iter().find(|row| row.resource == "pods").expect("pods");
     assert_eq!((pods.kind.as_str(), pods.short_names.as_slice()), ("Pod", &["po".to_owned()][..]));
@@ -163,7 +164,7 @@ async fn watches_without_a_timeout_end_within_an_hour() {
     let service = ResourcesService::new(api.0.clone());
     let watch = v1::WatchRequest { target: target("configmaps", ""), ..v1::WatchRequest::default() };
     let started_at = Instant::now();
-    let events = service.watch(asked(watch)).await.expect("a watch").into_inner();
+    let events = service.watch(admin_request(watch)).await.expect("a watch").into_inner();
     assert_eq!(events.count().await, 0);
     let minutes = started_at.elapsed().as_secs() / 60;
     assert!((30..=60).contains(&minutes), "{minutes}");

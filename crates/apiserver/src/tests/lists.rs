@@ -55,13 +55,13 @@ async fn selectors_do_not_shorten_pages() {
     let options = ListOptions { continue_token: first.continue_token, ..options };
     let second = api.0.list(&admin(), &target("configmaps", ""), &options).await.expect("a page");
     assert_eq!((second.items[0].name(), second.items.len(), second.continue_token.as_str()), ("c6", 1, ""));
-    let wrong = ListOptions { field_selector: "spec.x=1".into(), ..ListOptions::default() };
-    let error = api.0.list(&admin(), &target("configmaps", ""), &wrong).await.expect_err("no such field");
+    let invalid = ListOptions { field_selector: "spec.x=1".into(), ..ListOptions::default() };
+    let error = api.0.list(&admin(), &target("configmaps", ""), &invalid).await.expect_err("no such field");
     assert_eq!(error.reason, Reason::BadRequest);
 }
 
 /// Lists the first two of three objects, then creates a fourth and changes one.
-async fn a_first_page(fixture: &Fixture) -> ListOptions {
+async fn list_first_page(fixture: &Fixture) -> ListOptions {
     let (server, collection) = (&fixture.server, target("configmaps", ""));
     for name in ["a", "b", "c"] {
         server.create(&admin(), &collection, config_map(name, "1")).await.expect("created");
@@ -76,7 +76,7 @@ async fn a_first_page(fixture: &Fixture) -> ListOptions {
 #[tokio::test]
 async fn other_masters_continue_at_the_same_revision() {
     let fixture = Fixture::new().await;
-    let options = a_first_page(&fixture).await;
+    let options = list_first_page(&fixture).await;
     let other = ApiServer::new(fixture.store.clone(), Settings::default());
     let rest = other.list(&admin(), &target("configmaps", ""), &options).await.expect("a page");
     let seen: Vec<_> = rest.items.iter().map(|item| (item.name(), item.text(&["data", "key"]))).collect();
@@ -87,7 +87,7 @@ async fn other_masters_continue_at_the_same_revision() {
 async fn expired_continue_tokens_return_a_new_one() {
     let fixture = Fixture::new().await;
     let (server, collection) = (&fixture.server, target("configmaps", ""));
-    let options = a_first_page(&fixture).await;
+    let options = list_first_page(&fixture).await;
     // The state is no longer kept, and too many events have happened to undo them.
     fixture.clock.advance(301);
     for number in 0..6 {
@@ -97,7 +97,7 @@ async fn expired_continue_tokens_return_a_new_one() {
     }
     let error = server.list(&admin(), &collection, &options).await.expect_err("it is too old");
     assert_eq!(error.reason, Reason::Expired);
-    let next = error.details["continue"].as_str().expect("a token to go on").to_owned();
+    let next = error.details["continue"].as_str().expect("a continue token").to_owned();
     let options = ListOptions { continue_token: next, ..options };
     let rest = server.list(&admin(), &collection, &options).await.expect("the rest, as it is now");
     let names: Vec<_> = rest.items.iter().map(xebec_api::object::Object::name).collect();
@@ -166,17 +166,17 @@ async fn disconnected_masters_end_their_watches() {
         let added = stream.next().await.expect("an event").expect("no error");
         assert_eq!((added.kind, added.object.name()), (WatchKind::Added, name.as_str()));
         store.cut_off(true);
-        let mut last = stream.next().await.expect("not silent");
+        let mut last = stream.next().await.expect("the watch yields an item");
         if bookmarks {
             assert_eq!(last.expect("no error").kind, WatchKind::Bookmark);
-            last = stream.next().await.expect("not silent");
+            last = stream.next().await.expect("the watch yields an item");
         }
-        let ended = last.expect_err("it hears of nothing any more");
+        let ended = last.expect_err("the master is disconnected");
         assert_eq!(
             (ended.reason, ended.message.as_str()),
             (
                 Reason::ServiceUnavailable,
-                "this master cannot tell any more what changes: no leader: a test says so"
+                "this master cannot confirm that the watch is up to date: no leader: injected fault"
             )
         );
         assert!(stream.next().await.is_none(), "the end");
@@ -222,9 +222,9 @@ async fn busy_watches_end_after_their_timeout() {
         let mut seen = 0;
         loop {
             let secret = super::object(json!({"metadata": {"generateName": "s-"}}));
-            let made = api.create("secrets", secret).await;
+            let created = api.create("secrets", secret).await;
             api.0
-                .delete(&admin(), &target("secrets", made.name()), &DeleteOptions::default())
+                .delete(&admin(), &target("secrets", created.name()), &DeleteOptions::default())
                 .await
                 .expect("gone");
             tokio::time::advance(step).await;

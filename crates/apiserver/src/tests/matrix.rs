@@ -1,4 +1,4 @@
-//! The behaviour that all kinds share, for every row of the resource table.
+//! The behavior that all kinds share, for every row of the resource table.
 
 use serde_json::{Value, json};
 use xebec_api::error::Reason;
@@ -71,8 +71,12 @@ async fn create_completes_the_metadata() {
         request.set(&["metadata", "generation"], 9);
         request.set(&["metadata", "deletionTimestamp"], "2026-11-24T10:00:00Z");
         let dry = RequestContext { dry_run: true, ..admin() };
-        let tried = row.api.0.create(&dry, &row.collection(), request.clone()).await.expect(kind);
-        assert_eq!((tried.name(), tried.resource_version()), (row.name.as_str(), ""), "{kind}");
+        let dry_run_result = row.api.0.create(&dry, &row.collection(), request.clone()).await.expect(kind);
+        assert_eq!(
+            (dry_run_result.name(), dry_run_result.resource_version()),
+            (row.name.as_str(), ""),
+            "{kind}"
+        );
         assert_eq!(row.get().await, Err(Reason::NotFound), "{kind}: a dry run leaves nothing");
 
         let created = row.api.0.create(&admin(), &row.collection(), request.clone()).await.expect(kind);
@@ -84,7 +88,7 @@ async fn create_completes_the_metadata() {
         assert_eq!(created.namespace(), namespace, "{kind}");
         let owners = created.get(&["metadata", "managedFields"]).and_then(Value::as_array).map(Vec::len);
         assert!(owners.unwrap_or_default() <= 1, "{kind}");
-        assert_eq!(row.get().await, Ok(created.clone()), "{kind}: what is read is what was answered");
+        assert_eq!(row.get().await, Ok(created.clone()), "{kind}: get returns the created object");
         let page = row.api.0.list(&admin(), &row.collection(), &ListOptions::default()).await.expect(kind);
         assert!(page.items.contains(&created), "{kind}");
 
@@ -127,9 +131,9 @@ async fn unknown_fields_are_refused() {
             "{kind}"
         );
         assert_eq!(error.causes[0].message, "unknown field (did you mean \"labels\"?)", "{kind}");
-        let mut wrong = sample(row.row, "first");
-        wrong.set(&["kind"], "Nonsense");
-        let error = row.api.0.create(&admin(), &row.collection(), wrong).await.expect_err(kind);
+        let mut invalid = sample(row.row, "first");
+        invalid.set(&["kind"], "Nonsense");
+        let error = row.api.0.create(&admin(), &row.collection(), invalid).await.expect_err(kind);
         assert_eq!(error.reason, Reason::BadRequest, "{kind}");
     })
     .await;
@@ -149,7 +153,7 @@ async fn updates_apply_to_the_given_version_only() {
         newer.set(&["metadata", "creationTimestamp"], created.text(&["metadata", "creationTimestamp"]));
         let newer = row.api.0.update(&admin(), &row.target(), newer).await.expect(kind);
         assert_ne!(newer.resource_version(), created.resource_version(), "{kind}");
-        assert_eq!(newer.generation(), 1, "{kind}: labels are no change that a controller acts on");
+        assert_eq!(newer.generation(), 1, "{kind}: labels do not change the generation");
         assert_eq!(newer.uid(), created.uid(), "{kind}");
 
         let stale = row.api.0.update(&admin(), &row.target(), created.clone()).await.expect_err(kind);
@@ -209,12 +213,12 @@ async fn status_subresource_is_written_separately() {
         };
         assert_eq!((labels, changed.annotation("e")), (vec![label], annotation), "{kind}");
         assert_eq!(changed.generation(), main.generation(), "{kind}");
-        let wrong = json!({"metadata": {"labels": {"no label": "d"}}});
-        let refused = row.api.0.patch(&admin(), &target, &Patch::Merge(wrong)).await;
+        let invalid = json!({"metadata": {"labels": {"no label": "d"}}});
+        let refused = row.api.0.patch(&admin(), &target, &Patch::Merge(invalid)).await;
         assert_eq!(
             refused.is_err(),
             annotation.is_some() && label.0 == "c",
-            "{kind}: it is checked where it is taken"
+            "{kind}: labels are validated if they are applied"
         );
         let fields = reported.get(&["metadata", "managedFields"]).and_then(Value::as_array).expect(kind);
         assert!(fields.iter().any(|entry| entry.get("subresource") == Some(&json!("status"))), "{kind}");
@@ -230,14 +234,15 @@ async fn finalizers_delay_deletion_and_watchers_see_each_step() {
         let mut request = sample(row.row, "first");
         request.set(&["metadata", "finalizers"], json!(["example.com/wait"]));
         row.api.0.create(&admin(), &row.collection(), request).await.expect(kind);
-        let wrong = DeleteOptions { uid: Some("other".into()), ..DeleteOptions::default() };
-        let error = row.api.0.delete(&admin(), &row.target(), &wrong).await.expect_err(kind);
+        let invalid = DeleteOptions { uid: Some("other".into()), ..DeleteOptions::default() };
+        let error = row.api.0.delete(&admin(), &row.target(), &invalid).await.expect_err(kind);
         assert_eq!(error.reason, Reason::Conflict, "{kind}");
 
-        let leaving = row.api.0.delete(&admin(), &row.target(), &DeleteOptions::default()).await.expect(kind);
-        assert!(leaving.is_terminating(), "{kind}");
+        let terminating =
+            row.api.0.delete(&admin(), &row.target(), &DeleteOptions::default()).await.expect(kind);
+        assert!(terminating.is_terminating(), "{kind}");
         let again = row.api.0.delete(&admin(), &row.target(), &DeleteOptions::default()).await.expect(kind);
-        assert_eq!(again, leaving, "{kind}: a second delete changes nothing");
+        assert_eq!(again, terminating, "{kind}: a second delete changes nothing");
         let more = json!({"metadata": {"finalizers": ["example.com/wait", "example.com/more"]}});
         assert!(row.api.0.patch(&admin(), &row.target(), &Patch::Merge(more)).await.is_err(), "{kind}");
 

@@ -20,8 +20,8 @@ fn lease(name: &str) -> Target {
 fn refusal<T>(result: Result<T, ApiError>) -> String {
     let Err(error) = result else { return String::new() };
     assert_eq!(error.reason, Reason::Forbidden, "{error}");
-    let why = error.message.split_once(" is not allowed to ").map(|(_, why)| why.to_owned());
-    why.unwrap_or(error.message)
+    let detail = error.message.split_once(" is not allowed to ").map(|(_, detail)| detail.to_owned());
+    detail.unwrap_or(error.message)
 }
 
 #[tokio::test]
@@ -101,12 +101,13 @@ async fn a_node_has_one_lease() {
             json!({"metadata": {"name": name, "namespace": "kube-node-lease"}, "spec": {"holderIdentity": name}}),
         )
     };
-    let error = api.0.create(&node("n1"), &lease(""), body("n2")).await.expect_err("another's");
+    let error =
+        api.0.create(&node("n1"), &lease(""), body("n2")).await.expect_err("the lease of another node");
     assert_eq!(
         error.message,
         "leases.coordination.k8s.io \"n2\" is forbidden: node \"n1\" is not allowed to modify lease \"n2\""
     );
-    api.0.create(&node("n1"), &lease(""), body("n1")).await.expect("its own");
+    api.0.create(&node("n1"), &lease(""), body("n1")).await.expect("create succeeds");
 }
 
 /// Two hosts have certificates for the same node name.
@@ -114,7 +115,7 @@ async fn a_node_has_one_lease() {
 async fn nodes_are_bound_to_their_key_until_they_are_deleted() {
     let TestServer(server) = api().await;
     let [first, second] = [0, 1].map(|_| certificate("system:node:n1", "system:nodes"));
-    let prove = |chain: &[tonic::transport::CertificateDer<'static>]| {
+    let authenticate = |chain: &[tonic::transport::CertificateDer<'static>]| {
         let credentials = Credentials { certificate: Some(&chain[0]), ..Credentials::default() };
         server.authenticate(&credentials, None)
     };
@@ -123,23 +124,23 @@ async fn nodes_are_bound_to_their_key_until_they_are_deleted() {
         let body = object(json!({"metadata": {"name": "n1", "annotations": claimed}}));
         server.create(context, &target("nodes", ""), body).await.expect("registered")
     };
-    let [one, other] = [&first, &second].map(|chain| prove(chain).expect("nobody is registered"));
-    let made = register(&one).await;
+    let [one, other] = [&first, &second].map(|chain| authenticate(chain).expect("nobody is registered"));
+    let created = register(&one).await;
     assert_eq!(
-        crate::authentication::node_key::bound_to(&made),
+        crate::authentication::node_key::bound_to(&created),
         crate::authentication::node_key::proven_by(&one.user)
     );
-    prove(&first).expect("its own key");
+    authenticate(&first).expect("its own key");
     assert_eq!(
-        prove(&second).expect_err("another key").message,
-        "Unauthorized: node \"n1\" is in the cluster already, with another key: if its host was installed anew, delete \
-         the Node (`xctl delete node n1`) and let it join again; else give this host another name"
+        authenticate(&second).expect_err("another key").message,
+        "Unauthorized: node \"n1\" is already registered with another key: if its host was reinstalled, delete \
+         the Node (`xctl delete node n1`) and let it join again; otherwise give this host another name"
     );
     server.delete(&admin(), &target("nodes", "n1"), &DeleteOptions::default()).await.expect("deleted");
-    prove(&first).expect("the name is free");
+    authenticate(&first).expect("the name is free");
     register(&other).await;
-    prove(&first).expect_err("the name is the other's now");
+    authenticate(&first).expect_err("the Node is bound to the second key");
     let free = Patch::Merge(json!({"metadata": {"annotations": {"xebec.io/node-key": null}}}));
     server.patch(&admin(), &target("nodes", "n1"), &free).await.expect("an admin may");
-    prove(&first).expect("no key is remembered");
+    authenticate(&first).expect("no key is remembered");
 }

@@ -16,13 +16,13 @@ async fn writes_with_a_lost_response_are_not_repeated() {
     store.inject(ProposalFault::AnswerLost);
     let before = store.latest().revision();
     let created =
-        server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await.expect("it is there");
+        server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await.expect("exists");
     assert_eq!(store.latest().revision(), before + 1, "one write");
     assert_eq!(server.get(&admin(), &target("configmaps", "a")).await, Ok(created));
 
     store.inject(ProposalFault::AnswerLost);
     let patch = Patch::Json(json!([{"op": "replace", "path": "/data/key", "value": "2"}]));
-    let patched = server.patch(&admin(), &target("configmaps", "a"), &patch).await.expect("it is there");
+    let patched = server.patch(&admin(), &target("configmaps", "a"), &patch).await.expect("exists");
     assert_eq!((patched.text(&["data", "key"]), store.latest().revision()), ("2", before + 2));
 
     store.inject(ProposalFault::AnswerLost);
@@ -45,7 +45,7 @@ async fn late_proposals_are_not_applied_twice() {
     let before = store.latest().revision();
     store.inject(ProposalFault::Delayed);
     let created =
-        server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await.expect("it is there");
+        server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await.expect("exists");
     assert_eq!(store.latest().revision(), before + 1, "the delayed one won, the repeated one was refused");
     assert_eq!(
         server.get(&admin(), &target("configmaps", "a")).await,
@@ -61,7 +61,7 @@ async fn late_proposals_with_a_generated_name_create_one_object() {
     let mut map = config_map("", "1");
     map.remove(&["metadata", "name"]);
     map.set(&["metadata", "generateName"], "a-");
-    let created = server.create(&admin(), &target("configmaps", ""), map).await.expect("it is there");
+    let created = server.create(&admin(), &target("configmaps", ""), map).await.expect("exists");
     let latest = store.latest();
     let names: Vec<String> =
         latest.list("configmaps", Some("default")).map(|(_, name, _)| name.to_string()).collect();
@@ -69,14 +69,14 @@ async fn late_proposals_with_a_generated_name_create_one_object() {
 }
 
 #[tokio::test]
-async fn writes_of_other_clients_are_not_mistaken_for_the_own() {
+async fn identical_write_of_another_client_is_not_claimed() {
     let Fixture { server, store, .. } = Fixture::new().await;
     let (configmaps, a) = (target("configmaps", ""), target("configmaps", "a"));
     store.inject(ProposalFault::LostToTwin);
     let taken = server.create(&admin(), &configmaps, config_map("a", "1")).await;
     assert_eq!(taken.expect_err("the other made it").reason, Reason::AlreadyExists);
 
-    let mut next = server.get(&admin(), &a).await.expect("it is there");
+    let mut next = server.get(&admin(), &a).await.expect("exists");
     next.set(&["data", "key"], "2");
     store.inject(ProposalFault::LostToTwin);
     let beaten = server.update(&admin(), &a, next).await;
@@ -97,7 +97,7 @@ async fn writes_fail_without_a_leader() {
         .expect_err("no leader");
     assert_eq!(
         (error.reason, error.message.as_str()),
-        (Reason::ServiceUnavailable, "no leader: a test says so; try again")
+        (Reason::ServiceUnavailable, "no leader: injected fault; try again")
     );
 }
 
@@ -107,8 +107,8 @@ async fn pending_proposals_are_reported_as_unknown() {
     // The first proposal is still in flight when the leader that would receive the second one is gone.
     store.inject(ProposalFault::Delayed);
     store.inject(ProposalFault::NoLeader);
-    let made = server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await;
-    assert_eq!(made.expect_err("nobody knows").reason, Reason::Timeout);
+    let created = server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await;
+    assert_eq!(created.expect_err("the outcome is unknown").reason, Reason::Timeout);
     assert!(store.latest().get(&Key::new("configmaps", "default", "a")).is_some(), "it did happen");
 }
 
@@ -120,7 +120,7 @@ async fn fenced_writes_of_a_deposed_leader_fail() {
     store.set_term(2);
     let error =
         server.create(&context, &target("configmaps", ""), config_map("b", "1")).await.expect_err("deposed");
-    assert_eq!(error.message, "this master no longer leads (term 2 does now): nothing was changed");
+    assert_eq!(error.message, "this master is no longer the leader (current term: 2): nothing was changed");
     // An event of an earlier term is not mistaken for one of the current term.
     store.inject(ProposalFault::ProposalLost);
     let context = RequestContext::system("deployment-controller", 2);
@@ -135,17 +135,17 @@ async fn stale_masters_catch_up_before_refusing() {
         let reply = store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
         assert!(matches!(reply, Reply::Applied { .. }));
     };
-    let mut made = config_map("a", "1");
+    let mut created = config_map("a", "1");
     for (path, value) in [("name", "a"), ("namespace", "default"), ("uid", "1")] {
-        made.set(&["metadata", path], value);
+        created.set(&["metadata", path], value);
     }
-    made.set(&["apiVersion"], "v1");
-    made.set(&["kind"], "ConfigMap");
+    created.set(&["apiVersion"], "v1");
+    created.set(&["kind"], "ConfigMap");
     let key = Key::new("configmaps", "default", "a");
-    elsewhere(vec![Operation::Put(key.clone(), codec::encode(&made))]);
+    elsewhere(vec![Operation::Put(key.clone(), codec::encode(&created))]);
     let got = server.get(&admin(), &target("configmaps", "a")).await.expect("reads are linearizable");
-    made.set(&["data", "key"], "2");
-    elsewhere(vec![Operation::Put(key.clone(), codec::encode(&made))]);
+    created.set(&["data", "key"], "2");
+    elsewhere(vec![Operation::Put(key.clone(), codec::encode(&created))]);
     let patch = Patch::Merge(json!({"data": {"other": "3"}}));
     let patched = server.patch(&admin(), &target("configmaps", "a"), &patch).await.expect("decided again");
     assert_eq!(patched.get(&["data"]), Some(&json!({"key": "2", "other": "3"})));
@@ -160,7 +160,7 @@ async fn stale_masters_catch_up_before_refusing() {
 async fn unchanged_updates_are_decided_on_the_latest_state() {
     let Fixture { server, store, .. } = Fixture::new().await;
     let (configmaps, a) = (target("configmaps", ""), target("configmaps", "a"));
-    let old = server.create(&admin(), &configmaps, config_map("a", "3")).await.expect("made");
+    let old = server.create(&admin(), &configmaps, config_map("a", "3")).await.expect("create succeeds");
     let key = Key::new("configmaps", "default", "a");
     // Another master acknowledges a 5 that this one has not received.
     let change_elsewhere = || {
@@ -170,7 +170,7 @@ async fn unchanged_updates_are_decided_on_the_latest_state() {
         store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
     };
     let value = async || {
-        let now = server.get(&admin(), &a).await.expect("it is there");
+        let now = server.get(&admin(), &a).await.expect("exists");
         now.text(&["data", "key"]).to_owned()
     };
     let patch = Patch::Merge(json!({"data": {"key": "3"}}));
@@ -180,8 +180,12 @@ async fn unchanged_updates_are_decided_on_the_latest_state() {
     let mut whole = old.clone();
     whole.remove(&["metadata", "resourceVersion"]);
     whole.set(&["data", "more"], "1");
-    let tried = server.update(&dry_run, &a, whole.clone()).await.expect("fits");
-    assert_ne!(tried.resource_version(), old.resource_version(), "a dry run sees the newest state, too");
+    let dry_run_result = server.update(&dry_run, &a, whole.clone()).await.expect("fits");
+    assert_ne!(
+        dry_run_result.resource_version(),
+        old.resource_version(),
+        "a dry run sees the newest state, too"
+    );
     assert_eq!(value().await, "5");
     server.patch(&admin(), &a, &patch).await.expect("patched");
 
@@ -214,10 +218,10 @@ async fn unbindable_pods_do_not_block_others() {
     bindings.push(Binding { node: "nowhere".into(), ..bindings[0].clone() });
     let before = store.latest().revision();
     let outcomes = server.bind_many(&RequestContext::system("scheduler", 1), &bindings).await;
-    let shown: Vec<_> = outcomes.iter().map(|o| o.as_ref().err().map(|e| e.message.as_str())).collect();
-    assert_eq!(shown, [None, Some("pods \"b\" not found"), None, Some("nodes \"nowhere\" not found")]);
+    let actual: Vec<_> = outcomes.iter().map(|o| o.as_ref().err().map(|e| e.message.as_str())).collect();
+    assert_eq!(actual, [None, Some("pods \"b\" not found"), None, Some("nodes \"nowhere\" not found")]);
     assert_eq!(store.latest().revision(), before + 2);
-    let bound = server.get(&admin(), &target("pods", "a")).await.expect("it is there");
+    let bound = server.get(&admin(), &target("pods", "a")).await.expect("exists");
     assert_eq!(bound.text(&["spec", "nodeName"]), "n1");
     let condition =
         json!([{"type": "PodScheduled", "status": "True", "lastTransitionTime": "2026-11-24T10:00:00Z"}]);

@@ -1,4 +1,4 @@
-//! Authorisation: tables of users and requests.
+//! Authorization: tables of users and requests.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub(super) fn person(name: &str) -> Value {
 
 /// Whether a user may make a request, given as `verb group/resource namespace name [fields]` with `-`
 /// for an empty part.
-fn may(api: &TestServer, context: &RequestContext, request: &str) -> bool {
+fn is_allowed(api: &TestServer, context: &RequestContext, request: &str) -> bool {
     let words: Vec<&str> = request.split(' ').map(|word| if word == "-" { "" } else { word }).collect();
     let (group, resource) = words[1].split_once(':').unwrap_or(("", words[1]));
     let attributes = AccessRequest {
@@ -64,9 +64,9 @@ fn may(api: &TestServer, context: &RequestContext, request: &str) -> bool {
 }
 
 fn check(api: &TestServer, context: &RequestContext, table: &[(&str, bool)]) {
-    let wrong: Vec<_> =
-        table.iter().filter(|(request, expected)| may(api, context, request) != *expected).collect();
-    assert!(wrong.is_empty(), "{} was decided otherwise: {wrong:?}", context.user.name);
+    let mismatches: Vec<_> =
+        table.iter().filter(|(request, expected)| is_allowed(api, context, request) != *expected).collect();
+    assert!(mismatches.is_empty(), "{} got unexpected decisions: {mismatches:?}", context.user.name);
 }
 
 #[tokio::test]
@@ -206,22 +206,22 @@ async fn revoked_permissions_end_at_once() {
     let api = api().await;
     put(&api, binding("RoleBinding", "v", ("ClusterRole", "view"), person("jane"))).await;
     let jane = user("jane", &[]);
-    assert!(may(&api, &jane, "list pods default -"));
+    assert!(is_allowed(&api, &jane, "list pods default -"));
     api.create("configmaps", super::config_map("unrelated", "1")).await;
-    assert!(may(&api, &jane, "list pods default -"));
+    assert!(is_allowed(&api, &jane, "list pods default -"));
     let row = resource_table::resolve("rolebindings").expect("a kind");
     api.0
         .delete(&admin(), &Target::object(row, "default", "v"), &crate::DeleteOptions::default())
         .await
         .expect("deleted");
-    assert!(!may(&api, &jane, "list pods default -"));
+    assert!(!is_allowed(&api, &jane, "list pods default -"));
     let aggregated = json!([{"apiGroups": ["example.com"], "resources": ["things"], "verbs": ["list"]}]);
     let mut aggregated = role("ClusterRole", "things", aggregated);
     aggregated["metadata"]["labels"] = json!({"rbac.authorization.k8s.io/aggregate-to-view": "true"});
     put(&api, binding("RoleBinding", "v", ("ClusterRole", "view"), person("jane"))).await;
-    assert!(!may(&api, &jane, "list example.com:things default -"));
+    assert!(!is_allowed(&api, &jane, "list example.com:things default -"));
     put(&api, aggregated).await;
-    assert!(may(&api, &jane, "list example.com:things default -"), "view takes it in");
+    assert!(is_allowed(&api, &jane, "list example.com:things default -"), "view aggregates the role");
 }
 
 #[tokio::test]
@@ -235,11 +235,11 @@ async fn privilege_escalation_is_refused() {
         let target = Target::collection(Target::from_object(&object).expect("a kind").row, "default");
         api.0.create(&jane, &target, object).await.map_err(|error| error.message)
     };
-    let fine = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "delete"]}]);
-    make(role("Role", "fine", fine)).await.expect("an admin has that");
+    let allowed = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "delete"]}]);
+    make(role("Role", "fine", allowed)).await.expect("an admin holds these rules");
     make(binding("RoleBinding", "fine", ("ClusterRole", "edit"), person("joe")))
         .await
-        .expect("an admin has that");
+        .expect("an admin holds these rules");
     let nodes = json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}]);
     let message = make(role("Role", "nodes", nodes)).await.expect_err("an admin of a namespace has no nodes");
     assert!(
@@ -257,8 +257,8 @@ async fn privilege_escalation_is_refused() {
     let more = crate::Patch::Merge(
         json!({"rules": [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}]}),
     );
-    let fine = Target { name: "fine".into(), ..roles };
-    let error = api.0.patch(&jane, &fine, &more).await.expect_err("nor by a change");
+    let allowed = Target { name: "fine".into(), ..roles };
+    let error = api.0.patch(&jane, &allowed, &more).await.expect_err("a patch cannot escalate either");
     assert_eq!(error.reason, Reason::Forbidden);
 }
 
@@ -368,8 +368,8 @@ async fn a_node_registers_itself_and_keeps_its_taints() {
     };
     let error = api.0.create(&node, &target("nodes", ""), register("n4")).await.expect_err("another node");
     assert_eq!(error.reason, Reason::Forbidden);
-    let made = api.0.create(&node, &target("nodes", ""), register("n3")).await.expect("itself");
-    assert_eq!(made.get(&["status", "addresses"]).and_then(Value::as_array).map(Vec::len), Some(1));
+    let created = api.0.create(&node, &target("nodes", ""), register("n3")).await.expect("create succeeds");
+    assert_eq!(created.get(&["status", "addresses"]).and_then(Value::as_array).map(Vec::len), Some(1));
     let patch = |value: Value| crate::Patch::Merge(value);
     let own = target("nodes", "n3");
     api.0
@@ -394,7 +394,7 @@ async fn namespaced_roles_apply_to_the_namespace_object() {
     put(&api, binding("RoleBinding", "r", ("Role", "r"), person("jane"))).await;
     let (jane, row) = (user("jane", &[]), resource_table::resolve("namespaces").expect("a kind"));
     let own = Target::object(row, "", "default");
-    assert_eq!(api.0.get(&jane, &own).await.expect("its own").name(), "default");
+    assert_eq!(api.0.get(&jane, &own).await.expect("get succeeds").name(), "default");
     assert!(api.0.get(&jane, &own.clone().subresource("status")).await.is_ok());
     let label = crate::Patch::Merge(json!({"metadata": {"labels": {"a": "b"}}}));
     assert!(api.0.patch(&jane, &own, &label).await.is_ok());
@@ -406,9 +406,12 @@ async fn namespaced_roles_apply_to_the_namespace_object() {
     let (all, body) = (Target::collection(row, ""), object(json!({"metadata": {"name": "default"}})));
     let list = api.0.list(&jane, &all, &crate::ListOptions::default()).await;
     assert_eq!(list.expect_err("all of them").reason, Reason::Forbidden);
-    for made in [all, own] {
-        let refused =
-            api.0.create(&jane, &made, body.clone()).await.expect_err("not there before it is made");
+    for created in [all, own] {
+        let refused = api
+            .0
+            .create(&jane, &created, body.clone())
+            .await
+            .expect_err("a role cannot allow creating its namespace");
         assert_eq!(refused.reason, Reason::Forbidden, "{}", refused.message);
     }
 }
@@ -440,14 +443,15 @@ async fn repeated_refusals_do_not_delay_other_users() {
     let secret = AccessRequest::new("get", "", "secrets", "default", "x");
     let mut held = Vec::new();
     for _ in 0..api.0.settings().max_in_flight / 4 {
-        held.push(api.0.flow().acquire_recheck_slot(&eve).await.expect("a place of her share"));
+        held.push(api.0.flow().acquire_recheck_slot(&eve).await.expect("within the share"));
     }
-    let output =
-        async |who: &RequestContext| api.0.check_access(who, &secret).await.expect_err("refused").reason;
+    let output = async |context: &RequestContext| {
+        api.0.check_access(context, &secret).await.expect_err("refused").reason
+    };
     assert_eq!(output(&eve).await, Reason::TooManyRequests);
-    assert_eq!(output(&jane).await, Reason::Forbidden, "others are told at once");
+    assert_eq!(output(&jane).await, Reason::Forbidden, "other users are not throttled");
     let discovery = api.0.check_access(&eve, &AccessRequest::for_path("get", "/api")).await;
-    assert!(discovery.is_ok(), "what she may do needs no second decision");
+    assert!(discovery.is_ok(), "allowed requests need no second decision");
     held.clear();
     assert_eq!(output(&eve).await, Reason::Forbidden);
 }
@@ -467,16 +471,16 @@ async fn watches_end_when_the_permission_is_lost() {
     robot.user.uid = uid;
     let row = resource_table::resolve("rolebindings").expect("a kind");
     let account = target("serviceaccounts", "robot");
-    for (who, right) in [(jane, Target::object(row, "default", "jane")), (robot, account)] {
+    for (context, grant) in [(jane, Target::object(row, "default", "jane")), (robot, account)] {
         let options = WatchOptions { bookmarks: true, ..WatchOptions::default() };
         let started_at = Instant::now();
-        let watch = api.0.watch(&who, &target("configmaps", ""), &options).await.expect("a watch");
+        let watch = api.0.watch(&context, &target("configmaps", ""), &options).await.expect("a watch");
         let mut watch = watch.map(|event| event.expect("no error").kind);
         for _ in 0..10 {
             assert_eq!(watch.next().await, Some(WatchKind::Bookmark), "it goes on");
         }
         assert!(started_at.elapsed() > Duration::from_secs(80));
-        api.0.delete(&admin(), &right, &DeleteOptions::default()).await.expect("deleted");
+        api.0.delete(&admin(), &grant, &DeleteOptions::default()).await.expect("deleted");
         let lost = Instant::now();
         assert!(watch.count().await <= 1);
         assert!(lost.elapsed() <= Duration::from_secs(20), "{:?}", lost.elapsed());

@@ -82,7 +82,7 @@ impl TestRequest {
         self
     }
 
-    fn by_nobody(mut self) -> Self {
+    fn anonymous(mut self) -> Self {
         self.request.extensions_mut().clear();
         self
     }
@@ -109,24 +109,24 @@ impl RestFixture {
         Self { api, router }
     }
 
-    async fn ask(&self, ask: TestRequest) -> TestResponse {
-        let response = self.router.clone().oneshot(ask.request).await.expect("infallible");
+    async fn call(&self, request: TestRequest) -> TestResponse {
+        let response = self.router.clone().oneshot(request.request).await.expect("infallible");
         let (parts, body) = response.into_parts();
         let body = body.collect().await.expect("a body").to_bytes();
         TestResponse { code: parts.status.as_u16(), headers: parts.headers, body }
     }
 
     async fn get(&self, path: &str) -> TestResponse {
-        self.ask(TestRequest::new("GET", path)).await
+        self.call(TestRequest::new("GET", path)).await
     }
 
     async fn send(&self, method: &str, path: &str, value: &Value) -> TestResponse {
-        self.ask(TestRequest::new(method, path).json(value)).await
+        self.call(TestRequest::new(method, path).json(value)).await
     }
 
     /// The first lines of a watch.
-    async fn lines(&self, ask: TestRequest, count: usize) -> Vec<Value> {
-        let response = self.router.clone().oneshot(ask.request).await.expect("infallible");
+    async fn lines(&self, request: TestRequest, count: usize) -> Vec<Value> {
+        let response = self.router.clone().oneshot(request.request).await.expect("infallible");
         assert_eq!(response.status(), 200);
         let mut body = response.into_body().into_data_stream();
         let (mut lines, mut rest) = (Vec::new(), Vec::new());

@@ -9,7 +9,7 @@ fn class(name: &str, rest: Value) -> Object {
     object(class)
 }
 
-fn pod_of(class: &str, spec: Value) -> Object {
+fn pod_with_class(class: &str, spec: Value) -> Object {
     let mut pod = pod("a");
     pod.set(&["spec", "runtimeClassName"], class);
     for (field, value) in spec.as_object().expect("a map") {
@@ -37,7 +37,7 @@ async fn pods_get_overhead_and_node_selector_of_their_runtime_class() {
         "tolerations": [{"key": "sandbox", "operator": "Exists", "effect": "NoSchedule"}, {"key": "old", "value": "1"}],
         "overhead": {"cpu": "0.25", "memory": "65536Ki"},
     });
-    let created = api.create("pods", pod_of("sandbox", own)).await;
+    let created = api.create("pods", pod_with_class("sandbox", own)).await;
     assert_eq!(created.get(&["spec", "overhead"]), Some(&json!({"cpu": "250m", "memory": "64Mi"})));
     assert_eq!(created.get(&["spec", "nodeSelector"]), Some(&json!({"disk": "ssd", "runtime": "sandbox"})));
     let tolerations = created.get(&["spec", "tolerations"]).and_then(Value::as_array).expect("a list");
@@ -46,7 +46,7 @@ async fn pods_get_overhead_and_node_selector_of_their_runtime_class() {
         .filter(|it| !it["key"].as_str().is_some_and(|key| key.starts_with("node.kubernetes.io/")))
         .collect();
     let expected = [json!({"key": "old", "value": "1"}), json!({"key": "sandbox", "operator": "Exists"})];
-    assert_eq!(own, expected.iter().collect::<Vec<_>>(), "the wider ones alone");
+    assert_eq!(own, expected.iter().collect::<Vec<_>>(), "redundant tolerations are dropped");
     // The pod does not change when its class is deleted, or when its manifest is applied again.
     let class = target("runtimeclasses", "sandbox");
     api.0.delete(&admin(), &class, &crate::DeleteOptions::default()).await.expect("deleted");
@@ -57,7 +57,7 @@ async fn pods_get_overhead_and_node_selector_of_their_runtime_class() {
 #[tokio::test]
 async fn empty_runtime_classes_add_nothing() {
     let api = with_classes().await;
-    let created = api.create("pods", pod_of("plain", json!({}))).await;
+    let created = api.create("pods", pod_with_class("plain", json!({}))).await;
     for field in ["overhead", "nodeSelector"] {
         assert_eq!(created.get(&["spec", field]), None, "{field}");
     }
@@ -81,7 +81,7 @@ async fn pods_that_contradict_their_class_are_refused() {
                 .to_owned(),
         ),
     ] {
-        let refused = api.0.create(&admin(), &target("pods", ""), pod_of(class, spec)).await;
+        let refused = api.0.create(&admin(), &target("pods", ""), pod_with_class(class, spec)).await;
         let error = refused.expect_err("refused");
         assert_eq!((error.reason.http_code(), error.message), (403, format!("pods \"a\" is forbidden: {expected}")));
     }
@@ -90,8 +90,7 @@ async fn pods_that_contradict_their_class_are_refused() {
     let error = api.0.create(&admin(), &target("pods", ""), plain).await.expect_err("refused");
     assert!(error.message.ends_with(unset), "{}", error.message);
     // Workloads may be created before the class.
-    let template =
-        json!({"metadata": {"labels": {"a": "b"}}, "spec": pod_of("later", json!({})).get(&["spec"])});
+    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": pod_with_class("later", json!({})).get(&["spec"])});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     api.create("deployments", object(json!({"metadata": {"name": "web"}, "spec": spec}))).await;
 }

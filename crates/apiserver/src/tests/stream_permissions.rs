@@ -18,7 +18,7 @@ use crate::{DeleteOptions, RequestContext, Target};
 
 /// The same limit as for watches.
 const BOUND: Duration = Duration::from_secs(10);
-const RIGHTS: [(&str, &str); 4] =
+const PERMISSIONS: [(&str, &str); 4] =
     [("create", "exec"), ("create", "attach"), ("create", "portforward"), ("get", "log")];
 
 /// Allows `subject` to open one kind of stream.
@@ -55,8 +55,8 @@ async fn open(
         }
         "portforward" => {
             let ports = api.0.pod_ports(who, "default", "web", "").await.expect("a running pod");
-            let answers = ports.connect(82, stream::pending().boxed()).await.expect("connected");
-            answers.skip(1).map(|answer| answer.map(drop)).boxed()
+            let responses = ports.connect(82, stream::pending().boxed()).await.expect("connected");
+            responses.skip(1).map(|response| response.map(drop)).boxed()
         }
         _ => {
             let request = v1::LogsRequest { namespace, pod, container, follow: true, ..Default::default() };
@@ -68,15 +68,15 @@ async fn open(
 
 /// The last message of a long-running stream after `lose` has removed the permission.
 async fn end_after(
-    mut answers: BoxStream<'static, Result<(), ApiError>>,
+    mut responses: BoxStream<'static, Result<(), ApiError>>,
     lose: impl Future<Output = ()>,
 ) -> ApiError {
-    timeout(10 * BOUND, answers.next()).await.expect_err("it goes on while the user has the right");
+    timeout(10 * BOUND, responses.next()).await.expect_err("the stream stays open while it is permitted");
     lose.await;
     let lost = Instant::now();
-    let refusal = answers.next().await.expect("a last word").expect_err("a refusal");
+    let refusal = responses.next().await.expect("a final message").expect_err("a refusal");
     assert!(lost.elapsed() <= BOUND, "{:?}", lost.elapsed());
-    assert!(answers.next().await.is_none(), "nothing follows");
+    assert!(responses.next().await.is_none(), "nothing follows");
     refusal
 }
 
@@ -84,15 +84,15 @@ async fn end_after(
 async fn streams_end_with_a_refusal_when_the_permission_is_lost() {
     let (api, _) = cluster().await;
     let jane = user("jane", &[]);
-    for (verb, subresource) in RIGHTS {
+    for (verb, subresource) in PERMISSIONS {
         allow(&api, subresource, verb, subresource, person("jane")).await;
-        let answers = open(&api, &jane, subresource).await;
-        let refusal = end_after(answers, delete(&api, "rolebindings", subresource)).await;
-        let words = format!(
+        let responses = open(&api, &jane, subresource).await;
+        let refusal = end_after(responses, delete(&api, "rolebindings", subresource)).await;
+        let expected_message = format!(
             "pods/{subresource} \"web\" is forbidden: User \"jane\" cannot {verb} resource \"pods/{subresource}\" in API \
              group \"\" in the namespace \"default\""
         );
-        assert_eq!((refusal.reason, refusal.message), (Reason::Forbidden, words));
+        assert_eq!((refusal.reason, refusal.message), (Reason::Forbidden, expected_message));
     }
 }
 
@@ -105,8 +105,8 @@ async fn streams_end_when_the_service_account_is_deleted() {
     allow(&api, "robot", "create", "exec", subject).await;
     let mut robot = user("system:serviceaccount:default:robot", &[]);
     robot.user.uid = uid;
-    let answers = open(&api, &robot, "exec").await;
-    let refusal = end_after(answers, delete(&api, "serviceaccounts", "robot")).await;
+    let responses = open(&api, &robot, "exec").await;
+    let refusal = end_after(responses, delete(&api, "serviceaccounts", "robot")).await;
     assert_eq!(refusal.reason, Reason::Unauthorized);
     assert!(refusal.message.contains("ServiceAccount"), "{}", refusal.message);
 }

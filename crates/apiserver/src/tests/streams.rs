@@ -1,4 +1,4 @@
-//! Pod streams: authorisation, the selected node, and the responses. The test process serves the
+//! Pod streams: authorization, the selected node, and the responses. The test process serves the
 //! node.
 
 use std::sync::{Arc, Mutex};
@@ -23,29 +23,34 @@ type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 
 /// An agent that records its requests and echoes the input.
 #[derive(Clone, Default)]
-pub(super) struct FakeAgent(Arc<Mutex<Vec<String>>>, Arc<Mutex<Vec<String>>>, Arc<Mutex<Option<Reason>>>);
+pub(super) struct FakeAgent {
+    requests: Arc<Mutex<Vec<String>>>,
+    uids: Arc<Mutex<Vec<String>>>,
+    /// If set, requests for logs fail with this reason.
+    logs_failure: Arc<Mutex<Option<Reason>>>,
+}
 
 impl FakeAgent {
     fn note(&self, what: String) {
-        self.0.lock().expect("not poisoned").push(what);
+        self.requests.lock().expect("lock is not poisoned").push(what);
     }
 
     /// Records the uid of the requested pod.
-    fn heard_uid(&self, uid: String) {
-        self.1.lock().expect("not poisoned").push(uid);
+    fn record_uid(&self, uid: String) {
+        self.uids.lock().expect("lock is not poisoned").push(uid);
     }
 
     fn take_uids(&self) -> Vec<String> {
-        std::mem::take(&mut *self.1.lock().expect("not poisoned"))
+        std::mem::take(&mut *self.uids.lock().expect("lock is not poisoned"))
     }
 }
 
 fn echo(
     requests: impl futures::Stream<Item = bytes::Bytes> + Send + 'static,
 ) -> ResponseStream<v1::ExecResponse> {
-    let answer = |message| Ok(v1::ExecResponse { message: Some(message) });
-    let said = requests.map(move |bytes| answer(exec_response::Message::Stdout(bytes)));
-    said.chain(stream::iter([answer(exec_response::Message::ExitCode(3))])).boxed()
+    let response = |message| Ok(v1::ExecResponse { message: Some(message) });
+    let output = requests.map(move |bytes| response(exec_response::Message::Stdout(bytes)));
+    output.chain(stream::iter([response(exec_response::Message::ExitCode(3))])).boxed()
 }
 
 #[tonic::async_trait]
@@ -58,8 +63,8 @@ impl Node for FakeAgent {
     async fn logs(&self, request: Request<v1::LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {
         let request = request.into_inner();
         self.note(format!("logs of {}/{} {}", request.namespace, request.pod, request.container));
-        self.heard_uid(request.pod_uid);
-        if let Some(reason) = *self.2.lock().expect("not poisoned") {
+        self.record_uid(request.pod_uid);
+        if let Some(reason) = *self.logs_failure.lock().expect("lock is not poisoned") {
             return Err(to_status(&ApiError::new(reason, "no log")));
         }
         let line = Ok(v1::LogsResponse { data: "a line\n".into() });
@@ -81,7 +86,7 @@ impl Node for FakeAgent {
                 "{:?} in {}/{} {}",
                 start.command, start.namespace, start.pod, start.container
             ));
-            self.heard_uid(start.pod_uid);
+            self.record_uid(start.pod_uid);
         }
         let bytes = requests.scan((), |(), request| {
             let bytes = match request.ok().and_then(|request| request.message) {
@@ -102,7 +107,7 @@ impl Node for FakeAgent {
             requests.message().await?.and_then(|it| it.message)
         {
             self.note(format!("attach to {}/{} {}", start.namespace, start.pod, start.container));
-            self.heard_uid(start.pod_uid);
+            self.record_uid(start.pod_uid);
         }
         let bytes = requests.filter_map(async |request| match request.ok()?.message? {
             attach_request::Message::Stdin(bytes) => Some(bytes),
@@ -119,16 +124,16 @@ impl Node for FakeAgent {
         let Some(port_forward_request::Message::Start(start)) = first else {
             return Err(Status::invalid_argument("no start"));
         };
-        self.heard_uid(start.pod_uid.clone());
+        self.record_uid(start.pod_uid.clone());
         if start.port == 81 {
             return Err(to_status(&ApiError::new(Reason::InternalError, "connection refused")));
         }
         let connected = port_forward_response::Message::Connected(true);
-        let answer = stream::iter([Ok(v1::PortForwardResponse { message: Some(connected) })]);
+        let response = stream::iter([Ok(v1::PortForwardResponse { message: Some(connected) })]);
         if start.port == 82 {
-            return Ok(Response::new(answer.chain(stream::pending()).boxed()));
+            return Ok(Response::new(response.chain(stream::pending()).boxed()));
         }
-        Ok(Response::new(answer.boxed()))
+        Ok(Response::new(response.boxed()))
     }
 }
 
@@ -199,14 +204,10 @@ async fn streams_reach_the_node_and_return_output() {
     let pieces: Vec<_> = api.0.pod_logs(&admin(), request).await.expect("opened").collect().await;
     assert_eq!(pieces[0].as_deref(), Ok(&b"a line\n"[..]));
     assert_eq!(pieces[1].as_ref().expect_err("it broke").message, "the disk is gone");
-    let asked = ["[\"ls\"] in default/web a", "attach to default/web c", "logs of default/web a"];
-    assert_eq!(*agent.0.lock().expect("not poisoned"), asked);
+    let requested = ["[\"ls\"] in default/web a", "attach to default/web c", "logs of default/web a"];
+    assert_eq!(*agent.requests.lock().expect("lock is not poisoned"), requested);
     let uid = api.0.get(&admin(), &target("pods", "web")).await.expect("a pod").uid().to_owned();
-    assert_eq!(
-        agent.take_uids(),
-        [uid.clone(), uid.clone(), uid],
-        "the agent is told which pod of that name"
-    );
+    assert_eq!(agent.take_uids(), [uid.clone(), uid.clone(), uid], "the agent receives the pod's uid");
 }
 
 #[tokio::test]
@@ -218,7 +219,7 @@ async fn ports_are_connected_to_one_at_a_time() {
     };
     let ports = pod_ports("web", "").await.expect("a running pod");
     let connect = async |port| match ports.connect(port, stream::empty().boxed()).await {
-        Ok(mut answers) => format!("{:?}", answers.next().await),
+        Ok(mut responses) => format!("{:?}", responses.next().await),
         Err(error) => error.message,
     };
     assert_eq!(connect(80).await, "Some(Ok(Connected(true)))");
@@ -230,8 +231,8 @@ async fn ports_are_connected_to_one_at_a_time() {
     assert_eq!(connect(81).await, "connection refused");
     assert_eq!(connect(65536).await, "port: 65536 must be 1 to 65535");
     let not_running = pod_ports("new", "").await.err().expect("refused");
-    let why = "unable to forward port because pod is not running. Current status=Pending";
-    assert_eq!(not_running.message, why);
+    let detail = "unable to forward port because pod is not running. Current status=Pending";
+    assert_eq!(not_running.message, detail);
 }
 
 #[tokio::test]
@@ -239,9 +240,9 @@ async fn refused_streams_have_a_reason() {
     let (api, agent) = cluster().await;
     let (admin, nobody) = (admin(), user("eve", &[]));
     let forbidden = refused(&api, &nobody, exec("web", "a")).await;
-    let words = "pods/exec \"web\" is forbidden: User \"eve\" cannot create resource \"pods/exec\" in API group \"\" in the \
+    let expected_message = "pods/exec \"web\" is forbidden: User \"eve\" cannot create resource \"pods/exec\" in API group \"\" in the \
                  namespace \"default\"";
-    assert_eq!(forbidden, words);
+    assert_eq!(forbidden, expected_message);
     assert_eq!(refused(&api, &admin, exec("none", "")).await, "pods \"none\" not found");
     let choose = "a container name must be specified for pod web, choose one of: [a c]";
     assert_eq!(refused(&api, &admin, exec("web", "")).await, choose);
@@ -259,8 +260,8 @@ async fn refused_streams_have_a_reason() {
     let over = refused(&api, &admin, exec("web", "a")).await;
     assert_eq!(over, "cannot exec into a container in a completed pod; current phase is Succeeded");
     let another = exec_request::Start { pod_uid: "another".into(), ..exec("lost", "a") };
-    assert!(refused(&api, &admin, another).await.contains("another, uid "));
-    assert!(agent.0.lock().expect("not poisoned").is_empty(), "no node was asked");
+    assert!(refused(&api, &admin, another).await.contains("was replaced by a pod with uid "));
+    assert!(agent.requests.lock().expect("lock is not poisoned").is_empty(), "no node was asked");
 }
 
 #[tokio::test]
@@ -269,8 +270,8 @@ async fn streams_fail_without_a_node_dialer() {
     let mut pod = super::pod("web");
     pod.set(&["spec", "nodeName"], "n1");
     api.create("pods", pod).await;
-    let why = refused(&api, &admin(), exec("web", "")).await;
-    assert_eq!(why, "this server has no way to the nodes");
+    let detail = refused(&api, &admin(), exec("web", "")).await;
+    assert_eq!(detail, "this server has no connection to the nodes");
 }
 
 #[tokio::test]
@@ -280,8 +281,8 @@ async fn missing_logs_are_explained_by_the_waiting_reason() {
         "state": {"waiting": {"reason": "ContainerCreating"}}});
     let status = json!({"status": {"containerStatuses": [waiting]}});
     api.patch(&target("pods", "web").subresource("status"), status).await;
-    let told = async |reason: Reason, since_time: &str, previous: bool| {
-        *agent.2.lock().expect("not poisoned") = Some(reason);
+    let logs_error = async |reason: Reason, since_time: &str, previous: bool| {
+        *agent.logs_failure.lock().expect("lock is not poisoned") = Some(reason);
         let (namespace, pod, container) = ("default".into(), "web".into(), "a".into());
         let since_time = since_time.to_owned();
         let request =
@@ -290,13 +291,16 @@ async fn missing_logs_are_explained_by_the_waiting_reason() {
         (refused.reason, refused.message)
     };
     let waits = "container \"a\" in pod \"web\" is waiting to start: ContainerCreating".to_owned();
-    assert_eq!(told(Reason::BadRequest, "", false).await, (Reason::BadRequest, waits.clone()));
-    assert_eq!(told(Reason::BadRequest, "2026-11-24T10:00:00Z", false).await, (Reason::BadRequest, waits));
+    assert_eq!(logs_error(Reason::BadRequest, "", false).await, (Reason::BadRequest, waits.clone()));
+    assert_eq!(
+        logs_error(Reason::BadRequest, "2026-11-24T10:00:00Z", false).await,
+        (Reason::BadRequest, waits)
+    );
     for (reason, previous) in
         [(Reason::BadRequest, true), (Reason::Timeout, false), (Reason::ServiceUnavailable, false)]
     {
-        assert_eq!(told(reason, "", previous).await, (reason, "no log".to_owned()));
+        assert_eq!(logs_error(reason, "", previous).await, (reason, "no log".to_owned()));
     }
-    let no_time = "sinceTime: \"yesterday\" is no time in RFC 3339".to_owned();
-    assert_eq!(told(Reason::BadRequest, "yesterday", false).await, (Reason::BadRequest, no_time));
+    let no_time = "sinceTime: \"yesterday\" is not an RFC 3339 timestamp".to_owned();
+    assert_eq!(logs_error(Reason::BadRequest, "yesterday", false).await, (Reason::BadRequest, no_time));
 }

@@ -28,11 +28,11 @@ async fn token(fixture: &Fixture, spec: Value) -> Object {
     fixture.server.create(&admin(), &target, request).await.expect("a token")
 }
 
-pub(super) fn prove(fixture: &Fixture, token: &str) -> Result<User, String> {
+pub(super) fn authenticate(fixture: &Fixture, token: &str) -> Result<User, String> {
     let header = format!("Bearer {token}");
     let credentials = Credentials { authorization: Some(&header), ..Credentials::default() };
-    let proved = fixture.server.authenticate(&credentials, None);
-    proved.map(|context| context.user).map_err(|error| {
+    let authenticated = fixture.server.authenticate(&credentials, None);
+    authenticated.map(|context| context.user).map_err(|error| {
         assert_eq!(error.reason, Reason::Unauthorized);
         error.message
     })
@@ -41,26 +41,26 @@ pub(super) fn prove(fixture: &Fixture, token: &str) -> Result<User, String> {
 #[tokio::test]
 async fn tokens_authenticate_until_they_expire() {
     let fixture = with_keys().await;
-    let answer = token(&fixture, json!({"expirationSeconds": 600})).await;
-    assert_eq!(answer.text(&["status", "expirationTimestamp"]), "2026-11-24T10:10:00Z");
-    let text = answer.text(&["status", "token"]);
-    let proved = prove(&fixture, text).expect("its account");
+    let response = token(&fixture, json!({"expirationSeconds": 600})).await;
+    assert_eq!(response.text(&["status", "expirationTimestamp"]), "2026-11-24T10:10:00Z");
+    let text = response.text(&["status", "token"]);
+    let authenticated = authenticate(&fixture, text).expect("its account");
     let groups = ["system:serviceaccounts", "system:serviceaccounts:default", "system:authenticated"];
     assert_eq!(
-        (proved.name.as_str(), proved.groups),
+        (authenticated.name.as_str(), authenticated.groups),
         ("system:serviceaccount:default:bot", groups.map(str::to_owned).to_vec())
     );
-    let account = fixture.server.get(&admin(), &target("serviceaccounts", "bot")).await.expect("it is there");
-    assert_eq!(proved.uid, account.uid());
-    let said: Vec<&String> = proved.extra.keys().collect();
-    assert_eq!(said, ["authentication.kubernetes.io/credential-id"]);
+    let account = fixture.server.get(&admin(), &target("serviceaccounts", "bot")).await.expect("exists");
+    assert_eq!(authenticated.uid, account.uid());
+    let extra_keys: Vec<&String> = authenticated.extra.keys().collect();
+    assert_eq!(extra_keys, ["authentication.kubernetes.io/credential-id"]);
     let spec =
         json!({"audiences": ["https://kubernetes.default.svc.cluster.local"], "expirationSeconds": 600});
-    assert_eq!(answer.get(&["spec"]), Some(&spec), "what was given, also where nothing was asked for");
+    assert_eq!(response.get(&["spec"]), Some(&spec), "the response includes the defaults");
     fixture.clock.advance(600);
     assert_eq!(
-        prove(&fixture, text),
-        Err("Unauthorized: the bearer token was refused: it has expired: ask for a new one".into())
+        authenticate(&fixture, text),
+        Err("Unauthorized: invalid bearer token: it has expired: request a new one".into())
     );
 }
 
@@ -71,8 +71,8 @@ async fn tokens_of_other_clusters_are_refused() {
     let foreign = token(&other, json!({"expirationSeconds": 7200})).await;
     let foreign = foreign.text(&["status", "token"]);
     assert_eq!(
-        prove(&fixture, foreign),
-        Err("Unauthorized: the bearer token was refused: it was not signed by this cluster".into())
+        authenticate(&fixture, foreign),
+        Err("Unauthorized: invalid bearer token: it was not signed by this cluster".into())
     );
     let own = token(&fixture, json!({})).await;
     let own = own.text(&["status", "token"]);
@@ -80,23 +80,24 @@ async fn tokens_of_other_clusters_are_refused() {
     let payload = foreign.split('.').nth(1).expect("three parts");
     let forged = format!("{}.{payload}.{signature}", head.split('.').next().expect("a header"));
     for nonsense in ["", "a.b.c", head, forged.as_str()] {
-        assert!(prove(&fixture, nonsense).is_err(), "{nonsense}");
+        assert!(authenticate(&fixture, nonsense).is_err(), "{nonsense}");
     }
     let elsewhere = token(&fixture, json!({"audiences": ["somebody-else"]})).await;
-    assert!(prove(&fixture, elsewhere.text(&["status", "token"])).is_err(), "not for this API");
+    assert!(authenticate(&fixture, elsewhere.text(&["status", "token"])).is_err(), "not for this API");
     let basic = Credentials { authorization: Some("Basic YTpi"), ..Credentials::default() };
     let error = fixture.server.authenticate(&basic, None).expect_err("no bearer token");
-    assert_eq!(error.message, "Unauthorized: authorization: write `Bearer TOKEN`");
-    let nobody = fixture.server.authenticate(&Credentials::default(), None).expect_err("nobody");
+    assert_eq!(error.message, "Unauthorized: the authorization header must be `Bearer TOKEN`");
+    let nobody =
+        fixture.server.authenticate(&Credentials::default(), None).expect_err("the identity is unknown");
     assert_eq!(nobody.reason, Reason::Unauthorized);
 }
 
-/// A token with an unrecognised audience would be valid for the API server.
+/// A token with an unrecognized audience would be valid for the API server.
 #[tokio::test]
 async fn invalid_token_requests_are_rejected() {
     let fixture = with_keys().await;
     let target = target("serviceaccounts", "bot").subresource("token");
-    for (wrong, words) in [
+    for (invalid, expected_message) in [
         (
             json!({"spec": {"audiences": "vault"}}),
             "spec.audiences: invalid type: string \"vault\", expected a sequence",
@@ -111,8 +112,9 @@ async fn invalid_token_requests_are_rejected() {
             "the name of the object (other) does not match the name on the request (bot)",
         ),
     ] {
-        let refused = fixture.server.create(&admin(), &target, object(wrong)).await.expect_err(words);
-        assert!(refused.message.ends_with(words), "{}", refused.message);
+        let refused =
+            fixture.server.create(&admin(), &target, object(invalid)).await.expect_err(expected_message);
+        assert!(refused.message.ends_with(expected_message), "{}", refused.message);
     }
 }
 
@@ -127,17 +129,20 @@ async fn tokens_end_with_their_account_and_pod() {
         token(&fixture, json!({"boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": "web"}})).await;
     let free = token(&fixture, json!({})).await;
     let (bound, free) = (bound.text(&["status", "token"]), free.text(&["status", "token"]));
-    assert!(prove(&fixture, bound).is_ok() && prove(&fixture, free).is_ok());
+    assert!(authenticate(&fixture, bound).is_ok() && authenticate(&fixture, free).is_ok());
     server.delete(&admin(), &target("pods", "web"), &DeleteOptions::default()).await.expect("deleted");
-    assert_eq!(prove(&fixture, bound), Err("Unauthorized: the bearer token's pod is gone".into()));
-    assert!(prove(&fixture, free).is_ok());
+    assert_eq!(authenticate(&fixture, bound), Err("Unauthorized: the bearer token's pod was deleted".into()));
+    assert!(authenticate(&fixture, free).is_ok());
     server
         .delete(&admin(), &target("serviceaccounts", "bot"), &DeleteOptions::default())
         .await
         .expect("deleted");
     let account = object(json!({"metadata": {"name": "bot"}}));
-    server.create(&admin(), &target("serviceaccounts", ""), account).await.expect("made anew");
-    assert_eq!(prove(&fixture, free), Err("Unauthorized: the bearer token's ServiceAccount is gone".into()));
+    server.create(&admin(), &target("serviceaccounts", ""), account).await.expect("recreated");
+    assert_eq!(
+        authenticate(&fixture, free),
+        Err("Unauthorized: the bearer token's ServiceAccount was deleted".into())
+    );
 }
 
 #[tokio::test]
@@ -158,14 +163,15 @@ async fn nodes_get_tokens_only_for_their_pods() {
     server.bind_many(&admin(), &[bind]).await.remove(0).expect("bound");
     let node = user("system:node:n1", &["system:nodes"]);
     let account = target("serviceaccounts", "bot").subresource("token");
-    let ask = async |spec: Value| server.create(&node, &account, object(json!({"spec": spec}))).await;
+    let request_token =
+        async |spec: Value| server.create(&node, &account, object(json!({"spec": spec}))).await;
     let bound_to = |name: &str| json!({"boundObjectRef": {"kind": "Pod", "name": name}});
-    ask(bound_to("mine")).await.expect("its own pod");
+    request_token(bound_to("mine")).await.expect("its own pod");
     for spec in [bound_to("other"), json!({})] {
-        assert_eq!(ask(spec).await.expect_err("not its own").reason, Reason::Forbidden);
+        assert_eq!(request_token(spec).await.expect_err("not its own").reason, Reason::Forbidden);
     }
     let short = json!({"expirationSeconds": 5, "boundObjectRef": {"kind": "Pod", "name": "mine"}});
-    assert_eq!(ask(short).await.expect_err("too short").causes[0].field, "spec.expirationSeconds");
+    assert_eq!(request_token(short).await.expect_err("too short").causes[0].field, "spec.expirationSeconds");
 }
 
 #[tokio::test]
@@ -191,7 +197,7 @@ async fn a_certificate_names_its_user() {
         let key = KeyPair::generate().expect("a key");
         params.self_signed(&key).expect("a certificate").der().to_vec()
     };
-    let prove = |der: &[u8]| {
+    let authenticate = |der: &[u8]| {
         let credentials = Credentials { certificate: Some(der), ..Credentials::default() };
         fixture
             .server
@@ -202,13 +208,16 @@ async fn a_certificate_names_its_user() {
     let node =
         certificate(&[(DnType::CommonName, "system:node:n1"), (DnType::OrganizationName, "system:nodes")]);
     let groups = vec!["system:nodes".to_owned(), "system:authenticated".to_owned()];
-    let extra = prove(&node).map(|user| user.extra).unwrap_or_default();
+    let extra = authenticate(&node).map(|user| user.extra).unwrap_or_default();
     assert!(extra.contains_key(crate::authentication::node_key::NODE_KEY), "{extra:?}");
-    assert_eq!(prove(&node), Ok(User { name: "system:node:n1".into(), groups, extra, ..User::default() }));
+    assert_eq!(
+        authenticate(&node),
+        Ok(User { name: "system:node:n1".into(), groups, extra, ..User::default() })
+    );
     let nameless = certificate(&[(DnType::OrganizationName, "system:masters")]);
     assert_eq!(
-        prove(&nameless),
-        Err("Unauthorized: the client certificate has no CN to be the user's name".into())
+        authenticate(&nameless),
+        Err("Unauthorized: the client certificate has no common name (CN) to use as the user name".into())
     );
-    assert!(prove(b"nonsense").is_err());
+    assert!(authenticate(b"nonsense").is_err());
 }

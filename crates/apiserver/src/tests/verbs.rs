@@ -19,7 +19,7 @@ async fn updates_check_the_resource_version() {
     let target = target("configmaps", "a");
     let second = api.0.update(&admin(), &target, second).await.expect("it is the newest");
     assert_ne!(first.resource_version(), second.resource_version());
-    let error = api.0.update(&admin(), &target, first).await.expect_err("somebody was faster");
+    let error = api.0.update(&admin(), &target, first).await.expect_err("the version is stale");
     assert_eq!(error.reason, Reason::Conflict);
     let blind = config_map("a", "3");
     let third = api.0.update(&admin(), &target, blind).await.expect("no version, no conflict");
@@ -33,18 +33,22 @@ async fn pods_need_an_existing_service_account() {
     let api = api().await;
     let mut runner = pod("web");
     runner.set(&["spec", "serviceAccountName"], "bot");
-    let refused = api.0.create(&admin(), &target("pods", ""), runner.clone()).await.expect_err("nobody");
-    let why = "pods \"web\" is forbidden: error looking up service account default/bot: serviceaccount \"bot\" not found";
-    assert_eq!((refused.reason, refused.message.as_str()), (Reason::Forbidden, why));
+    let refused = api
+        .0
+        .create(&admin(), &target("pods", ""), runner.clone())
+        .await
+        .expect_err("the identity is unknown");
+    let detail = "pods \"web\" is forbidden: error looking up service account default/bot: serviceaccount \"bot\" not found";
+    assert_eq!((refused.reason, refused.message.as_str()), (Reason::Forbidden, detail));
     let secrets = json!([{"name": "registry"}]);
     let bot = json!({"metadata": {"name": "bot"}, "imagePullSecrets": secrets});
     api.create("serviceaccounts", object(bot)).await;
-    let made = api.create("pods", runner.clone()).await;
-    assert_eq!(made.get(&["spec", "imagePullSecrets"]), Some(&secrets), "its account's");
+    let created = api.create("pods", runner.clone()).await;
+    assert_eq!(created.get(&["spec", "imagePullSecrets"]), Some(&secrets), "copied from the ServiceAccount");
     runner.set(&["metadata", "name"], "other");
     runner.set(&["spec", "imagePullSecrets"], json!([{"name": "own"}]));
-    let made = api.create("pods", runner).await;
-    assert_eq!(made.get(&["spec", "imagePullSecrets"]), Some(&json!([{"name": "own"}])));
+    let created = api.create("pods", runner).await;
+    assert_eq!(created.get(&["spec", "imagePullSecrets"]), Some(&json!([{"name": "own"}])));
 }
 
 #[tokio::test]
@@ -52,28 +56,29 @@ async fn limit_ranges_apply_to_pods() {
     let api = api().await;
     let limits = json!([{"type": "Container", "default": {"cpu": "500m"}, "max": {"cpu": "1"}}]);
     api.create("limitranges", object(json!({"metadata": {"name": "l"}, "spec": {"limits": limits}}))).await;
-    let made = api.create("pods", pod("web")).await;
+    let created = api.create("pods", pod("web")).await;
     let resources = json!({"limits": {"cpu": "500m"}, "requests": {"cpu": "500m"}});
-    assert_eq!(made.get(&["spec", "containers"]).expect("containers")[0]["resources"], resources);
-    assert_eq!(made.text(&["status", "qosClass"]), "Burstable", "of what it was given");
+    assert_eq!(created.get(&["spec", "containers"]).expect("containers")[0]["resources"], resources);
+    assert_eq!(created.text(&["status", "qosClass"]), "Burstable", "computed from the default resources");
     let lost = |key: &str| json!({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300});
     let tolerated = json!([
         lost("node.kubernetes.io/not-ready"),
         lost("node.kubernetes.io/unreachable"),
         {"key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule"},
     ]);
-    assert_eq!(made.get(&["spec", "tolerations"]), Some(&tolerated));
-    let output = made.annotation("kubernetes.io/limit-ranger");
+    assert_eq!(created.get(&["spec", "tolerations"]), Some(&tolerated));
+    let output = created.annotation("kubernetes.io/limit-ranger");
     assert_eq!(
         output,
         Some("LimitRanger plugin set: cpu request for container a; cpu limit for container a")
     );
     let mut greedy = pod("greedy");
-    let asked = json!([{"name": "a", "image": "b", "resources": {"limits": {"cpu": "2"}}}]);
-    greedy.set(&["spec", "containers"], asked);
+    let requested = json!([{"name": "a", "image": "b", "resources": {"limits": {"cpu": "2"}}}]);
+    greedy.set(&["spec", "containers"], requested);
     let refused = api.0.create(&admin(), &target("pods", ""), greedy).await.expect_err("too much");
-    let why = "pods \"greedy\" is forbidden: maximum cpu usage per Container is 1, but limit is 2".to_owned();
-    assert_eq!((refused.reason, refused.message), (Reason::Forbidden, why));
+    let detail =
+        "pods \"greedy\" is forbidden: maximum cpu usage per Container is 1, but limit is 2".to_owned();
+    assert_eq!((refused.reason, refused.message), (Reason::Forbidden, detail));
     api.patch(&target("pods", "web"), json!({"metadata": {"labels": {"a": "b"}}})).await;
 }
 
@@ -83,31 +88,34 @@ async fn quotas_hold_for_concurrent_writes() {
     let hard = json!({"pods": "2", "limits.cpu": "1", "count/deployments.apps": "0"});
     api.create("resourcequotas", object(json!({"metadata": {"name": "q"}, "spec": {"hard": hard}}))).await;
     let create = async |name: &str| {
-        let mut asked = pod(name);
+        let mut requested = pod(name);
         let container = json!([{"name": "a", "image": "b", "resources": {"limits": {"cpu": "300m"}}}]);
-        asked.set(&["spec", "containers"], container);
-        api.0.create(&admin(), &target("pods", ""), asked).await
+        requested.set(&["spec", "containers"], container);
+        api.0.create(&admin(), &target("pods", ""), requested).await
     };
     create("first").await.expect("there is room");
     let (second, third) = tokio::join!(create("second"), create("third"));
     // The quota has room for one of the two, whichever comes first.
-    let (made, late, refused) = match (second, third) {
+    let (created, late, refused) = match (second, third) {
         (Ok(_), Err(refused)) => ("second", "third", refused),
         (Err(refused), Ok(_)) => ("third", "second", refused),
         _ => panic!("there is room for one"),
     };
-    let why = format!(
+    let detail = format!(
         "pods \"{late}\" is forbidden: exceeded quota: q, requested: pods=1, used: pods=2, limited: pods=2"
     );
-    assert_eq!((refused.reason, refused.message), (Reason::Forbidden, why));
+    assert_eq!((refused.reason, refused.message), (Reason::Forbidden, detail));
     let output = api.0.get(&admin(), &target("resourcequotas", "q")).await.expect("a quota");
     let used = json!({"pods": "2", "limits.cpu": "600m", "count/deployments.apps": "0"});
     assert_eq!(output.get(&["status"]), Some(&json!({"hard": hard, "used": used})));
-    api.0.delete(&admin(), &target("pods", made), &DeleteOptions::default()).await.expect("gone");
-    let silent =
-        api.0.create(&admin(), &target("pods", ""), pod("silent")).await.expect_err("it says nothing");
-    let why = "pods \"silent\" is forbidden: failed quota: q: must specify limits.cpu for: a";
-    assert_eq!((silent.reason, silent.message.as_str()), (Reason::Forbidden, why));
+    api.0.delete(&admin(), &target("pods", created), &DeleteOptions::default()).await.expect("gone");
+    let silent = api
+        .0
+        .create(&admin(), &target("pods", ""), pod("silent"))
+        .await
+        .expect_err("the pod has no CPU limit");
+    let detail = "pods \"silent\" is forbidden: failed quota: q: must specify limits.cpu for: a";
+    assert_eq!((silent.reason, silent.message.as_str()), (Reason::Forbidden, detail));
     create("fourth").await.expect("there is room again");
     api.patch(&target("pods", "fourth"), json!({"metadata": {"labels": {"a": "b"}}})).await;
 
@@ -116,10 +124,10 @@ async fn quotas_hold_for_concurrent_writes() {
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     let deployment = object(json!({"metadata": {"name": "web"}, "spec": spec}));
     let refused =
-        api.0.create(&admin(), &target("deployments", ""), deployment).await.expect_err("none may be");
-    let why = "deployments.apps \"web\" is forbidden: exceeded quota: q, requested: count/deployments.apps=1, \
+        api.0.create(&admin(), &target("deployments", ""), deployment).await.expect_err("the quota is zero");
+    let detail = "deployments.apps \"web\" is forbidden: exceeded quota: q, requested: count/deployments.apps=1, \
                used: count/deployments.apps=0, limited: count/deployments.apps=0";
-    assert_eq!(refused.message, why);
+    assert_eq!(refused.message, detail);
 }
 
 #[tokio::test]
@@ -131,7 +139,7 @@ async fn ingresses_keep_their_default_class() {
             json!({"metadata": {"name": name, "annotations": annotations}, "spec": {"controller": "x.io/c"}});
         api.create("ingressclasses", object(class)).await
     };
-    let made = async |name: &str, metadata: &str| {
+    let created = async |name: &str, metadata: &str| {
         let mut ingress = object(json!({"metadata": {"name": name}}));
         let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
         ingress.set(&["spec", "defaultBackend"], backend);
@@ -141,57 +149,64 @@ async fn ingresses_keep_their_default_class() {
         api.create("ingresses", ingress).await.text(&["spec", "ingressClassName"]).to_owned()
     };
     class("other", "false").await;
-    assert_eq!(made("none", "").await, "");
+    assert_eq!(created("none", "").await, "");
     class("b", "true").await;
     class("a", "true").await;
-    assert_eq!([made("one", "").await, made("old", "b").await], ["a", ""]);
+    assert_eq!([created("one", "").await, created("old", "b").await], ["a", ""]);
     let whole = api.patch(&target("ingresses", "none"), json!({"metadata": {"labels": {"a": "b"}}})).await;
-    assert_eq!(whole.get(&["spec", "ingressClassName"]), None, "what is there stays as it is");
+    assert_eq!(whole.get(&["spec", "ingressClassName"]), None, "an existing Ingress is unchanged");
 }
 
 #[tokio::test]
 async fn pod_priority_comes_from_its_class_or_the_default() {
     let api = api().await;
-    let of = |name: &str, class: &str| {
+    let pod_with_class = |name: &str, class: &str| {
         let mut pod = pod(name);
         pod.set(&["spec", "priorityClassName"], class);
         pod
     };
-    let refused = async |pod| api.0.create(&admin(), &target("pods", ""), pod).await.expect_err("no").message;
+    let refused =
+        async |pod| api.0.create(&admin(), &target("pods", ""), pod).await.expect_err("refused").message;
     let class = |name: &str, value: i64, default: bool| {
         object(json!({"metadata": {"name": name}, "value": value, "globalDefault": default,
             "preemptionPolicy": "Never"}))
     };
-    let said = |pod: &xebec_api::object::Object| {
+    let priority_fields = |pod: &xebec_api::object::Object| {
         let field = |name: &str| pod.get(&["spec", name]).cloned().unwrap_or_default();
         json!([field("priorityClassName"), field("priority"), field("preemptionPolicy")]).to_string()
     };
-    assert_eq!(said(&api.create("pods", pod("plain")).await), r#"[null,0,"PreemptLowerPriority"]"#);
-    let found = api.create("pods", of("dns", "system-cluster-critical")).await;
-    assert_eq!(said(&found), r#"["system-cluster-critical",2000000000,"PreemptLowerPriority"]"#);
-    let why = "pods \"web\" is forbidden: no PriorityClass with name high was found";
-    assert_eq!(refused(of("web", "high")).await, why);
+    assert_eq!(
+        priority_fields(&api.create("pods", pod("plain")).await),
+        r#"[null,0,"PreemptLowerPriority"]"#
+    );
+    let found = api.create("pods", pod_with_class("dns", "system-cluster-critical")).await;
+    assert_eq!(priority_fields(&found), r#"["system-cluster-critical",2000000000,"PreemptLowerPriority"]"#);
+    let detail = "pods \"web\" is forbidden: no PriorityClass with name high was found";
+    assert_eq!(refused(pod_with_class("web", "high")).await, detail);
     api.create("priorityclasses", class("high", 1000, false)).await;
-    let made = api.create("pods", of("web", "high")).await;
-    assert_eq!(said(&made), r#"["high",1000,"Never"]"#);
+    let created = api.create("pods", pod_with_class("web", "high")).await;
+    assert_eq!(priority_fields(&created), r#"["high",1000,"Never"]"#);
     // The manifest does not contain the priority value.
-    let again =
-        api.0.update(&admin(), &target("pods", "web"), of("web", "high")).await.expect("nothing changed");
-    assert_eq!(said(&again), said(&made));
-    let mut own = of("own", "high");
+    let again = api
+        .0
+        .update(&admin(), &target("pods", "web"), pod_with_class("web", "high"))
+        .await
+        .expect("nothing changed");
+    assert_eq!(priority_fields(&again), priority_fields(&created));
+    let mut own = pod_with_class("own", "high");
     own.set(&["spec", "priority"], 7);
-    let why = "pods \"own\" is forbidden: the integer value of priority (7) must not be provided in pod spec; \
+    let detail = "pods \"own\" is forbidden: the integer value of priority (7) must not be provided in pod spec; \
                priority admission controller computed 1000 from the given PriorityClass name";
-    assert_eq!(refused(own).await, why);
-    let mut own = of("own", "high");
+    assert_eq!(refused(own).await, detail);
+    let mut own = pod_with_class("own", "high");
     own.set(&["spec", "preemptionPolicy"], "PreemptLowerPriority");
-    let why = "pods \"own\" is forbidden: the string value of PreemptionPolicy (PreemptLowerPriority) must not be \
+    let detail = "pods \"own\" is forbidden: the string value of PreemptionPolicy (PreemptLowerPriority) must not be \
                provided in pod spec; priority admission controller computed Never from the given PriorityClass name";
-    assert_eq!(refused(own).await, why);
+    assert_eq!(refused(own).await, detail);
     for (name, value) in [("usual", 5), ("less", 3)] {
         api.create("priorityclasses", class(name, value, true)).await;
     }
-    assert_eq!(said(&api.create("pods", pod("other")).await), r#"["less",3,"Never"]"#);
+    assert_eq!(priority_fields(&api.create("pods", pod("other")).await), r#"["less",3,"Never"]"#);
 }
 
 #[tokio::test]
@@ -235,14 +250,14 @@ async fn a_strategic_patch_merges_lists_by_their_keys() {
     }
 
     let nameless = json!({"spec": {"containers": [{"image": "c"}]}});
-    let error = strategic(&target("pods", "web"), nameless).await.expect_err("which one?");
+    let error = strategic(&target("pods", "web"), nameless).await.expect_err("the request is ambiguous");
     assert_eq!(error.reason, Reason::BadRequest);
     assert_eq!(
         error.message,
         "the patch cannot be applied: spec.containers[0]: name: Required value: it tells the items of this list apart"
     );
     let unknown = json!({"spec": {"contianers": [{"name": "a"}]}});
-    let error = strategic(&target("pods", "web"), unknown).await.expect_err("misspelt");
+    let error = strategic(&target("pods", "web"), unknown).await.expect_err("misspelled");
     assert!(error.message.contains("spec.contianers: unknown field"), "{}", error.message);
 }
 
@@ -265,8 +280,8 @@ async fn bound_pods_are_stopped_before_removal() {
     assert_eq!(again[0].as_ref().expect_err("it has a node").reason, Reason::Conflict);
 
     let target = target("pods", "web");
-    let leaving = api.0.delete(&admin(), &target, &DeleteOptions::default()).await.expect("marked");
-    assert!(leaving.is_terminating());
+    let terminating = api.0.delete(&admin(), &target, &DeleteOptions::default()).await.expect("marked");
+    assert!(terminating.is_terminating());
     let gone = DeleteOptions { grace_seconds: Some(0), ..DeleteOptions::default() };
     api.0.delete(&admin(), &target, &gone).await.expect("removed");
     assert_eq!(api.0.get(&admin(), &target).await.expect_err("gone").reason, Reason::NotFound);
@@ -279,8 +294,8 @@ async fn finalizers_delay_removal() {
     held.set(&["metadata", "finalizers"], json!(["example.com/wait"]));
     api.create("configmaps", held).await;
     let target = target("configmaps", "held");
-    let leaving = api.0.delete(&admin(), &target, &DeleteOptions::default()).await.expect("marked");
-    assert!(leaving.is_terminating());
+    let terminating = api.0.delete(&admin(), &target, &DeleteOptions::default()).await.expect("marked");
+    assert!(terminating.is_terminating());
     api.patch(&target, json!({"metadata": {"finalizers": null}})).await;
     assert_eq!(api.0.get(&admin(), &target).await.expect_err("gone").reason, Reason::NotFound);
 }
@@ -338,9 +353,9 @@ async fn watches_continue_after_a_list() {
 async fn unknown_fields_are_rejected_without_changes() {
     let api = api().await;
     let revision = api.0.store().state().revision();
-    let mut wrong = config_map("a", "1");
-    wrong.set(&["dta"], json!({}));
-    let error = api.0.create(&admin(), &target("configmaps", ""), wrong).await.expect_err("refused");
+    let mut invalid = config_map("a", "1");
+    invalid.set(&["dta"], json!({}));
+    let error = api.0.create(&admin(), &target("configmaps", ""), invalid).await.expect_err("refused");
     assert_eq!((error.reason, error.causes[0].field.as_str()), (Reason::Invalid, "dta"));
     let orphan = Target::object(resource_table::resolve("configmaps").expect("a kind"), "nowhere", "");
     let error = api.0.create(&admin(), &orphan, config_map("a", "1")).await.expect_err("refused");
@@ -392,5 +407,5 @@ async fn roles_and_the_node_authorizer_grant_access() {
         Binding { namespace: "default".into(), name: "web".into(), uid: String::new(), node: "n1".into() };
     api.0.bind_many(&admin(), &[binding]).await.remove(0).expect("bound");
     api.0.get(&node, &target("pods", "web")).await.expect("its pod");
-    assert!(api.0.get(&node, &target("secrets", "s")).await.is_err(), "no pod of it needs that");
+    assert!(api.0.get(&node, &target("secrets", "s")).await.is_err(), "none of its pods uses the Secret");
 }

@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 
 use super::{admin, api, events, object, target};
-use crate::pipeline::Decision;
+use crate::pipeline::WriteDecision;
 use crate::store::codec;
 use crate::{DeleteOptions, ListOptions, Patch, Target, WatchKind};
 
@@ -24,15 +24,15 @@ async fn autoscalers_are_shared_between_versions() {
     let spec = json!({"maxReplicas": 5, "scaleTargetRef": scale, "targetCPUUtilizationPercentage": 70});
     let manifest = object(json!({"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",
         "metadata": {"name": "web"}, "spec": spec}));
-    let made = api.0.create(&admin(), &autoscaler("v1", ""), manifest.clone()).await.expect("created");
+    let created = api.0.create(&admin(), &autoscaler("v1", ""), manifest.clone()).await.expect("created");
     let expected = json!({"maxReplicas": 5, "minReplicas": 1, "scaleTargetRef": scale, "targetCPUUtilizationPercentage": 70});
-    assert_eq!((made.api_version(), made.get(&["spec"])), ("autoscaling/v1", Some(&expected)));
-    let newer = api.0.get(&admin(), &autoscaler("v2", "web")).await.expect("the same");
-    assert_eq!((newer.api_version(), newer.uid()), ("autoscaling/v2", made.uid()));
+    assert_eq!((created.api_version(), created.get(&["spec"])), ("autoscaling/v1", Some(&expected)));
+    let newer = api.0.get(&admin(), &autoscaler("v2", "web")).await.expect("get succeeds");
+    assert_eq!((newer.api_version(), newer.uid()), ("autoscaling/v2", created.uid()));
     let metrics = json!([{"type": "Resource",
         "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 70}}}]);
     assert_eq!(newer.get(&["spec", "metrics"]), Some(&metrics));
-    let preferred = api.0.get(&admin(), &autoscaler("", "web")).await.expect("the same");
+    let preferred = api.0.get(&admin(), &autoscaler("", "web")).await.expect("get succeeds");
     assert_eq!(preferred, newer);
 
     // Fields that the older version does not have are preserved by every write.
@@ -41,7 +41,7 @@ async fn autoscalers_are_shared_between_versions() {
     let fewer = Patch::Strategic(json!({"spec": {"targetCPUUtilizationPercentage": 40}}));
     let older = api.0.patch(&admin(), &autoscaler("v1", "web"), &fewer).await.expect("patched");
     assert_eq!(older.get(&["spec", "targetCPUUtilizationPercentage"]), Some(&json!(40)));
-    let now = api.0.get(&admin(), &autoscaler("v2", "web")).await.expect("the same");
+    let now = api.0.get(&admin(), &autoscaler("v2", "web")).await.expect("get succeeds");
     assert_eq!(now.get(&["spec", "behavior"]), newer.get(&["spec", "behavior"]));
     let same = api.0.update(&admin(), &autoscaler("v1", "web"), older.clone()).await.expect("updated");
     assert_eq!(same, older, "written back as it was read, nothing changes");
@@ -50,13 +50,13 @@ async fn autoscalers_are_shared_between_versions() {
     assert_eq!(page.items, std::slice::from_ref(&older));
     let seen = events(&api, &autoscaler("v1", ""), "", 0).await;
     assert_eq!(seen.first(), Some(&(WatchKind::Added, "web".to_owned())));
-    let wrong = Patch::Merge(json!({"spec": {"metrics": []}}));
+    let invalid = Patch::Merge(json!({"spec": {"metrics": []}}));
     let refused =
-        api.0.patch(&admin(), &autoscaler("v1", "web"), &wrong).await.expect_err("v1 has no such field");
+        api.0.patch(&admin(), &autoscaler("v1", "web"), &invalid).await.expect_err("v1 has no such field");
     assert_eq!(refused.causes[0].field, "spec.metrics");
     let annotation = json!({"autoscaling.alpha.kubernetes.io/metrics": r#"[{"type": 7}]"#});
-    let wrong = Patch::Merge(json!({"metadata": {"annotations": annotation}}));
-    let refused = api.0.patch(&admin(), &autoscaler("v1", "web"), &wrong).await.expect_err("no metric");
+    let invalid = Patch::Merge(json!({"metadata": {"annotations": annotation}}));
+    let refused = api.0.patch(&admin(), &autoscaler("v1", "web"), &invalid).await.expect_err("no metric");
     assert_eq!(refused.causes[0].field, "spec.metrics[0].type");
     let gone =
         api.0.delete(&admin(), &autoscaler("v1", "web"), &DeleteOptions::default()).await.expect("gone");
@@ -79,9 +79,9 @@ fn selecting(fields: &str) -> ListOptions {
 async fn events_are_shared_between_groups() {
     let api = api().await;
     let newer = |name: &str| named("events.k8s.io", "v1", "events", name);
-    let made = api.0.create(&admin(), &newer(""), object(event("a"))).await.expect("created");
+    let created = api.0.create(&admin(), &newer(""), object(event("a"))).await.expect("created");
     let core = api.0.get(&admin(), &target("events", "a")).await.expect("it is a core Event too");
-    assert_eq!((core.uid(), core.text(&["message"])), (made.uid(), "It runs"));
+    assert_eq!((core.uid(), core.text(&["message"])), (created.uid(), "It runs"));
     let about = selecting("involvedObject.name=web,involvedObject.kind=Pod");
     let found = api.0.list(&admin(), &target("events", ""), &about).await.expect("a list");
     assert_eq!(found.items, [core], "what `kubectl describe` asks for");
@@ -97,11 +97,11 @@ async fn events_are_shared_between_groups() {
     let series = json!({"series": {"count": 2, "lastObservedTime": "2026-11-24T10:01:00.000000Z"}});
     api.0.patch(&admin(), &newer("a"), &Patch::Merge(series)).await.expect("it goes on");
     let other = Patch::Merge(json!({"note": "It does not"}));
-    let refused = api.0.patch(&admin(), &newer("a"), &other).await.expect_err("it says that for good");
+    let refused = api.0.patch(&admin(), &newer("a"), &other).await.expect_err("the note is immutable");
     assert_eq!(refused.causes[0].message, "Invalid value: \"It does not\": field is immutable");
     let mut vague = event("c");
     vague["eventTime"] = Value::Null;
-    let refused = api.0.create(&admin(), &newer(""), object(vague)).await.expect_err("when?");
+    let refused = api.0.create(&admin(), &newer(""), object(vague)).await.expect_err("eventTime is missing");
     assert_eq!(refused.causes[0].field, "eventTime");
 }
 
@@ -114,7 +114,7 @@ async fn separately_stored_events_are_migrated() {
         event.set(&["metadata", "namespace"], namespace);
         let operations = vec![codec::put(Target::object(row, namespace, name).key(), &event)];
         let transaction = xebec_state::Transaction { operations, ..Default::default() };
-        let decide = |_: &_| Ok(Decision { transaction: transaction.clone(), finish: Box::new(|_| ()) });
+        let decide = |_: &_| Ok(WriteDecision { transaction: transaction.clone(), finish: Box::new(|_| ()) });
         api.0.commit(&admin(), decide).await.expect("stored");
     };
     let old =
@@ -126,8 +126,8 @@ async fn separately_stored_events_are_migrated() {
     api.0.move_separate_events(&admin()).await.expect("moved");
     assert_eq!(api.0.state().list(&row.storage_name(), None).count(), 0);
     let found = api.0.list(&admin(), &target("events", ""), &ListOptions::default()).await.expect("a list");
-    let shown: Vec<_> = found.items.iter().map(|event| (event.name(), event.text(&["message"]))).collect();
-    assert_eq!(shown, [("a", "It runs"), ("taken", "Mine")]);
+    let actual: Vec<_> = found.items.iter().map(|event| (event.name(), event.text(&["message"]))).collect();
+    assert_eq!(actual, [("a", "It runs"), ("taken", "Mine")]);
     let revision = api.0.state().revision();
     api.0.move_separate_events(&admin()).await.expect("nothing to do");
     assert_eq!(api.0.state().revision(), revision);

@@ -4,7 +4,12 @@ use expect_test::expect;
 
 use super::*;
 
-async fn warned(api: &TestServer, context: &RequestContext, target: &Target, object: Object) -> Vec<String> {
+async fn create_warnings(
+    api: &TestServer,
+    context: &RequestContext,
+    target: &Target,
+    object: Object,
+) -> Vec<String> {
     api.0.create(context, target, object).await.expect("created");
     context.warnings.take()
 }
@@ -24,9 +29,9 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container]}});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     let deployment = object(json!({"metadata": {"name": "web"}, "spec": spec}));
-    let made = warned(&api, &admin(), &target("deployments", ""), deployment).await;
+    let created = create_warnings(&api, &admin(), &target("deployments", ""), deployment).await;
     let web = target("deployments", "web");
-    let mut told = format!("create\n{}\n", made.join("\n"));
+    let mut warnings = format!("create\n{}\n", created.join("\n"));
     for patch in [
         json!({"metadata": {"labels": {"a": "b"}}}),
         json!({"spec": {"replicas": 2}}),
@@ -34,7 +39,7 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     ] {
         let context = admin();
         api.0.patch(&context, &web, &Patch::Merge(patch.clone())).await.expect("patched");
-        told += &format!("{patch}\n{}\n", context.warnings.take().join("\n"));
+        warnings += &format!("{patch}\n{}\n", context.warnings.take().join("\n"));
     }
     expect![[r#"
         create
@@ -47,7 +52,7 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
         {"spec":{"template":{"spec":{"setHostnameAsFQDN":true}}}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value counts, and kubectl apply may drop one of them
         spec.template.spec.setHostnameAsFQDN has no effect: the pod's host name has no domain
-    "#]].assert_eq(&told);
+    "#]].assert_eq(&warnings);
 }
 
 #[tokio::test]
@@ -55,9 +60,9 @@ async fn system_components_and_status_writes_get_no_warnings() {
     let api = api().await;
     let pods = target("pods", "");
     let expected = ["spec.shareProcessNamespace has no effect: each container has process IDs of its own"];
-    assert_eq!(warned(&api, &admin(), &pods, sharing_pod("a")).await, expected);
+    assert_eq!(create_warnings(&api, &admin(), &pods, sharing_pod("a")).await, expected);
     let leader = RequestContext::system("replicaset-controller", 1);
-    assert_eq!(warned(&api, &leader, &pods, sharing_pod("b")).await, [""; 0]);
+    assert_eq!(create_warnings(&api, &leader, &pods, sharing_pod("b")).await, [""; 0]);
     let status = json!({"status": {"phase": "Running"}});
     let context = admin();
     let part = target("pods", "a").subresource("status");
@@ -65,7 +70,7 @@ async fn system_components_and_status_writes_get_no_warnings() {
     assert_eq!(context.warnings.take(), [""; 0]);
     let node = object(json!({"metadata": {"name": "n1"}, "spec": {"externalID": "7"}}));
     let agent = user("system:node:n1", &["system:nodes"]);
-    assert_eq!(warned(&api, &agent, &target("nodes", ""), node).await, [""; 0]);
+    assert_eq!(create_warnings(&api, &agent, &target("nodes", ""), node).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -73,10 +78,10 @@ async fn values_set_by_the_server_cause_no_warnings() {
     let api = api().await;
     let account = object(json!({"metadata": {"name": "puller"}, "imagePullSecrets": [{"name": "key"}]}));
     let expected = ["imagePullSecrets has no effect: images are not pulled from registries"];
-    assert_eq!(warned(&api, &admin(), &target("serviceaccounts", ""), account).await, expected);
+    assert_eq!(create_warnings(&api, &admin(), &target("serviceaccounts", ""), account).await, expected);
     let mut pod = pod("a");
     pod.set(&["spec", "serviceAccountName"], "puller");
-    assert_eq!(warned(&api, &admin(), &target("pods", ""), pod).await, [""; 0]);
+    assert_eq!(create_warnings(&api, &admin(), &target("pods", ""), pod).await, [""; 0]);
     let copied = api.0.get(&admin(), &target("pods", "a")).await.expect("a pod");
     assert_eq!(copied.get(&["spec", "imagePullSecrets"]), Some(&json!([{"name": "key"}])));
 }
@@ -84,10 +89,10 @@ async fn values_set_by_the_server_cause_no_warnings() {
 #[tokio::test]
 async fn refused_writes_cause_no_warnings() {
     let api = api().await;
-    let mut wrong = sharing_pod("a");
-    wrong.set(&["spec", "restartPolicy"], "Sometimes");
+    let mut invalid = sharing_pod("a");
+    invalid.set(&["spec", "restartPolicy"], "Sometimes");
     let context = admin();
-    api.0.create(&context, &target("pods", ""), wrong).await.expect_err("refused");
+    api.0.create(&context, &target("pods", ""), invalid).await.expect_err("refused");
     assert_eq!(context.warnings.take(), [""; 0]);
 }
 
@@ -96,6 +101,6 @@ async fn reads_of_deprecated_versions_cause_warnings() {
     let api = api().await;
     let context = admin();
     api.0.list(&context, &target("endpoints", ""), &crate::ListOptions::default()).await.expect("a list");
-    let told = context.warnings.take();
-    assert!(told.len() == 1 && told[0].starts_with("v1 Endpoints is deprecated"), "{told:?}");
+    let warnings = context.warnings.take();
+    assert!(warnings.len() == 1 && warnings[0].starts_with("v1 Endpoints is deprecated"), "{warnings:?}");
 }

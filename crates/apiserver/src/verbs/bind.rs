@@ -15,23 +15,23 @@ use xebec_api::time::rfc3339;
 use xebec_state::{Key, Precondition, State, Transaction};
 
 use super::{read, record_fields, revision};
-use crate::pipeline::{AdmissionContext, Decision, Selectors, audit};
+use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, audit};
 use crate::store::codec;
 use crate::{ApiServer, Binding, RequestContext, Target, Verb};
 
 /// The number of bindings in a transaction.
-const BATCH: usize = 512;
+const BATCH_SIZE: usize = 512;
 
-type Outcome = Result<(), ApiError>;
+type BindResult = Result<(), ApiError>;
 
 impl ApiServer {
     /// Binds many pods and returns a result for each.
-    pub async fn bind_many(&self, ctx: &RequestContext, bindings: &[Binding]) -> Vec<Outcome> {
+    pub async fn bind_many(&self, ctx: &RequestContext, bindings: &[Binding]) -> Vec<BindResult> {
         let mut outcomes = Vec::with_capacity(bindings.len());
-        for batch in bindings.chunks(BATCH) {
+        for batch in bindings.chunks(BATCH_SIZE) {
             let (probe, _) = pod_target(&batch[0]);
-            let work = self.commit_bindings(ctx, batch);
-            match self.run(ctx, Verb::Create, &probe, Selectors::default(), work).await {
+            let handler = self.commit_bindings(ctx, batch);
+            match self.run(ctx, Verb::Create, &probe, Selectors::default(), handler).await {
                 Ok(batch) => outcomes.extend(batch),
                 Err(error) => outcomes.extend(batch.iter().map(|_| Err(error.clone()))),
             }
@@ -60,18 +60,18 @@ impl ApiServer {
         };
         let outcomes = self.commit_bindings(ctx, &[binding]).await?;
         outcomes.into_iter().collect::<Result<Vec<()>, _>>()?;
-        let mut answer = Object::default();
+        let mut response = Object::default();
         for (field, value) in [("apiVersion", "v1"), ("kind", "Status"), ("status", "Success")] {
-            answer.set(&[field], value);
+            response.set(&[field], value);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn commit_bindings(
         &self,
         ctx: &RequestContext,
         bindings: &[Binding],
-    ) -> Result<Vec<Outcome>, ApiError> {
+    ) -> Result<Vec<BindResult>, ApiError> {
         self.commit(ctx, |state| {
             let decision = self.decide_bindings(ctx, bindings, state);
             // A failure on a stale state is not final: the bindings are decided again.
@@ -97,8 +97,8 @@ impl ApiServer {
         let mut outcomes = Vec::with_capacity(bindings.len());
         for binding in bindings {
             let (target, node) = pod_target(binding);
-            let work = AdmissionContext::new(self, ctx, &target, state);
-            let outcome = bind(&work, binding, &node).map(|(pod, at)| {
+            let admission = AdmissionContext::new(self, ctx, &target, state);
+            let outcome = bind(&admission, binding, &node).map(|(pod, at)| {
                 nodes.insert(&binding.node, node);
                 transaction.preconditions.push(Precondition::AtRevision(target.key(), at));
                 transaction.operations.push(codec::put(target.key(), &pod));
@@ -110,12 +110,15 @@ impl ApiServer {
         }
         transaction.preconditions.extend(nodes.into_values().map(Precondition::Exists));
         let failed = outcomes.iter().any(Result::is_err);
-        BindingDecision { decision: Decision { transaction, finish: Box::new(move |_| outcomes) }, failed }
+        BindingDecision {
+            decision: WriteDecision { transaction, finish: Box::new(move |_| outcomes) },
+            failed,
+        }
     }
 }
 
 struct BindingDecision {
-    decision: Decision<Vec<Outcome>>,
+    decision: WriteDecision<Vec<BindResult>>,
     failed: bool,
 }
 
@@ -126,9 +129,9 @@ fn pod_target(binding: &Binding) -> (Target, Key) {
 }
 
 /// The bound pod, and the revision at which it was read.
-fn bind(work: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Result<(Object, u64), ApiError> {
-    let old = read(work.state, work.target)?;
-    let conflict = |why: String| Err(work.target.conflict(&why));
+fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Result<(Object, u64), ApiError> {
+    let old = read(admission.state, admission.target)?;
+    let conflict = |detail: String| Err(admission.target.conflict(&detail));
     if !binding.uid.is_empty() && binding.uid != old.uid() {
         return conflict(format!(
             "Precondition failed: UID in precondition: {}, UID in object meta: {}",
@@ -147,13 +150,13 @@ fn bind(work: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Result<(O
     if !bound.is_empty() {
         return conflict(format!("pod {} is already assigned to node {bound:?}", old.name()));
     }
-    if work.state.get(node).is_none() {
+    if admission.state.get(node).is_none() {
         return Err(ApiError::new(Reason::NotFound, format!("nodes {:?} not found", binding.node)));
     }
     let mut pod = old.clone();
     pod.set(&["spec", "nodeName"], binding.node.as_str());
-    set_scheduled(&mut pod, &rfc3339(work.now));
-    record_fields(work, &mut pod, Some(&old));
+    set_scheduled(&mut pod, &rfc3339(admission.now));
+    record_fields(admission, &mut pod, Some(&old));
     Ok((pod, revision(&old)))
 }
 

@@ -8,9 +8,11 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_state::{Precondition, State};
 
-use super::{allocate, method_not_allowed, open_namespace, record_fields, store_object, stored_form};
+use super::{
+    allocate, method_not_allowed, record_fields, require_active_namespace, store_object, stored_form,
+};
 use crate::object_rules::metadata::{self, NewIdentity};
-use crate::pipeline::{self, AdmissionContext, Decision, Selectors, decode};
+use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, decode};
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
@@ -28,7 +30,7 @@ impl ApiServer {
         self.create_from(ctx, target, ready(Ok(object))).await
     }
 
-    /// Like [`ApiServer::create`], with a body that is received and decoded after authorisation.
+    /// Like [`ApiServer::create`], with a body that is received and decoded after authorization.
     pub(crate) async fn create_from(
         &self,
         ctx: &RequestContext,
@@ -39,8 +41,8 @@ impl ApiServer {
             target.check_scope(true)?;
             body.await
         };
-        let work = move |mut object: Object| async move {
-            check_part(ctx, target, &mut object)?;
+        let handler = move |mut object: Object| async move {
+            check_subresource_body(ctx, target, &mut object)?;
             match target.subresource.as_str() {
                 "" if resource_table::is_review(target.row) => self.review(ctx, target, object).await,
                 "" => self.create_object(ctx, target, object).await,
@@ -51,29 +53,29 @@ impl ApiServer {
             }
         };
         // As in Kubernetes, RBAC's resourceNames do not apply to names in bodies.
-        self.run_with_body(ctx, Verb::Create, target, Selectors::default(), body, work).await
+        self.run_with_body(ctx, Verb::Create, target, Selectors::default(), body, handler).await
     }
 
     async fn create_object(
         &self,
         ctx: &RequestContext,
-        asked: &Target,
+        requested: &Target,
         mut object: Object,
     ) -> Result<Object, ApiError> {
-        decode::run(ctx, &mut object, asked, decode::BodyKind::Whole)?;
-        let object = stored_form::encode(asked, object, None)?;
-        let target = Target { name: object.name().to_owned(), ..asked.stored() };
-        let identity = NewIdentity::draw(&*self.settings().ids, &object);
+        decode::run(ctx, &mut object, requested, decode::BodyKind::Whole)?;
+        let object = stored_form::encode(requested, object, None)?;
+        let target = Target { name: object.name().to_owned(), ..requested.stored() };
+        let identity = NewIdentity::generate(&*self.settings().ids, &object);
         let created = self.commit(ctx, |state| {
-            let work = AdmissionContext::new(self, ctx, &target, state);
-            decide(&work, object.clone(), &identity)
+            let admission = AdmissionContext::new(self, ctx, &target, state);
+            decide(&admission, object.clone(), &identity)
         });
-        created.await.map(|created| stored_form::decode(asked, created))
+        created.await.map(|created| stored_form::decode(requested, created))
     }
 }
 
 /// Stage 4 for objects that are created through a subresource.
-fn check_part(ctx: &RequestContext, target: &Target, body: &mut Object) -> Result<(), ApiError> {
+fn check_subresource_body(ctx: &RequestContext, target: &Target, body: &mut Object) -> Result<(), ApiError> {
     let Some(row) = resource_table::body_of(&target.subresource) else { return Ok(()) };
     // Both versions are the same kind. Kubernetes accepts the old one permanently.
     if body.api_version() == "policy/v1beta1" && row.kind == "Eviction" {
@@ -88,23 +90,23 @@ fn check_part(ctx: &RequestContext, target: &Target, body: &mut Object) -> Resul
 
 /// Decides the transaction that stores the new object.
 fn decide(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     mut object: Object,
     identity: &NewIdentity,
-) -> Result<Decision<Object>, ApiError> {
-    let namespace = open_namespace(work.state, work.target)?;
-    metadata::on_create(work, &mut object, identity)?;
-    pipeline::admit(work, &mut object, None)?;
-    let row = work.target.row;
-    let target = Target::object(row, &work.target.namespace, object.name());
-    refuse_taken(work.state, &target)?;
-    let mut extra = allocate(work, None, Some(&mut object))?;
+) -> Result<WriteDecision<Object>, ApiError> {
+    let namespace = require_active_namespace(admission.state, admission.target)?;
+    metadata::on_create(admission, &mut object, identity)?;
+    pipeline::admit(admission, &mut object, None)?;
+    let row = admission.target.row;
+    let target = Target::object(row, &admission.target.namespace, object.name());
+    check_name_is_free(admission.state, &target)?;
+    let mut extra = allocate(admission, None, Some(&mut object))?;
     extra.preconditions.extend(namespace);
-    record_fields(work, &mut object, None);
+    record_fields(admission, &mut object, None);
     Ok(store_object(target.key(), object, Precondition::Absent(target.key()), extra))
 }
 
-fn refuse_taken(state: &Arc<State>, target: &Target) -> Result<(), ApiError> {
+fn check_name_is_free(state: &Arc<State>, target: &Target) -> Result<(), ApiError> {
     match state.get(&target.key()) {
         Some(_) => Err(ApiError::already_exists(target.row.group, target.row.plural, &target.name)),
         None => Ok(()),

@@ -15,7 +15,7 @@ use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{allocate, method_not_allowed, read, revision, store_object, stored_form};
 use crate::object_rules::metadata;
-use crate::pipeline::{AdmissionContext, Decision, Selectors};
+use crate::pipeline::{AdmissionContext, Selectors, WriteDecision};
 use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb};
 
 const FOREGROUND: &str = "foregroundDeletion";
@@ -38,7 +38,7 @@ impl ApiServer {
         self.delete_from(ctx, target, ready(Ok((options.clone(), ctx.dry_run)))).await
     }
 
-    /// Like [`ApiServer::delete`], with options that are received and decoded after authorisation. The
+    /// Like [`ApiServer::delete`], with options that are received and decoded after authorization. The
     /// flag says whether it is a dry run.
     pub(crate) async fn delete_from(
         &self,
@@ -46,14 +46,14 @@ impl ApiServer {
         target: &Target,
         requested: impl Future<Output = Result<(DeleteOptions, bool), ApiError>>,
     ) -> Result<Object, ApiError> {
-        let work = move |(options, dry_run): (DeleteOptions, bool)| async move {
+        let handler = move |(options, dry_run): (DeleteOptions, bool)| async move {
             let ctx = RequestContext { dry_run, ..ctx.clone() };
             self.delete_object(&ctx, target, &options).await
         };
-        self.run_with_body(ctx, Verb::Delete, target, Selectors::default(), requested, work).await
+        self.run_with_body(ctx, Verb::Delete, target, Selectors::default(), requested, handler).await
     }
 
-    /// Like [`ApiServer::delete`], for a user who is already authorised.
+    /// Like [`ApiServer::delete`], for a user who is already authorized.
     pub(super) async fn delete_object(
         &self,
         ctx: &RequestContext,
@@ -67,9 +67,9 @@ impl ApiServer {
         }
         let stored = target.stored();
         let deleted = self.commit(ctx, |state| {
-            let work = AdmissionContext::new(self, ctx, &stored, state);
+            let admission = AdmissionContext::new(self, ctx, &stored, state);
             let old = read(state, &stored)?;
-            decide(&work, &old, options)
+            decide(&admission, &old, options)
         });
         deleted.await.map(|deleted| stored_form::decode(target, deleted))
     }
@@ -77,33 +77,33 @@ impl ApiServer {
 
 /// Decides the transaction that deletes the stored object `old`.
 pub(super) fn decide(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     old: &Object,
     options: &DeleteOptions,
-) -> Result<Decision<Object>, ApiError> {
-    metadata::check_uid(work, options.uid.as_deref(), old)?;
-    metadata::check_version(work, options.resource_version.as_deref(), old)?;
-    refuse_protected_namespace(work, old)?;
+) -> Result<WriteDecision<Object>, ApiError> {
+    metadata::check_uid(admission, options.uid.as_deref(), old)?;
+    metadata::check_version(admission, options.resource_version.as_deref(), old)?;
+    refuse_protected_namespace(admission, old)?;
     let mut new = old.clone();
     set_propagation(&mut new, options.propagation, old.is_terminating());
-    set_deletion_time(work, &mut new, old, options);
-    let condition = Precondition::AtRevision(work.target.key(), revision(old));
-    if metadata::is_released(&new) {
-        let mut operations = vec![Operation::Delete(work.target.key())];
-        operations.extend(allocate(work, Some(old), None)?.operations);
+    set_deletion_time(admission, &mut new, old, options);
+    let condition = Precondition::AtRevision(admission.target.key(), revision(old));
+    if metadata::is_ready_for_removal(&new) {
+        let mut operations = vec![Operation::Delete(admission.target.key())];
+        operations.extend(allocate(admission, Some(old), None)?.operations);
         let transaction =
             Transaction { preconditions: vec![condition], operations, ..Transaction::default() };
         let gone = old.clone();
-        return Ok(Decision { transaction, finish: Box::new(move |_| gone) });
+        return Ok(WriteDecision { transaction, finish: Box::new(move |_| gone) });
     }
     if new == *old {
-        return Ok(Decision::without_changes(new));
+        return Ok(WriteDecision::without_changes(new));
     }
-    Ok(store_object(work.target.key(), new, condition, Default::default()))
+    Ok(store_object(admission.target.key(), new, condition, Default::default()))
 }
 
-fn refuse_protected_namespace(work: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {
-    if work.target.row.storage_name() == "namespaces" && PROTECTED_NAMESPACES.contains(&old.name()) {
+fn refuse_protected_namespace(admission: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {
+    if admission.target.row.storage_name() == "namespaces" && PROTECTED_NAMESPACES.contains(&old.name()) {
         let message = format!("namespaces {:?} is forbidden: this namespace may not be deleted", old.name());
         return Err(ApiError::new(Reason::Forbidden, message));
     }
@@ -112,11 +112,11 @@ fn refuse_protected_namespace(work: &AdmissionContext<'_>, old: &Object) -> Resu
 
 /// Sets the finalizer that makes the garbage collector act before the object is removed. A repeated
 /// delete without a propagation policy keeps the first one's.
-fn set_propagation(new: &mut Object, propagation: Propagation, again: bool) {
+fn set_propagation(new: &mut Object, propagation: Propagation, is_repeated: bool) {
     let requested = match propagation {
         Propagation::Foreground => Some(FOREGROUND),
         Propagation::Orphan => Some(ORPHAN),
-        Propagation::Background if again => return,
+        Propagation::Background if is_repeated => return,
         Propagation::Background => None,
     };
     let found = new.get(&["metadata", "finalizers"]).and_then(Value::as_array).cloned();
@@ -130,9 +130,14 @@ fn set_propagation(new: &mut Object, propagation: Propagation, again: bool) {
     }
 }
 
-/// Sets the deletion time. A later delete can only move it forward.
-fn set_deletion_time(work: &AdmissionContext<'_>, new: &mut Object, old: &Object, options: &DeleteOptions) {
-    let grace = grace_seconds(work, old, options.grace_seconds);
+/// Sets the deletion time. A later delete can only make it earlier.
+fn set_deletion_time(
+    admission: &AdmissionContext<'_>,
+    new: &mut Object,
+    old: &Object,
+    options: &DeleteOptions,
+) {
+    let grace = grace_seconds(admission, old, options.grace_seconds);
     if let Some(at) = old.get(&["metadata", "deletionTimestamp"]).and_then(Value::as_str) {
         let before =
             old.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_u64).unwrap_or(0);
@@ -140,16 +145,16 @@ fn set_deletion_time(work: &AdmissionContext<'_>, new: &mut Object, old: &Object
         if shorter {
             let started_at = at.parse::<Timestamp>().ok().and_then(|at| at.checked_sub(seconds(before)).ok());
             let at = started_at.and_then(|started_at| started_at.checked_add(seconds(grace)).ok());
-            new.set(&["metadata", "deletionTimestamp"], rfc3339(at.unwrap_or(work.now)));
+            new.set(&["metadata", "deletionTimestamp"], rfc3339(at.unwrap_or(admission.now)));
             new.set(&["metadata", "deletionGracePeriodSeconds"], grace);
         }
         return;
     }
-    let at = work.now.checked_add(seconds(grace)).unwrap_or(work.now);
+    let at = admission.now.checked_add(seconds(grace)).unwrap_or(admission.now);
     new.set(&["metadata", "deletionTimestamp"], rfc3339(at));
     new.set(&["metadata", "deletionGracePeriodSeconds"], grace);
     new.set(&["metadata", "generation"], old.generation() + 1);
-    if work.target.row.storage_name() == "namespaces" {
+    if admission.target.row.storage_name() == "namespaces" {
         new.set(&["status", "phase"], json!("Terminating"));
     }
 }
@@ -159,8 +164,8 @@ fn seconds(count: u64) -> SignedDuration {
 }
 
 /// The grace period. Only pods that may be running on a node have one.
-fn grace_seconds(work: &AdmissionContext<'_>, object: &Object, requested: Option<u64>) -> u64 {
-    let row = work.target.row;
+fn grace_seconds(admission: &AdmissionContext<'_>, object: &Object, requested: Option<u64>) -> u64 {
+    let row = admission.target.row;
     let own = row.strategy.default_grace_seconds(object).map(u64::from);
     if row.storage_name() != "pods" {
         return own.map_or(0, |own| requested.unwrap_or(own));

@@ -15,7 +15,7 @@ const MAX_CONCURRENT_DELETES: usize = 16;
 
 impl ApiServer {
     /// Deletes the matching objects of a collection or marks them as terminating, and returns them. The
-    /// options and the dry-run flag are received and decoded after authorisation.
+    /// options and the dry-run flag are received and decoded after authorization.
     ///
     /// # Errors
     /// [`ApiError`] of the first object that cannot be deleted; others may already be deleted.
@@ -23,23 +23,23 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        which: &ListOptions,
+        selection: &ListOptions,
         requested: impl Future<Output = Result<(DeleteOptions, bool), ApiError>>,
     ) -> Result<Page, ApiError> {
-        let selectors = Selectors { field: &which.field_selector };
+        let selectors = Selectors { field: &selection.field_selector };
         let requested = async {
             target.check_scope(true)?;
             let whole = target.subresource.is_empty() && target.name.is_empty();
             if !whole || !target.row.has_deletecollection() {
                 return Err(method_not_allowed(target, "deletecollection"));
             }
-            let matcher = ObjectFilter::parse(target, &which.label_selector, &which.field_selector)?;
+            let matcher = ObjectFilter::parse(target, &selection.label_selector, &selection.field_selector)?;
             Ok((matcher, requested.await?))
         };
-        let work = move |(matcher, (options, dry_run)): (ObjectFilter, (DeleteOptions, bool))| async move {
+        let handler = move |(matcher, (options, dry_run)): (ObjectFilter, (DeleteOptions, bool))| async move {
             let ctx = &RequestContext { dry_run, ..ctx.clone() };
             self.barrier().await?;
-            let page = list::page(&self.state(), target, &matcher, None, which.limit)?;
+            let page = list::page(&self.state(), target, &matcher, None, selection.limit)?;
             let mut items = Vec::with_capacity(page.items.len());
             for batch in page.items.chunks(MAX_CONCURRENT_DELETES) {
                 let deletes: Vec<_> =
@@ -48,7 +48,7 @@ impl ApiServer {
             }
             Ok(Page { items, ..page })
         };
-        self.run_with_body(ctx, Verb::DeleteCollection, target, selectors, requested, work).await
+        self.run_with_body(ctx, Verb::DeleteCollection, target, selectors, requested, handler).await
     }
 
     async fn delete_member(

@@ -27,15 +27,15 @@ impl ApiServer {
         eviction: &Object,
     ) -> Result<Object, ApiError> {
         target.check_name()?;
-        let (options, tried) = delete_options(eviction)?;
-        let ctx = RequestContext { dry_run: ctx.dry_run || tried, ..ctx.clone() };
+        let (options, is_dry_run) = delete_options(eviction)?;
+        let ctx = RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
         let pod = target.clone().subresource("");
         self.commit(&ctx, |state| {
-            let work = AdmissionContext::new(self, &ctx, &pod, state);
+            let admission = AdmissionContext::new(self, &ctx, &pod, state);
             let old = read(state, &pod)?;
-            let spent = update_budget(state, &old)?;
-            let mut decision = delete::decide(&work, &old, &options)?;
-            if let Some((key, budget)) = spent {
+            let updated_budget = update_budget(state, &old)?;
+            let mut decision = delete::decide(&admission, &old, &options)?;
+            if let Some((key, budget)) = updated_budget {
                 let transaction = &mut decision.transaction;
                 transaction.preconditions.push(Precondition::AtRevision(key.clone(), revision(&budget)));
                 transaction.operations.push(codec::put(key, &budget));
@@ -70,27 +70,27 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
         matching_objects(state, BUDGETS, pod.namespace(), |budget| disruption::covers(budget, pod))?;
     let Some(mut budget) = budgets.pop() else { return Ok(None) };
     if !budgets.is_empty() {
-        let why = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
-        return Err(ApiError::new(Reason::InternalError, why));
+        let detail = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
+        return Err(ApiError::new(Reason::InternalError, detail));
     }
     let pods = matching_objects(state, "pods", pod.namespace(), |pod| disruption::covers(&budget, pod))?;
     let find = |resource: &str, name: &str| {
         let entry = state.get(&Key::new(resource, pod.namespace(), name))?;
         codec::decode(entry).ok()
     };
-    let mut counted = disruption::compute_status(&budget, &pods, find).map_err(refused)?;
-    if !is_ready(pod) && may_go_unready(&budget, &counted) {
+    let mut status = disruption::compute_status(&budget, &pods, find).map_err(refused)?;
+    if !is_ready(pod) && may_evict_unready(&budget, &status) {
         return Ok(None);
     }
-    if counted.allowed() == 0 {
-        let DisruptionBudgetStatus { desired, healthy, .. } = counted;
+    if status.allowed() == 0 {
+        let DisruptionBudgetStatus { desired, healthy, .. } = status;
         let name = budget.name();
         return Err(refused(format!(
             "The disruption budget {name} needs {desired} healthy pods and has {healthy} currently"
         )));
     }
-    counted.healthy -= i64::from(is_ready(pod));
-    counted.write_to(&mut budget);
+    status.healthy -= i64::from(is_ready(pod));
+    status.write_to(&mut budget);
     Ok(Some((Key::new(BUDGETS, budget.namespace(), budget.name()), budget)))
 }
 
@@ -112,17 +112,17 @@ fn matching_objects(
 }
 
 /// Whether an unhealthy pod may be evicted without checking the budget.
-fn may_go_unready(budget: &Object, counted: &DisruptionBudgetStatus) -> bool {
+fn may_evict_unready(budget: &Object, status: &DisruptionBudgetStatus) -> bool {
     let always = budget.text(&["spec", "unhealthyPodEvictionPolicy"]) == "AlwaysAllow";
-    always || counted.desired > 0 && counted.healthy >= counted.desired
+    always || status.desired > 0 && status.healthy >= status.desired
 }
 
 /// The error of a refused eviction. By its message, as in Kubernetes, clients distinguish it from an
 /// overloaded server.
-fn refused(why: String) -> ApiError {
+fn refused(detail: String) -> ApiError {
     let message = "Cannot evict pod as it would violate the pod's disruption budget.";
     let mut error = ApiError::new(Reason::TooManyRequests, message);
-    error.causes.push(FieldError::new("DisruptionBudget", "", why));
+    error.causes.push(FieldError::new("DisruptionBudget", "", detail));
     // With a retry delay clients retry silently. Without one they print the reason.
     error.details.insert("retryAfterSeconds".into(), 0.into());
     error

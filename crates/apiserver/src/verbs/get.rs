@@ -13,7 +13,7 @@ impl ApiServer {
     /// # Errors
     /// [`ApiError`]; `NotFound` if it does not exist.
     pub async fn get(&self, ctx: &RequestContext, target: &Target) -> Result<Object, ApiError> {
-        let work = async {
+        let handler = async {
             target.check_scope(true)?;
             target.check_name()?;
             self.barrier().await?;
@@ -24,6 +24,6 @@ impl ApiServer {
                 _ => Err(method_not_allowed(target, "get")),
             }
         };
-        self.run(ctx, Verb::Get, target, Selectors::default(), work).await
+        self.run(ctx, Verb::Get, target, Selectors::default(), handler).await
     }
 }

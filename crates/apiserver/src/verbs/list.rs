@@ -32,7 +32,7 @@ impl ApiServer {
         options: &ListOptions,
     ) -> Result<Page, ApiError> {
         let selectors = Selectors { field: &options.field_selector };
-        let work = async {
+        let handler = async {
             target.check_scope(false)?;
             if !target.subresource.is_empty() {
                 return Err(method_not_allowed(target, "list"));
@@ -45,7 +45,7 @@ impl ApiServer {
             }
             Ok(page)
         };
-        self.run(ctx, Verb::List, target, selectors, work).await
+        self.run(ctx, Verb::List, target, selectors, handler).await
     }
 
     /// The state to read and the position to continue from.
@@ -117,8 +117,8 @@ impl ApiServer {
                 let mut error = ApiError::new(Reason::Timeout, message);
                 error.details.insert("retryAfterSeconds".into(), 1.into());
                 // By this message informers detect that the server is behind, and list again.
-                let why = "Too large resource version";
-                error.causes.push(FieldError::new("ResourceVersionTooLarge", "", why));
+                let detail = "Too large resource version";
+                error.causes.push(FieldError::new("ResourceVersionTooLarge", "", detail));
                 Err(error)
             }
         }
@@ -127,8 +127,9 @@ impl ApiServer {
 
 /// Parses a `resourceVersion`.
 pub(super) fn parse_revision(text: &str) -> Result<u64, ApiError> {
-    let message =
-        format!("resourceVersion: Invalid value: {text:?}: a decimal number from an object or a list");
+    let message = format!(
+        "resourceVersion: Invalid value: {text:?}: must be a decimal number from an object or a list"
+    );
     text.parse().map_err(|_| ApiError::new(Reason::BadRequest, message))
 }
 

@@ -32,7 +32,7 @@ impl ApiServer {
         self.patch_from(ctx, target, ready(Ok(patch))).await
     }
 
-    /// Like [`ApiServer::patch`], with a body that is received and decoded after authorisation.
+    /// Like [`ApiServer::patch`], with a body that is received and decoded after authorization.
     pub(crate) async fn patch_from<P: Borrow<Patch> + Sync>(
         &self,
         ctx: &RequestContext,
@@ -44,10 +44,10 @@ impl ApiServer {
             target.check_name()?;
             body.await
         };
-        let work = move |patch: P| async move {
+        let handler = move |patch: P| async move {
             let stored = target.stored();
             let patched = self.commit(ctx, |state| {
-                let work = AdmissionContext::new(self, ctx, &stored, state);
+                let admission = AdmissionContext::new(self, ctx, &stored, state);
                 let old = read(state, &stored)?;
                 let base = match target.subresource.as_str() {
                     "scale" => scale::from_object(&old),
@@ -55,11 +55,11 @@ impl ApiServer {
                 };
                 let mut request = apply(base, patch.borrow(), old.resource_version())?;
                 update::check_body(ctx, &mut request, target, BodyKind::Patch)?;
-                update::decide(&work, stored_form::encode(target, request, Some(&old))?, &old)
+                update::decide(&admission, stored_form::encode(target, request, Some(&old))?, &old)
             });
             patched.await.map(|patched| stored_form::decode(target, patched))
         };
-        self.run_with_body(ctx, Verb::Patch, target, Selectors::default(), body, work).await
+        self.run_with_body(ctx, Verb::Patch, target, Selectors::default(), body, handler).await
     }
 }
 
@@ -70,20 +70,24 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
     let mut value = base.into_value();
     match patch {
         Patch::Merge(patch) if patch.is_object() => json_patch::merge(&mut value, patch),
-        Patch::Merge(_) => return Err(bad("a merge patch is a JSON object".into())),
+        Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object".into())),
         Patch::Json(patch) => operations::apply(&mut value, patch)?,
         Patch::Strategic(patch) => {
             let (Value::Object(map), Some(patch)) = (value, patch.as_object()) else {
-                return Err(bad("a strategic merge patch is a JSON object".into()));
+                return Err(bad_request("a strategic merge patch must be a JSON object".into()));
             };
             // As for custom resources in Kubernetes: the merge keys of their lists are unknown.
-            let facts = facts.ok_or_else(|| bad("this kind takes merge and JSON patches only".into()))?;
+            let facts =
+                facts.ok_or_else(|| bad_request("this kind supports only merge and JSON patches".into()))?;
             let patched = strategic_merge::apply(facts, map, patch);
-            value =
-                Value::Object(patched.map_err(|error| bad(format!("the patch cannot be applied: {error}")))?);
+            value = Value::Object(
+                patched.map_err(|error| bad_request(format!("the patch cannot be applied: {error}")))?,
+            );
         }
     }
-    let Value::Object(map) = value else { return Err(bad("the patch leaves no object".into())) };
+    let Value::Object(map) = value else {
+        return Err(bad_request("the result of the patch is not an object".into()));
+    };
     let mut object = Object::from_map(map);
     if object.resource_version() == current {
         object.remove(&["metadata", "resourceVersion"]);
@@ -91,7 +95,7 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
     Ok(object)
 }
 
-fn bad(message: String) -> ApiError {
+fn bad_request(message: String) -> ApiError {
     ApiError::new(Reason::BadRequest, message)
 }
 
@@ -147,12 +151,15 @@ mod tests {
     fn invalid_patches_are_rejected() {
         let base = || Object::from_map(serde_json::Map::new());
         for (patch, expected) in [
-            (Patch::Merge(json!([1])), "a merge patch is a JSON object"),
-            (Patch::Json(json!({"a": 1})), "a JSON patch is a list of operations"),
+            (Patch::Merge(json!([1])), "a merge patch must be a JSON object"),
+            (Patch::Json(json!({"a": 1})), "a JSON patch must be a list of operations"),
             (Patch::Json(json!([{"op": "remove", "path": "/a"}])), "the server rejected the JSON patch"),
-            (Patch::Json(json!([{"op": "add", "path": "", "value": 3}])), "the patch leaves no object"),
-            (Patch::Strategic(json!([1])), "a strategic merge patch is a JSON object"),
-            (Patch::Strategic(json!({})), "this kind takes merge and JSON patches only"),
+            (
+                Patch::Json(json!([{"op": "add", "path": "", "value": 3}])),
+                "the result of the patch is not an object",
+            ),
+            (Patch::Strategic(json!([1])), "a strategic merge patch must be a JSON object"),
+            (Patch::Strategic(json!({})), "this kind supports only merge and JSON patches"),
         ] {
             let error = apply(base(), &patch, "").expect_err("refused");
             assert!(error.message.starts_with(expected), "{}", error.message);

@@ -19,24 +19,24 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        mut question: Object,
+        mut review: Object,
     ) -> Result<Object, ApiError> {
-        decode::run(ctx, &mut question, target, decode::BodyKind::Whole)?;
+        decode::run(ctx, &mut review, target, decode::BodyKind::Whole)?;
         self.barrier().await?;
         let state = self.state();
         let status = match target.row.kind {
             "SelfSubjectReview" => json!({"userInfo": user_info(&ctx.user)}),
-            "SelfSubjectAccessReview" => access::answer(self, &state, &ctx.user, &question)?,
+            "SelfSubjectAccessReview" => access::evaluate(self, &state, &ctx.user, &review)?,
             "SubjectAccessReview" | "LocalSubjectAccessReview" => {
-                let user = access::subject(target, &question)?;
-                access::answer(self, &state, &user, &question)?
+                let user = access::subject(target, &review)?;
+                access::evaluate(self, &state, &user, &review)?
             }
-            "SelfSubjectRulesReview" => rules::answer(self, &state, &ctx.user, &question)?,
-            "TokenReview" => token::answer(self, &state, &question)?,
+            "SelfSubjectRulesReview" => rules::evaluate(self, &state, &ctx.user, &review)?,
+            "TokenReview" => token::evaluate(self, &state, &review)?,
             _ => return Err(method_not_allowed(target, "create")),
         };
-        question.set(&["status"], status);
-        Ok(question)
+        review.set(&["status"], status);
+        Ok(review)
     }
 }
 

@@ -48,10 +48,11 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
         return Err(ApiError::new(Reason::BadRequest, message));
     }
     let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or(json!(0));
-    let fine = replicas.as_i64().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
-    if !fine {
-        let why = format!("Invalid value: {replicas}: must be a number that is greater than or equal to 0");
-        let cause = FieldError::invalid("spec.replicas", why);
+    let is_valid = replicas.as_i64().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
+    if !is_valid {
+        let detail =
+            format!("Invalid value: {replicas}: must be a number that is greater than or equal to 0");
+        let cause = FieldError::invalid("spec.replicas", detail);
         return Err(ApiError::invalid("autoscaling", "Scale", &target.name, vec![cause]));
     }
     Ok(())

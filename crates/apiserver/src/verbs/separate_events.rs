@@ -7,8 +7,8 @@ use xebec_api::error::ApiError;
 use xebec_api::resource_table;
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
-use super::open_namespace;
-use crate::pipeline::Decision;
+use super::require_active_namespace;
+use crate::pipeline::WriteDecision;
 use crate::store::codec;
 use crate::{ApiServer, RequestContext, Target};
 
@@ -30,14 +30,14 @@ impl ApiServer {
     }
 }
 
-fn decide(state: &Arc<State>, separate: &Target) -> Result<Decision<()>, ApiError> {
+fn decide(state: &Arc<State>, separate: &Target) -> Result<WriteDecision<()>, ApiError> {
     let (from, target) = (separate.key(), separate.stored());
-    let Some(entry) = state.get(&from) else { return Ok(Decision::without_changes(())) };
+    let Some(entry) = state.get(&from) else { return Ok(WriteDecision::without_changes(())) };
     let mut preconditions = vec![Precondition::AtRevision(from.clone(), entry.revision)];
     let mut operations = vec![Operation::Delete(from)];
     let to: Key = target.key();
     if let (Ok(namespace), None, Some(form)) =
-        (open_namespace(state, &target), state.get(&to), separate.row.stored_as)
+        (require_active_namespace(state, &target), state.get(&to), separate.row.stored_as)
     {
         let mut event = codec::decode(entry)?;
         (form.encode)(&mut event);
@@ -46,5 +46,5 @@ fn decide(state: &Arc<State>, separate: &Target) -> Result<Decision<()>, ApiErro
         operations.push(codec::put(to, &event));
     }
     let transaction = Transaction { preconditions, operations, ..Transaction::default() };
-    Ok(Decision { transaction, finish: Box::new(|_| ()) })
+    Ok(WriteDecision { transaction, finish: Box::new(|_| ()) })
 }

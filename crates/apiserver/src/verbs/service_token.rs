@@ -14,9 +14,9 @@ use crate::authentication::service_account::{self, BoundPod, TokenClaims, TokenK
 use crate::{ApiServer, RequestContext, Target};
 
 /// The minimum lifetime in seconds, as in Kubernetes.
-const SHORTEST: i64 = 600;
-const LONGEST: i64 = 1 << 32;
-const DEFAULT: i64 = 3600;
+const MIN_LIFETIME_SECONDS: i64 = 600;
+const MAX_LIFETIME_SECONDS: i64 = 1 << 32;
+const DEFAULT_LIFETIME_SECONDS: i64 = 3600;
 
 impl ApiServer {
     pub(super) async fn create_token(
@@ -65,41 +65,41 @@ impl ApiServer {
             account_uid: account.uid().to_owned(),
             pod: pod.map(|pod| BoundPod { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
         };
-        let mut answer = request.clone();
-        answer.set(&["metadata", "creationTimestamp"], rfc3339(now));
-        answer.set(&["spec", "audiences"], audiences);
-        answer.set(&["spec", "expirationSeconds"], seconds);
-        answer
+        let mut response = request.clone();
+        response.set(&["metadata", "creationTimestamp"], rfc3339(now));
+        response.set(&["spec", "audiences"], audiences);
+        response.set(&["spec", "expirationSeconds"], seconds);
+        response
             .set(&["status"], json!({"token": keys.sign(&claims)?, "expirationTimestamp": rfc3339(expires)}));
-        Ok(answer)
+        Ok(response)
     }
 }
 
-fn invalid(target: &Target, field: &str, why: String) -> ApiError {
-    let cause = FieldError::invalid(field, why);
+fn invalid(target: &Target, field: &str, detail: String) -> ApiError {
+    let cause = FieldError::invalid(field, detail);
     ApiError::invalid("authentication.k8s.io", "TokenRequest", &target.name, vec![cause])
 }
 
 fn lifetime(target: &Target, request: &Object) -> Result<i64, ApiError> {
     let path = ["spec", "expirationSeconds"];
-    let asked = match request.get(&path) {
-        None | Some(Value::Null) => return Ok(DEFAULT),
+    let requested = match request.get(&path) {
+        None | Some(Value::Null) => return Ok(DEFAULT_LIFETIME_SECONDS),
         Some(value) => value.as_i64().unwrap_or(-1),
     };
-    if (SHORTEST..=LONGEST).contains(&asked) {
-        return Ok(asked);
+    if (MIN_LIFETIME_SECONDS..=MAX_LIFETIME_SECONDS).contains(&requested) {
+        return Ok(requested);
     }
-    let why = format!(
-        "Invalid value: {asked}: may not specify a duration less than 10 minutes or more than 2^32 seconds"
+    let detail = format!(
+        "Invalid value: {requested}: may not specify a duration less than 10 minutes or more than 2^32 seconds"
     );
-    Err(invalid(target, "spec.expirationSeconds", why))
+    Err(invalid(target, "spec.expirationSeconds", detail))
 }
 
 fn audiences(request: &Object, issuer: &str) -> Vec<String> {
-    let asked = request.get(&["spec", "audiences"]).and_then(Value::as_array);
-    let asked: Vec<String> =
-        asked.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
-    if asked.is_empty() { vec![issuer.to_owned()] } else { asked }
+    let requested = request.get(&["spec", "audiences"]).and_then(Value::as_array);
+    let requested: Vec<String> =
+        requested.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
+    if requested.is_empty() { vec![issuer.to_owned()] } else { requested }
 }
 
 /// The pod that the token will be bound to, after validation.
@@ -118,8 +118,8 @@ fn bound_pod(target: &Target, request: &Object) -> Result<Option<String>, ApiErr
     };
     let text = |key: &str| reference.get(key).and_then(Value::as_str).unwrap_or_default();
     if text("kind") != "Pod" || text("name").is_empty() {
-        let why = "tokens can be bound to a Pod, by its name".to_owned();
-        return Err(invalid(target, "spec.boundObjectRef", why));
+        let detail = "must refer to a Pod by name".to_owned();
+        return Err(invalid(target, "spec.boundObjectRef", detail));
     }
     Ok(Some(text("name").to_owned()))
 }
@@ -127,15 +127,15 @@ fn bound_pod(target: &Target, request: &Object) -> Result<Option<String>, ApiErr
 fn check_pod(target: &Target, request: &Object, pod: &Object) -> Result<(), ApiError> {
     let uid = request.text(&["spec", "boundObjectRef", "uid"]);
     if !uid.is_empty() && uid != pod.uid() {
-        let why = format!(
+        let detail = format!(
             "the UID in the bound object reference ({uid}) does not match the UID in record ({})",
             pod.uid()
         );
-        return Err(target.conflict(&why));
+        return Err(target.conflict(&detail));
     }
     if pod.text(&["spec", "serviceAccountName"]) != target.name {
-        let why = format!("pod {:?} does not run as ServiceAccount {:?}", pod.name(), target.name);
-        return Err(invalid(target, "spec.boundObjectRef", why));
+        let detail = format!("pod {:?} does not run as ServiceAccount {:?}", pod.name(), target.name);
+        return Err(invalid(target, "spec.boundObjectRef", detail));
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use crate::object_rules::metadata;
 const ALL: &[&str] = &["labels", "annotations", "finalizers", "ownerReferences"];
 
 /// Kinds whose metadata cannot be changed through a subresource, by storage name.
-const APART: [&str; 8] = [
+const KINDS_WITH_FIXED_METADATA: [&str; 8] = [
     "admissionregistration.k8s.io/validatingadmissionpolicies",
     "apiextensions.k8s.io/customresourcedefinitions",
     "apiregistration.k8s.io/apiservices",
@@ -25,7 +25,7 @@ const APART: [&str; 8] = [
 /// fields are at `part`.
 pub(super) fn merge(row: &Resource, old: &Object, request: &Object, part: &[&str]) -> Object {
     let mut new = metadata::with_part(old, request, part);
-    for field in taken_metadata(row) {
+    for field in writable_metadata(row) {
         let (own, given) = (old.get(&["metadata", field]), request.get(&["metadata", field]));
         // An empty list or map equals a missing one.
         if own != given && !(is_empty(own) && is_empty(given)) {
@@ -42,11 +42,11 @@ pub(super) fn default_status(row: &Resource, object: &mut Object) {
     *object = metadata::with_part(object, &whole, &["status"]);
 }
 
-fn taken_metadata(row: &Resource) -> &'static [&'static str] {
+fn writable_metadata(row: &Resource) -> &'static [&'static str] {
     match row.storage_name().as_str() {
         "apps/deployments" => &["annotations", "finalizers", "ownerReferences"],
         "pods" => &["labels", "annotations", "finalizers"],
-        name if APART.contains(&name) => &[],
+        name if KINDS_WITH_FIXED_METADATA.contains(&name) => &[],
         _ => ALL,
     }
 }
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn listed_kinds_exist_and_have_a_status() {
-        for name in APART {
+        for name in KINDS_WITH_FIXED_METADATA {
             let row = resource_table::by_storage_name(name).unwrap_or_else(|| panic!("{name}"));
             assert!(row.has_subresource("status"), "{name}");
         }

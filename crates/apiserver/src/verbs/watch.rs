@@ -22,7 +22,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_state::State;
 
 use self::events::{bookmark, initial, transition};
-use self::permission::WatchRight;
+use self::permission::WatchPermission;
 use super::list::{ObjectFilter, parse_revision};
 use super::method_not_allowed;
 use crate::pipeline::Selectors;
@@ -49,14 +49,14 @@ impl ApiServer {
         target: &Target,
         options: &WatchOptions,
     ) -> Result<WatchStream, ApiError> {
-        let work = async {
+        let handler = async {
             target.check_scope(false)?;
             if !target.subresource.is_empty() {
                 return Err(method_not_allowed(target, "watch"));
             }
             let matcher = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
-            let right = WatchRight::new(self.authorizer(), ctx, target, &options.field_selector);
-            let watcher = self.open(target, matcher, right, options).await?;
+            let permission = WatchPermission::new(self.authorizer(), ctx, target, &options.field_selector);
+            let watcher = self.open(target, matcher, permission, options).await?;
             let stream = futures::stream::unfold(Some(watcher), |watcher| async move {
                 let mut watcher = watcher?;
                 match watcher.next().await {
@@ -68,14 +68,14 @@ impl ApiServer {
             Ok(Box::pin(stream) as WatchStream)
         };
         let selectors = Selectors { field: &options.field_selector };
-        self.run(ctx, Verb::Watch, target, selectors, work).await
+        self.run(ctx, Verb::Watch, target, selectors, handler).await
     }
 
     async fn open(
         &self,
         target: &Target,
         matcher: ObjectFilter,
-        right: WatchRight,
+        permission: WatchPermission,
         options: &WatchOptions,
     ) -> Result<Watcher, ApiError> {
         let now = Instant::now();
@@ -91,26 +91,26 @@ impl ApiServer {
             namespace: target.namespace.clone(),
             target: target.clone(),
             matcher,
-            place: 0,
+            position: 0,
             pending: VecDeque::new(),
             bookmarks: options.bookmarks,
             started_at: self.started_at(),
             next_confirmation: next_confirmation(self.started_at(), now),
             end: now + options.timeout.unwrap_or_else(spread).min(MAX_DURATION),
-            right,
+            permission,
         };
         let version = options.resource_version.as_str();
-        let anywhere = matches!(version, "" | "0");
+        let is_any_revision = matches!(version, "" | "0");
         if version.is_empty() {
             self.barrier().await?;
         }
-        let revision = if anywhere { 0 } else { parse_revision(version)? };
+        let revision = if is_any_revision { 0 } else { parse_revision(version)? };
         self.wait_for(revision).await?;
         let state = self.state();
-        if options.initial_events.unwrap_or(anywhere) {
+        if options.initial_events.unwrap_or(is_any_revision) {
             watcher.start_with(&state)?;
         } else {
-            watcher.place = if anywhere { state.revision() } else { revision };
+            watcher.position = if is_any_revision { state.revision() } else { revision };
             // An expired revision is reported as the response and not in the stream.
             watcher.read(&state)?;
         }
@@ -133,22 +133,22 @@ struct Watcher {
     target: Target,
     matcher: ObjectFilter,
     /// The revision up to which all events were read.
-    place: u64,
+    position: u64,
     /// Events that were read from the ring and not sent yet, from one read at most.
     pending: VecDeque<WatchEvent>,
     bookmarks: bool,
     started_at: Instant,
     next_confirmation: Instant,
     end: Instant,
-    right: WatchRight,
+    permission: WatchPermission,
 }
 
 impl Watcher {
     fn start_with(&mut self, state: &State) -> Result<(), ApiError> {
         self.pending = initial(state, &self.resource, &self.namespace, &self.matcher)?;
-        self.place = state.revision();
+        self.position = state.revision();
         if self.bookmarks {
-            self.pending.push_back(bookmark(&self.target, self.place, true));
+            self.pending.push_back(bookmark(&self.target, self.position, true));
         }
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Watcher {
     /// The next event, or `None` at the end.
     async fn next(&mut self) -> Result<Option<WatchEvent>, ApiError> {
         loop {
-            if self.is_over() {
+            if self.should_end() {
                 return Ok(None);
             }
             if let Some(event) = self.pending.pop_front() {
@@ -190,37 +190,37 @@ impl Watcher {
     /// Requests a read point. Events that it reveals are sent first, then the bookmark. Returns `false`
     /// if this master is stopping.
     async fn confirm_current(&mut self) -> Result<bool, ApiError> {
-        let proven = tokio::select! {
+        let confirmed = tokio::select! {
             biased;
             () = self.shutdown.cancelled() => return Ok(false),
-            proven = self.store.barrier() => proven,
+            confirmed = self.store.barrier() => confirmed,
         };
-        proven.map_err(|error| {
-            let message = format!("this master cannot tell any more what changes: {error}");
+        confirmed.map_err(|error| {
+            let message = format!("this master cannot confirm that the watch is up to date: {error}");
             ApiError::new(Reason::ServiceUnavailable, message)
         })?;
         self.next_confirmation = next_confirmation(self.started_at, Instant::now());
         let state = self.store.state();
         self.read(&state)?;
         if self.bookmarks {
-            self.pending.push_back(bookmark(&self.target, self.place, false));
+            self.pending.push_back(bookmark(&self.target, self.position, false));
         }
         Ok(true)
     }
 
     /// Checked before every event, because a busy watch never waits.
-    fn is_over(&mut self) -> bool {
+    fn should_end(&mut self) -> bool {
         let now = Instant::now();
-        self.shutdown.is_cancelled() || self.end <= now || self.right.is_lost(self.store.as_ref(), now)
+        self.shutdown.is_cancelled() || self.end <= now || self.permission.is_lost(self.store.as_ref(), now)
     }
 
     /// Reads the new events from the ring.
     fn read(&mut self, state: &State) -> Result<(), ApiError> {
-        if state.revision() <= self.place {
+        if state.revision() <= self.position {
             return Ok(());
         }
-        let events = state.events_after(&self.resource, self.place).map_err(|compacted| {
-            let message = format!("too old resource version: {} ({})", self.place, compacted.floor);
+        let events = state.events_after(&self.resource, self.position).map_err(|compacted| {
+            let message = format!("too old resource version: {} ({})", self.position, compacted.floor);
             ApiError::new(Reason::Expired, message)
         })?;
         for event in &events {
@@ -229,7 +229,7 @@ impl Watcher {
             }
             self.pending.extend(transition(event, &self.matcher)?);
         }
-        self.place = state.revision();
+        self.position = state.revision();
         Ok(())
     }
 }

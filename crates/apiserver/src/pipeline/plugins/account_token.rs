@@ -17,22 +17,22 @@ use crate::store::codec;
 const TOKEN: &[&str] = &["data", "token"];
 
 /// Adds the token to a Secret that is otherwise complete.
-pub(crate) fn add(work: &AdmissionContext<'_>, secret: &mut Object) -> Result<(), ApiError> {
+pub(crate) fn add(admission: &AdmissionContext<'_>, secret: &mut Object) -> Result<(), ApiError> {
     let has = |path: &[&str]| !secret.text(path).is_empty();
-    let is_due = secret.text(&["type"]) == ACCOUNT_TOKEN_SECRET
+    let is_needed = secret.text(&["type"]) == ACCOUNT_TOKEN_SECRET
         && has(&["data", "ca.crt"])
         && has(&["data", "namespace"])
         && !has(TOKEN);
-    if !is_due || work.ctx.dry_run {
+    if !is_needed || admission.ctx.dry_run {
         return Ok(());
     }
     let name = secret.annotation(ACCOUNT_NAME).unwrap_or_default();
-    let entry = work.state.get(&Key::new("serviceaccounts", &work.target.namespace, name));
+    let entry = admission.state.get(&Key::new("serviceaccounts", &admission.target.namespace, name));
     let Some(account) = entry.map(codec::decode).transpose()? else { return Ok(()) };
     if account.is_terminating() || secret.annotation(ACCOUNT_UID) != Some(account.uid()) {
         return Ok(());
     }
-    let keys = work.server.token_keys().ok_or_else(|| {
+    let keys = admission.server.token_keys().ok_or_else(|| {
         let message = "this master has no key for ServiceAccount tokens yet: try again";
         ApiError::new(Reason::ServiceUnavailable, message)
     })?;

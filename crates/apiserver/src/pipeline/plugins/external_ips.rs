@@ -13,15 +13,19 @@ use crate::Settings;
 use crate::pipeline::{AdmissionContext, forbidden};
 
 /// Refuses a Service with a new external address that is not allowed.
-pub(crate) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
-    let row = work.target.row;
+pub(crate) fn check(
+    admission: &AdmissionContext<'_>,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    let row = admission.target.row;
     if row.storage_name() != "services" {
         return Ok(());
     }
     let added =
         addresses(new).filter(|address| !old.is_some_and(|old| addresses(old).any(|it| it == *address)));
-    match added.filter_map(|address| refusal(work.settings(), address)).next() {
-        Some(why) => Err(forbidden(row, new.name(), &why)),
+    match added.filter_map(|address| refusal(admission.settings(), address)).next() {
+        Some(detail) => Err(forbidden(row, new.name(), &detail)),
         None => Ok(()),
     }
 }
@@ -34,9 +38,7 @@ fn addresses(service: &Object) -> impl Iterator<Item = IpAddr> {
 
 fn refusal(settings: &Settings, address: IpAddr) -> Option<String> {
     if settings.pod_cidr.contains(address) || settings.service_cidr.contains(address) {
-        return Some(format!(
-            "spec.externalIPs: {address} is an address of the cluster's own pods and Services"
-        ));
+        return Some(format!("spec.externalIPs: {address} is in the cluster's pod or Service range"));
     }
     let allowed = settings.external_ip_ranges.as_ref()?;
     if allowed.is_empty() {
@@ -44,10 +46,6 @@ fn refusal(settings: &Settings, address: IpAddr) -> Option<String> {
     }
     let ranges: Vec<String> = allowed.iter().map(ToString::to_string).collect();
     let is_allowed = allowed.iter().any(|range| range.contains(address));
-    (!is_allowed).then(|| {
-        format!(
-            "spec.externalIPs: {address} is in none of the ranges that the masters allow: {}",
-            ranges.join(", ")
-        )
-    })
+    (!is_allowed)
+        .then(|| format!("spec.externalIPs: {address} is not in an allowed range: {}", ranges.join(", ")))
 }

@@ -10,18 +10,18 @@ use crate::store::codec;
 
 const CLASSES: &str = "networking.k8s.io/ingressclasses";
 
-pub(crate) fn give_default(
-    work: &AdmissionContext<'_>,
+pub(crate) fn set_default(
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let is_new = old.is_none() && work.target.row.kind == "Ingress";
+    let is_new = old.is_none() && admission.target.row.kind == "Ingress";
     let named = new.get(&["spec", "ingressClassName"]).is_some() || new.annotation(INGRESS_CLASS).is_some();
     if !is_new || named {
         return Ok(());
     }
     let mut newest: Option<Object> = None;
-    for (_, _, entry) in work.state.list(CLASSES, None) {
+    for (_, _, entry) in admission.state.list(CLASSES, None) {
         let class = codec::decode(entry)?;
         // Sorted by name: the first of several classes from the same second is used.
         let is_newer = newest.as_ref().is_none_or(|newest| created(&class) > created(newest));

@@ -13,14 +13,14 @@ const RANGES: &str = "limitranges";
 
 /// Sets the default requests and limits of a new pod.
 pub(crate) fn give_defaults(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    if old.is_some() || work.target.row.storage_name() != "pods" {
+    if old.is_some() || admission.target.row.storage_name() != "pods" {
         return Ok(());
     }
-    if limit_range::give_defaults(&ranges(work)?, new) {
+    if limit_range::give_defaults(&ranges(admission)?, new) {
         new.set(&["status", "qosClass"], qos_class(new));
         // With the default requests the pod is no longer `BestEffort`.
         memory_toleration::add(new, None);
@@ -29,23 +29,27 @@ pub(crate) fn give_defaults(
 }
 
 /// Refuses new pods, and claims (which can grow), outside the limits.
-pub(crate) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
-    let row = work.target.row;
-    let broken = match row.storage_name().as_str() {
-        "pods" if old.is_none() => limit_range::pod_violations(&ranges(work)?, new),
-        "persistentvolumeclaims" => limit_range::claim_violations(&ranges(work)?, new),
+pub(crate) fn check(
+    admission: &AdmissionContext<'_>,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    let row = admission.target.row;
+    let violations = match row.storage_name().as_str() {
+        "pods" if old.is_none() => limit_range::pod_violations(&ranges(admission)?, new),
+        "persistentvolumeclaims" => limit_range::claim_violations(&ranges(admission)?, new),
         _ => return Ok(()),
     };
-    let why = match broken.as_slice() {
+    let detail = match violations.as_slice() {
         [] => return Ok(()),
         [one] => one.clone(),
         many => format!("[{}]", many.join(", ")),
     };
-    Err(forbidden(row, new.name(), &why))
+    Err(forbidden(row, new.name(), &detail))
 }
 
 /// The LimitRanges of the namespace.
-fn ranges(work: &AdmissionContext<'_>) -> Result<Vec<Object>, ApiError> {
-    let found = work.state.list(RANGES, Some(work.target.namespace.as_str()));
+fn ranges(admission: &AdmissionContext<'_>) -> Result<Vec<Object>, ApiError> {
+    let found = admission.state.list(RANGES, Some(admission.target.namespace.as_str()));
     found.map(|(_, _, entry)| codec::decode(entry)).collect()
 }

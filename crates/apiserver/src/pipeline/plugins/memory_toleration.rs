@@ -11,8 +11,8 @@ pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
         "key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule",
     });
     let has_it = |pod: &Object| list(pod).is_some_and(|list| list.contains(&toleration));
-    let is_due = old.map_or_else(|| qos_class(new) != "BestEffort", has_it);
-    if is_due && !has_it(new) {
+    let is_needed = old.map_or_else(|| qos_class(new) != "BestEffort", has_it);
+    if is_needed && !has_it(new) {
         let mut tolerations = list(new).cloned().unwrap_or_default();
         tolerations.push(toleration);
         new.set(&["spec", "tolerations"], tolerations);

@@ -16,7 +16,7 @@ use crate::authentication::node_key::{self, NODE_KEY};
 use crate::pipeline::{AdmissionContext, forbidden};
 
 /// Fields of a Node that its agent may not set, with their names in the error message.
-const GIVEN: [(&str, &[&str]); 4] = [
+const PROTECTED_FIELDS: [(&str, &[&str]); 4] = [
     ("podCIDR", &["spec", "podCIDR"]),
     ("podCIDRs", &["spec", "podCIDRs"]),
     ("configSource", &["spec", "configSource"]),
@@ -26,14 +26,15 @@ const TAINTS: &[&str] = &["spec", "taints"];
 
 /// Refuses what a node agent may not write, and binds a new Node to the key of its agent.
 pub(crate) fn run(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let Some(node) = work.ctx.user.node() else { return Ok(()) };
-    let row = work.target.row;
-    let refuse =
-        |why: String| Err(forbidden(row, new.name(), &format!("node {node:?} is not allowed to {why}")));
+    let Some(node) = admission.ctx.user.node() else { return Ok(()) };
+    let row = admission.target.row;
+    let refuse = |detail: String| {
+        Err(forbidden(row, new.name(), &format!("node {node:?} is not allowed to {detail}")))
+    };
     let is_node = match row.storage_name().as_str() {
         "nodes" => true,
         "coordination.k8s.io/leases" => false,
@@ -48,12 +49,12 @@ pub(crate) fn run(
     if !is_node {
         return Ok(());
     }
-    if let Some(why) = find_violation(new, old) {
-        return refuse(why);
+    if let Some(detail) = find_violation(new, old) {
+        return refuse(detail);
     }
     if old.is_none() {
         new.remove(&["metadata", "annotations", NODE_KEY]);
-        if let Some(key) = node_key::proven_by(&work.ctx.user) {
+        if let Some(key) = node_key::proven_by(&admission.ctx.user) {
             new.set(&["metadata", "annotations", NODE_KEY], key);
         }
     }
@@ -68,7 +69,7 @@ fn changes_labels(new: &Object, old: Option<&Object>) -> bool {
 /// The first change to its own Node that an agent may not make.
 fn find_violation(new: &Object, old: Option<&Object>) -> Option<String> {
     let changed = |path: &[&str]| content(Some(new), path) != content(old, path);
-    if let Some((field, _)) = GIVEN.iter().find(|(_, path)| changed(path)) {
+    if let Some((field, _)) = PROTECTED_FIELDS.iter().find(|(_, path)| changed(path)) {
         return Some(format!("modify {field}"));
     }
     // A new Node may have taints, as with the kubelet's --register-with-taints.

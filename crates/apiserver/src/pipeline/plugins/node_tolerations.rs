@@ -15,8 +15,8 @@ pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
         let toleration = json!({
             "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": DEFAULT_TOLERATION_SECONDS,
         });
-        let is_due = old.is_none_or(|old| list(old).contains(&toleration));
-        if is_due && !list(new).iter().any(|own| answers(own, key)) {
+        let is_needed = old.is_none_or(|old| list(old).contains(&toleration));
+        if is_needed && !list(new).iter().any(|own| tolerates(own, key)) {
             let tolerations = [list(new), &[toleration]].concat();
             new.set(&["spec", "tolerations"], tolerations);
         }
@@ -24,7 +24,7 @@ pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
 }
 
 /// Whether a toleration applies to the `NoExecute` taint with this key.
-fn answers(toleration: &Value, key: &str) -> bool {
+fn tolerates(toleration: &Value, key: &str) -> bool {
     let is_one_of = |field: &str, value: &str| {
         let text = toleration.get(field).and_then(Value::as_str).unwrap_or_default();
         text.is_empty() || text == value
@@ -63,10 +63,10 @@ mod tests {
             assert_eq!(created, pod(&expected));
             let mut again = pod(&own);
             add(&mut again, Some(&created));
-            assert_eq!(again, created, "sent again as its manifest has it");
+            assert_eq!(again, created, "reapplying the manifest changes nothing");
             let mut before = pod(&own);
             add(&mut before, Some(&pod(&own)));
-            assert_eq!(before, pod(&own), "a pod from before stays as it is");
+            assert_eq!(before, pod(&own), "an existing pod is unchanged");
         }
     }
 }

@@ -30,28 +30,32 @@ fn path(storage_name: &str) -> Option<&'static [&'static str]> {
 
 /// Refuses a pod, or warns about it; for workloads only warns. Objects whose pod spec does not change
 /// are not checked again.
-pub(crate) fn check(work: &AdmissionContext<'_>, new: &Object, old: Option<&Object>) -> Result<(), ApiError> {
-    let row = work.target.row;
+pub(crate) fn check(
+    admission: &AdmissionContext<'_>,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    let row = admission.target.row;
     let Some(path) = path(&row.storage_name()) else { return Ok(()) };
     let Some(spec) = new.get(path).filter(|spec| old.and_then(|old| old.get(path)) != Some(*spec)) else {
         return Ok(());
     };
-    let Some(entry) = work.state.get(&Key::new("namespaces", "", &work.target.namespace)) else {
+    let Some(entry) = admission.state.get(&Key::new("namespaces", "", &admission.target.namespace)) else {
         return Ok(());
     };
     let mut namespace = codec::decode(entry)?;
-    work.settings().pod_security.fill_in(&mut namespace);
+    admission.settings().pod_security.fill_in(&mut namespace);
     if row.kind == "Pod"
-        && let Some(why) = violation(&namespace, "enforce", spec)
+        && let Some(detail) = violation(&namespace, "enforce", spec)
     {
-        return Err(forbidden(row, new.name(), &format!("violates {why}")));
+        return Err(forbidden(row, new.name(), &format!("violates {detail}")));
     }
-    if let Some(why) = violation(&namespace, "warn", spec) {
-        work.ctx.warnings.add(format!("would violate {why}"));
+    if let Some(detail) = violation(&namespace, "warn", spec) {
+        admission.ctx.warnings.add(format!("would violate {detail}"));
     }
-    if let Some(why) = violation(&namespace, "audit", spec) {
-        let (audit_id, user) = (&work.ctx.audit_id, &work.ctx.user.name);
-        tracing::info!(audit_id, user, target = ?work.target, name = new.name(), "would violate {why}");
+    if let Some(detail) = violation(&namespace, "audit", spec) {
+        let (audit_id, user) = (&admission.ctx.audit_id, &admission.ctx.user.name);
+        tracing::info!(audit_id, user, target = ?admission.target, name = new.name(), "would violate {detail}");
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::store::codec;
 
 const CLASSES: &str = "scheduling.k8s.io/priorityclasses";
 /// The default preemption policy.
-const PREEMPTS: &str = "PreemptLowerPriority";
+const DEFAULT_PREEMPTION_POLICY: &str = "PreemptLowerPriority";
 
 /// The priority that a class gives its pods.
 struct PodPriority {
@@ -22,17 +22,19 @@ struct PodPriority {
 }
 
 /// Sets the priority of a new pod from its class, or from the default class.
-pub(crate) fn resolve(work: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    let refused =
-        |why: String| ApiError::new(Reason::Forbidden, format!("pods {:?} is forbidden: {why}", pod.name()));
+pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
+    let refused = |detail: String| {
+        ApiError::new(Reason::Forbidden, format!("pods {:?} is forbidden: {detail}", pod.name()))
+    };
     let class = match pod.text(&["spec", "priorityClassName"]) {
-        "" => default_class(work),
+        "" => default_class(admission),
         name => {
-            let found = find_class(work, name);
+            let found = find_class(admission, name);
             Some(found.ok_or_else(|| refused(format!("no PriorityClass with name {name} was found")))?)
         }
     };
-    let (value, policy) = class.as_ref().map_or((0, PREEMPTS), |class| (class.value, class.policy.as_str()));
+    let (value, policy) =
+        class.as_ref().map_or((0, DEFAULT_PREEMPTION_POLICY), |class| (class.value, class.policy.as_str()));
     let given = pod.get(&["spec", "priority"]).and_then(Value::as_i64);
     if let Some(given) = given.filter(|given| *given != value) {
         return Err(refused(format!(
@@ -56,17 +58,21 @@ pub(crate) fn resolve(work: &AdmissionContext<'_>, pod: &mut Object) -> Result<(
     Ok(())
 }
 
-fn find_class(work: &AdmissionContext<'_>, name: &str) -> Option<PodPriority> {
+fn find_class(admission: &AdmissionContext<'_>, name: &str) -> Option<PodPriority> {
     if let Some((name, value)) = SYSTEM_PRIORITIES.into_iter().find(|(known, _)| *known == name) {
-        return Some(PodPriority { name: name.to_owned(), value, policy: PREEMPTS.to_owned() });
+        return Some(PodPriority {
+            name: name.to_owned(),
+            value,
+            policy: DEFAULT_PREEMPTION_POLICY.to_owned(),
+        });
     }
-    let entry = work.state.get(&Key::new(CLASSES, "", name))?;
+    let entry = admission.state.get(&Key::new(CLASSES, "", name))?;
     codec::decode(entry).ok().map(|class| from_class(&class))
 }
 
 /// The default class. If there are several, the one with the lowest value, as in Kubernetes.
-fn default_class(work: &AdmissionContext<'_>) -> Option<PodPriority> {
-    let all = work.state.list(CLASSES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok());
+fn default_class(admission: &AdmissionContext<'_>) -> Option<PodPriority> {
+    let all = admission.state.list(CLASSES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok());
     let defaults = all.filter(|class| class.get(&["globalDefault"]) == Some(&Value::Bool(true)));
     defaults.map(|class| from_class(&class)).min_by_key(|class| class.value)
 }
@@ -76,7 +82,7 @@ fn from_class(class: &Object) -> PodPriority {
         name: class.name().to_owned(),
         value: class.get(&["value"]).and_then(Value::as_i64).unwrap_or_default(),
         policy: match class.text(&["preemptionPolicy"]) {
-            "" => PREEMPTS.to_owned(),
+            "" => DEFAULT_PREEMPTION_POLICY.to_owned(),
             policy => policy.to_owned(),
         },
     }

@@ -9,21 +9,22 @@ use crate::pipeline::AdmissionContext;
 use crate::store::codec;
 
 pub(crate) fn copy(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let is_new = old.is_none() && work.target.row.storage_name() == "pods";
-    let some = |list: Option<&Value>| list.and_then(Value::as_array).is_some_and(|list| !list.is_empty());
-    if !is_new || some(new.get(&["spec", "imagePullSecrets"])) {
+    let is_new = old.is_none() && admission.target.row.storage_name() == "pods";
+    let is_non_empty =
+        |list: Option<&Value>| list.and_then(Value::as_array).is_some_and(|list| !list.is_empty());
+    if !is_new || is_non_empty(new.get(&["spec", "imagePullSecrets"])) {
         return Ok(());
     }
     let account = new.text(&["spec", "serviceAccountName"]);
-    let Some(entry) = work.state.get(&Key::new("serviceaccounts", new.namespace(), account)) else {
+    let Some(entry) = admission.state.get(&Key::new("serviceaccounts", new.namespace(), account)) else {
         return Ok(());
     };
     let account = codec::decode(entry)?;
-    if let Some(secrets) = account.get(&["imagePullSecrets"]).filter(|secrets| some(Some(*secrets))) {
+    if let Some(secrets) = account.get(&["imagePullSecrets"]).filter(|secrets| is_non_empty(Some(*secrets))) {
         new.set(&["spec", "imagePullSecrets"], secrets.clone());
     }
     Ok(())

@@ -7,21 +7,21 @@ use xebec_api::object::Object;
 use crate::pipeline::AdmissionContext;
 
 /// The spec fields that identify the user.
-const CLAIMED: [&str; 4] = ["username", "uid", "groups", "extra"];
+const USER_FIELDS: [&str; 4] = ["username", "uid", "groups", "extra"];
 
 /// Sets the user of a new request, and restores the spec of a stored one.
-pub(crate) fn record(work: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
-    if work.target.row.kind != "CertificateSigningRequest" {
+pub(crate) fn record(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
+    if admission.target.row.kind != "CertificateSigningRequest" {
         return;
     }
     if let Some(spec) = old.and_then(|old| old.get(&["spec"])) {
         new.set(&["spec"], spec.clone());
         return;
     }
-    for field in CLAIMED {
+    for field in USER_FIELDS {
         new.remove(&["spec", field]);
     }
-    let user = &work.ctx.user;
+    let user = &admission.ctx.user;
     new.set(&["spec", "username"], user.name.as_str());
     new.set(&["spec", "groups"], json!(user.groups));
     if !user.uid.is_empty() {

@@ -19,29 +19,30 @@ const CLASSES: &str = "node.k8s.io/runtimeclasses";
 
 /// Applies the class to a new pod, or refuses the pod.
 pub(crate) fn apply(
-    work: &AdmissionContext<'_>,
+    admission: &AdmissionContext<'_>,
     pod: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = work.target.row;
+    let row = admission.target.row;
     if old.is_some() || row.storage_name() != "pods" {
         return Ok(());
     }
-    let refused = |pod: &Object, why: &str| Err(forbidden(row, pod.name(), &format!("pod rejected: {why}")));
+    let refused =
+        |pod: &Object, detail: &str| Err(forbidden(row, pod.name(), &format!("pod rejected: {detail}")));
     let class = match pod.get(&["spec", "runtimeClassName"]).and_then(Value::as_str) {
         None => Object::default(),
-        Some(name) => match work.state.get(&Key::new(CLASSES, "", name)) {
+        Some(name) => match admission.state.get(&Key::new(CLASSES, "", name)) {
             Some(entry) => codec::decode(entry)?,
             None => return refused(pod, &format!("RuntimeClass {name:?} not found")),
         },
     };
-    if let Err(why) = give_overhead(pod, &class) {
-        return refused(pod, why);
+    if let Err(detail) = set_overhead(pod, &class) {
+        return refused(pod, detail);
     }
     match merged_node_selector(pod, &class) {
         Ok(Some(selector)) => pod.set(&["spec", "nodeSelector"], selector),
         Ok(None) => {}
-        Err(why) => return Err(forbidden(row, pod.name(), &why)),
+        Err(detail) => return Err(forbidden(row, pod.name(), &detail)),
     }
     if let Some(tolerations) = merged_tolerations(pod, &class) {
         pod.set(&["spec", "tolerations"], tolerations);
@@ -50,7 +51,7 @@ pub(crate) fn apply(
 }
 
 /// Sets the overhead. A pod may only specify the same overhead as the class.
-fn give_overhead(pod: &mut Object, class: &Object) -> Result<(), &'static str> {
+fn set_overhead(pod: &mut Object, class: &Object) -> Result<(), &'static str> {
     const FIELD: &[&str] = &["spec", "overhead"];
     let amounts = |object: &Object, path: &[&str]| {
         object.get(path).and_then(Value::as_object).filter(|amounts| !amounts.is_empty()).cloned()

@@ -50,13 +50,13 @@ fn resource(row: &'static Resource, version: &str) -> Value {
     if let Some(categories) = verbs::categories(row) {
         value["categories"] = json!(categories);
     }
-    let parts = verbs::parts(row).map(|part| {
-        json!({"subresource": part.name, "responseKind": kind(part.group, part.version, part.kind),
-            "verbs": part.verbs})
+    let subresources = verbs::subresources(row).map(|subresource| {
+        json!({"subresource": subresource.name, "responseKind": kind(subresource.group, subresource.version, subresource.kind),
+            "verbs": subresource.verbs})
     });
-    let parts: Vec<Value> = parts.collect();
-    if !parts.is_empty() {
-        value["subresources"] = parts.into();
+    let subresources: Vec<Value> = subresources.collect();
+    if !subresources.is_empty() {
+        value["subresources"] = subresources.into();
     }
     value
 }

@@ -5,10 +5,11 @@ use xebec_api::resource::Resource;
 use xebec_api::resource_table;
 
 const STORED: &[&str] = &["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
-const STORED_ONE_BY_ONE: &[&str] = &["create", "delete", "get", "list", "patch", "update", "watch"];
+const STORED_WITHOUT_DELETECOLLECTION: &[&str] =
+    &["create", "delete", "get", "list", "patch", "update", "watch"];
 const READ: &[&str] = &["get", "list"];
-const PART: &[&str] = &["get", "patch", "update"];
-const CREATED: &[&str] = &["create"];
+const READ_AND_UPDATE: &[&str] = &["get", "patch", "update"];
+const CREATE_ONLY: &[&str] = &["create"];
 const STREAM: &[&str] = &["create", "get"];
 
 /// The category `all`, for `kubectl get all`.
@@ -46,10 +47,10 @@ pub(super) struct SubresourceVerbs {
 /// The verbs of a resource.
 pub(super) fn for_resource(row: &Resource) -> &'static [&'static str] {
     match row {
-        row if resource_table::is_review(row) => CREATED,
+        row if resource_table::is_review(row) => CREATE_ONLY,
         row if resource_table::is_measured(row) => READ,
         row if row.has_deletecollection() => STORED,
-        _ => STORED_ONE_BY_ONE,
+        _ => STORED_WITHOUT_DELETECOLLECTION,
     }
 }
 
@@ -63,16 +64,16 @@ pub(super) fn categories(row: &Resource) -> Option<[&'static str; 1]> {
 }
 
 /// The subresources that this server serves.
-pub(super) fn parts(row: &'static Resource) -> impl Iterator<Item = SubresourceVerbs> {
+pub(super) fn subresources(row: &'static Resource) -> impl Iterator<Item = SubresourceVerbs> {
     row.subresources.iter().filter_map(|name| {
         let own = (row.group, row.versions[0], row.kind);
         let ((group, version, kind), verbs) = match *name {
-            "status" | "approval" => (own, PART),
-            "scale" => (("autoscaling", "v1", "Scale"), PART),
+            "status" | "approval" => (own, READ_AND_UPDATE),
+            "scale" => (("autoscaling", "v1", "Scale"), READ_AND_UPDATE),
             "finalize" => (own, &["update"][..]),
-            "binding" => (("", "v1", "Binding"), CREATED),
-            "eviction" => (("policy", "v1", "Eviction"), CREATED),
-            "token" => (("authentication.k8s.io", "v1", "TokenRequest"), CREATED),
+            "binding" => (("", "v1", "Binding"), CREATE_ONLY),
+            "eviction" => (("policy", "v1", "Eviction"), CREATE_ONLY),
+            "token" => (("authentication.k8s.io", "v1", "TokenRequest"), CREATE_ONLY),
             "log" => (own, &["get"][..]),
             "exec" => (("", "v1", "PodExecOptions"), STREAM),
             "attach" => (("", "v1", "PodAttachOptions"), STREAM),

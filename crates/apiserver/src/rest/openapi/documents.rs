@@ -19,7 +19,8 @@ const RELEASE: &str = "v1.35";
 
 static DOCUMENTS: LazyLock<BTreeMap<String, Document>> = LazyLock::new(|| {
     let all = openapi::group_versions().into_iter();
-    all.map(|of| (of.path(), Document::new(&openapi::v3(of, RELEASE)))).collect()
+    all.map(|group_version| (group_version.path(), Document::new(&openapi::v3(group_version, RELEASE))))
+        .collect()
 });
 
 /// An encoded document.
@@ -38,8 +39,8 @@ impl Document {
     fn new(value: &Value) -> Self {
         let text = serde_json::to_vec(value).expect("a JSON value always serializes");
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(&text).expect("memory takes what is written");
-        let gzip = encoder.finish().expect("memory takes what is written");
+        encoder.write_all(&text).expect("writing to a Vec cannot fail");
+        let gzip = encoder.finish().expect("writing to a Vec cannot fail");
         Self { hash: hex(digest(&SHA256, &text).as_ref()), gzip: gzip.into() }
     }
 

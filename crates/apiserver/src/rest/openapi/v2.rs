@@ -23,7 +23,7 @@ pub(super) async fn document(request: Request) -> Response {
     let protobuf = accepted.iter().any(|value| value.to_str().is_ok_and(|value| value.contains("protobuf")));
     let (kind, body) =
         if protobuf { (PROTOBUF, Body::from(MESSAGE)) } else { ("application/json", Body::from(JSON)) };
-    super::with(StatusCode::OK, body, &[(CONTENT_TYPE, kind)])
+    super::build_response(StatusCode::OK, body, &[(CONTENT_TYPE, kind)])
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(super) const PROTOCOLS: [&str; 2] = ["v5.channel.k8s.io", "v4.channel.k8s.io
 
 /// A message of the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Input {
+pub(super) enum ClientInput {
     /// Data for stdin.
     Stdin(Bytes),
     /// The end of stdin.
@@ -33,18 +33,18 @@ pub(super) enum Input {
 }
 
 /// Decodes a message. `None` for a message without a meaning here.
-pub(super) fn decode(mut message: Bytes) -> Option<Input> {
+pub(super) fn decode(mut message: Bytes) -> Option<ClientInput> {
     if message.is_empty() {
         return None;
     }
     let body = message.split_off(1);
     match message[0] {
-        STDIN => Some(Input::Stdin(body)),
-        CLOSE if body.first() == Some(&STDIN) => Some(Input::StdinClosed),
+        STDIN => Some(ClientInput::Stdin(body)),
+        CLOSE if body.first() == Some(&STDIN) => Some(ClientInput::StdinClosed),
         RESIZE => {
             let size: Value = serde_json::from_slice(&body).ok()?;
             let number = |name: &str| size[name].as_u64().and_then(|number| u32::try_from(number).ok());
-            Some(Input::Resize(TerminalSize { columns: number("Width")?, rows: number("Height")? }))
+            Some(ClientInput::Resize(TerminalSize { columns: number("Width")?, rows: number("Height")? }))
         }
         _ => None,
     }
@@ -108,16 +108,16 @@ mod tests {
 
     #[test]
     fn client_messages_are_decoded() {
-        let said = |bytes: &'static [u8]| decode(Bytes::from_static(bytes));
-        assert_eq!(said(b"\0ls\n"), Some(Input::Stdin("ls\n".into())));
-        assert_eq!(said(b"\0"), Some(Input::Stdin(Bytes::new())));
-        assert_eq!(said(b"\xff\0"), Some(Input::StdinClosed));
+        let parse = |bytes: &'static [u8]| decode(Bytes::from_static(bytes));
+        assert_eq!(parse(b"\0ls\n"), Some(ClientInput::Stdin("ls\n".into())));
+        assert_eq!(parse(b"\0"), Some(ClientInput::Stdin(Bytes::new())));
+        assert_eq!(parse(b"\xff\0"), Some(ClientInput::StdinClosed));
         let size = TerminalSize { columns: 80, rows: 24 };
-        assert_eq!(said(b"\x04{\"Width\":80,\"Height\":24}"), Some(Input::Resize(size)));
-        for nothing in
+        assert_eq!(parse(b"\x04{\"Width\":80,\"Height\":24}"), Some(ClientInput::Resize(size)));
+        for ignored in
             [&b""[..], b"\xff", b"\xff\x01", b"\x04{}", b"\x04{\"Width\":-1,\"Height\":2}", b"\x01x"]
         {
-            assert_eq!(said(nothing), None, "{nothing:?}");
+            assert_eq!(parse(ignored), None, "{ignored:?}");
         }
     }
 
@@ -138,7 +138,7 @@ mod tests {
             let is_stdin = bytes.first() == Some(&STDIN);
             let rest = Bytes::copy_from_slice(bytes.get(1..).unwrap_or_default());
             let found = decode(Bytes::from(bytes));
-            prop_assert_eq!(is_stdin, found == Some(Input::Stdin(rest)));
+            prop_assert_eq!(is_stdin, found == Some(ClientInput::Stdin(rest)));
         }
     }
 }

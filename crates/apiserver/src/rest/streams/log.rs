@@ -10,23 +10,23 @@ use http::header::{CONTENT_TYPE, HeaderValue};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1;
 
-use super::{StreamRequest, bad};
+use super::{StreamRequest, bad_request};
 use crate::ApiServer;
 use crate::request::option_parsing::invalid;
 
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     if stream.request.method() != http::Method::GET {
-        return Err(bad("a log is read by GET"));
+        return Err(bad_request("logs require the GET method"));
     }
     let logs = server.pod_logs(&stream.context, options(&stream)?).await?;
-    let mut response = Response::new(Body::from_stream(logs.flat_map(pieces)));
+    let mut response = Response::new(Body::from_stream(logs.flat_map(body_chunks)));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
     Ok(response)
 }
 
 /// An error after the response has started truncates the body. A refusal is sent as the last line.
-fn pieces(piece: Result<Bytes, ApiError>) -> impl Stream<Item = std::io::Result<Bytes>> {
-    let (text, end) = match piece {
+fn body_chunks(chunk: Result<Bytes, ApiError>) -> impl Stream<Item = std::io::Result<Bytes>> {
+    let (text, end) = match chunk {
         Ok(text) => (Some(text), None),
         Err(error) if matches!(error.reason, Reason::Forbidden | Reason::Unauthorized) => {
             (Some(format!("{}\n", error.message).into()), Some(error))
@@ -43,7 +43,7 @@ fn pieces(piece: Result<Bytes, ApiError>) -> impl Stream<Item = std::io::Result<
 
 fn options(stream: &StreamRequest) -> Result<v1::LogsRequest, ApiError> {
     let query = &stream.query;
-    let small = |name: &str| -> Result<Option<u32>, ApiError> {
+    let number_u32 = |name: &str| -> Result<Option<u32>, ApiError> {
         Ok(query.number(name)?.map(|number| u32::try_from(number).unwrap_or(u32::MAX)))
     };
     if query.has("sinceSeconds") && query.has("sinceTime") {
@@ -53,7 +53,7 @@ fn options(stream: &StreamRequest) -> Result<v1::LogsRequest, ApiError> {
         ));
     }
     let limit_bytes = query.number("limitBytes")?;
-    let since_seconds = small("sinceSeconds")?;
+    let since_seconds = number_u32("sinceSeconds")?;
     for (name, value) in [("limitBytes", limit_bytes), ("sinceSeconds", since_seconds.map(u64::from))] {
         if value == Some(0) {
             return Err(invalid(name, "Invalid value: 0: must be greater than 0"));
@@ -65,7 +65,7 @@ fn options(stream: &StreamRequest) -> Result<v1::LogsRequest, ApiError> {
         container: query.get("container").to_owned(),
         follow: query.flag("follow"),
         previous: query.flag("previous"),
-        tail_lines: small("tailLines")?,
+        tail_lines: number_u32("tailLines")?,
         since_seconds,
         timestamps: query.flag("timestamps"),
         limit_bytes,

@@ -10,9 +10,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use xebec_api::error::ApiError;
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
-use super::channels::{self, Input, PROTOCOLS};
-use super::socket::{self, SocketReader, WAITING};
-use super::{StreamRequest, bad};
+use super::channels::{self, ClientInput, PROTOCOLS};
+use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
+use super::{StreamRequest, bad_request};
 use crate::ApiServer;
 use crate::pod_streams::ProcessOutputStream;
 use crate::rest::Query;
@@ -33,7 +33,7 @@ impl StreamSelection {
         let stderr = query.flag("stderr") && !tty;
         let selection = Self { stdin: query.flag("stdin"), stdout: query.flag("stdout"), stderr, tty };
         if !(selection.stdin || selection.stdout || selection.stderr) {
-            return Err(bad("you must specify at least 1 of stdin, stdout, stderr"));
+            return Err(bad_request("you must specify at least 1 of stdin, stdout, stderr"));
         }
         Ok(selection)
     }
@@ -51,7 +51,7 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
             return Err(server.check_pod_stream(ctx, target, &container).await.err().unwrap_or(error));
         }
     };
-    let (sender, input) = mpsc::channel(WAITING);
+    let (sender, input) = mpsc::channel(CHANNEL_CAPACITY);
     let (namespace, pod) = (target.namespace.clone(), target.name.clone());
     let outputs = if target.subresource == "exec" {
         let command = stream.query.all("command").map(str::to_owned).collect();
@@ -70,37 +70,41 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         let start = attach_request::Start { namespace, pod, container, stdin, ..Default::default() };
         server.pod_attach(ctx, start, ReceiverStream::new(input).map(attach_message).boxed()).await?
     };
-    let tells_code = target.subresource == "exec";
+    let sends_exit_code = target.subresource == "exec";
     Ok(socket::open(upgrade, move |incoming, outgoing| async move {
         tokio::select! {
             () = forward_input(selection, incoming, sender) => {}
-            () = forward_output(selection, tells_code, outputs, outgoing) => {}
+            () = forward_output(selection, sends_exit_code, outputs, outgoing) => {}
         }
     }))
 }
 
-fn exec_message(input: Input) -> exec_request::Message {
+fn exec_message(input: ClientInput) -> exec_request::Message {
     match input {
-        Input::Stdin(bytes) => exec_request::Message::Stdin(bytes),
-        Input::StdinClosed => exec_request::Message::StdinClosed(true),
-        Input::Resize(size) => exec_request::Message::Resize(size),
+        ClientInput::Stdin(bytes) => exec_request::Message::Stdin(bytes),
+        ClientInput::StdinClosed => exec_request::Message::StdinClosed(true),
+        ClientInput::Resize(size) => exec_request::Message::Resize(size),
     }
 }
 
-fn attach_message(input: Input) -> attach_request::Message {
+fn attach_message(input: ClientInput) -> attach_request::Message {
     match input {
-        Input::Stdin(bytes) => attach_request::Message::Stdin(bytes),
-        Input::StdinClosed => attach_request::Message::StdinClosed(true),
-        Input::Resize(size) => attach_request::Message::Resize(size),
+        ClientInput::Stdin(bytes) => attach_request::Message::Stdin(bytes),
+        ClientInput::StdinClosed => attach_request::Message::StdinClosed(true),
+        ClientInput::Resize(size) => attach_request::Message::Resize(size),
     }
 }
 
 /// Forwards the client's input until the client disconnects, which also ends the process.
-async fn forward_input(selection: StreamSelection, mut incoming: SocketReader, input: mpsc::Sender<Input>) {
+async fn forward_input(
+    selection: StreamSelection,
+    mut incoming: SocketReader,
+    input: mpsc::Sender<ClientInput>,
+) {
     while let Some(message) = incoming.next().await {
-        let Some(said) = channels::decode(message) else { continue };
-        let taken = selection.stdin || matches!(said, Input::Resize(_));
-        if taken && input.send(said).await.is_err() {
+        let Some(decoded) = channels::decode(message) else { continue };
+        let is_enabled = selection.stdin || matches!(decoded, ClientInput::Resize(_));
+        if is_enabled && input.send(decoded).await.is_err() {
             // The process is ending, and its last output must still be sent.
             std::future::pending::<()>().await;
         }
@@ -111,7 +115,7 @@ async fn forward_input(selection: StreamSelection, mut incoming: SocketReader, i
 /// exit code from the pod's status and treat a code other than 0 as a failure to attach.
 async fn forward_output(
     selection: StreamSelection,
-    tells_code: bool,
+    sends_exit_code: bool,
     mut outputs: ProcessOutputStream,
     outgoing: mpsc::Sender<Bytes>,
 ) {
@@ -130,7 +134,7 @@ async fn forward_output(
                 selection.stderr.then(|| channels::stderr(&bytes))
             }
             Some(Ok(exec_response::Message::ExitCode(exit))) => {
-                code = Some(exit).filter(|_| tells_code);
+                code = Some(exit).filter(|_| sends_exit_code);
                 None
             }
             Some(Err(error)) => {

@@ -12,14 +12,14 @@ use futures::{SinkExt, StreamExt};
 use tokio::sync::mpsc;
 use xebec_api::error::ApiError;
 
-use super::bad;
+use super::bad_request;
 
 /// The maximum size of a message. Clients send at most one copy buffer.
 const MAX_MESSAGE_BYTES: usize = 1 << 20;
 /// The number of messages that are buffered in each direction.
-pub(super) const WAITING: usize = 16;
+pub(super) const CHANNEL_CAPACITY: usize = 16;
 /// How long the server waits for the client's close frame.
-const CLOSING: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Prepares the upgrade to a WebSocket with one of these subprotocols.
 ///
@@ -31,13 +31,13 @@ pub(super) async fn upgrade(
 ) -> Result<WebSocketUpgrade, ApiError> {
     let (mut parts, _) = request.into_parts();
     let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
-    let upgrade = upgrade.map_err(|_| bad("Upgrade request required: ask for a WebSocket"))?;
+    let upgrade = upgrade.map_err(|_| bad_request("Upgrade request required: use a WebSocket"))?;
     let upgrade = upgrade
         .max_message_size(MAX_MESSAGE_BYTES)
         .max_frame_size(MAX_MESSAGE_BYTES)
         .protocols(protocols.iter().copied());
     if upgrade.selected_protocol().is_none() {
-        return Err(bad(format!("Sec-WebSocket-Protocol: must be one of {}", protocols.join(", "))));
+        return Err(bad_request(format!("Sec-WebSocket-Protocol: must be one of {}", protocols.join(", "))));
     }
     Ok(upgrade)
 }
@@ -52,12 +52,12 @@ where
 {
     upgrade.on_upgrade(move |socket: WebSocket| async move {
         let (sink, incoming) = socket.split();
-        let (sender, outgoing) = mpsc::channel(WAITING);
+        let (sender, outgoing) = mpsc::channel(CHANNEL_CAPACITY);
         let writing = tokio::spawn(write(sink, outgoing));
         serve(SocketReader(incoming), sender).await;
         // Ends once everything is written, but does not wait for a client that does not read.
         let abort = writing.abort_handle();
-        if tokio::time::timeout(CLOSING, writing).await.is_err() {
+        if tokio::time::timeout(CLOSE_TIMEOUT, writing).await.is_err() {
             abort.abort();
         }
     })

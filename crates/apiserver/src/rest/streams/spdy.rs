@@ -39,9 +39,9 @@ pub(super) enum Frame {
 /// Why a frame cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FrameError {
-    #[error("a frame of {0} bytes, of which none has more than {MAX_FRAME_BYTES}")]
+    #[error("frame of {0} bytes exceeds the limit of {MAX_FRAME_BYTES}")]
     TooLarge(usize),
-    #[error("a control frame of version {0}, not {VERSION}")]
+    #[error("control frame has version {0}, expected {VERSION}")]
     Version(u16),
     #[error("a control frame of type {kind} has {length} bytes, which is too short")]
     TooShort { kind: u16, length: usize },
@@ -78,14 +78,14 @@ pub(super) fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError>
 /// Decodes a control frame. `None` for frames that are skipped (SYN_REPLY, SETTINGS, WINDOW_UPDATE and
 /// unknown types).
 fn control(kind: u16, mut body: Bytes, fin: bool) -> Result<Option<Frame>, FrameError> {
-    let least = match kind {
+    let min_length = match kind {
         1 => 10,
         3 => 8,
         6 | 8 => 4,
         7 => return Ok(Some(Frame::GoAway)),
         _ => return Ok(None),
     };
-    if body.len() < least {
+    if body.len() < min_length {
         return Err(FrameError::TooShort { kind, length: body.len() });
     }
     let id = body.get_u32();

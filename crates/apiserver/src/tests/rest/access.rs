@@ -1,4 +1,4 @@
-//! Authentication and authorisation over REST.
+//! Authentication and authorization over REST.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use crate::testing::ProposalFault;
 async fn only_health_and_version_allow_anonymous_requests() {
     let rest = RestFixture::new().await;
     for path in ["/livez", "/readyz?exclude=token-keys", "/healthz", "/readyz/raft", "/version"] {
-        assert_eq!(rest.ask(TestRequest::new("GET", path).by_nobody()).await.code, 200, "{path}");
+        assert_eq!(rest.call(TestRequest::new("GET", path).anonymous()).await.code, 200, "{path}");
     }
     for path in ["/api", "/apis", "/api/v1/pods", "/openapi/v3", "/nothing", "/"] {
-        let output = rest.ask(TestRequest::new("GET", path).by_nobody()).await.failure();
+        let output = rest.call(TestRequest::new("GET", path).anonymous()).await.failure();
         assert!(output.starts_with("401 Unauthorized: Unauthorized: no credentials"), "{path}: {output}");
     }
-    let rubbish = TestRequest::new("GET", "/livez").by_nobody().header("authorization", "Bearer rubbish");
-    assert_eq!(rest.ask(rubbish).await.code, 401, "who shows something must be somebody");
+    let garbage = TestRequest::new("GET", "/livez").anonymous().header("authorization", "Bearer rubbish");
+    assert_eq!(rest.call(garbage).await.code, 401, "credentials must be valid if present");
 }
 
 #[tokio::test]
@@ -49,19 +49,19 @@ async fn roles_grant_access_to_paths() {
     let rest = RestFixture::new().await;
     let jane = |path: &str| TestRequest::new("GET", path).by("jane", "people");
     for path in ["/api", "/apis", "/api/v1", "/apis/apps/v1"] {
-        assert_eq!(rest.ask(jane(path)).await.code, 200, "{path}: everybody known may discover");
+        assert_eq!(rest.call(jane(path)).await.code, 200, "{path}: discovery is open to authenticated users");
     }
     assert_eq!(
-        rest.ask(jane("/metrics")).await.failure(),
+        rest.call(jane("/metrics")).await.failure(),
         r#"403 Forbidden: forbidden: User "jane" cannot get path "/metrics""#
     );
-    let refused = rest.ask(jane("/api/v1/namespaces/default/secrets/x")).await;
+    let refused = rest.call(jane("/api/v1/namespaces/default/secrets/x")).await;
     assert_eq!(
         refused.failure(),
         r#"403 Forbidden: secrets "x" is forbidden: User "jane" cannot get resource "secrets" in API group "" in the namespace "default""#
     );
     let collection = TestRequest::new("DELETE", "/api/v1/namespaces/default/pods").by("jane", "people");
-    assert!(rest.ask(collection).await.failure().contains("cannot deletecollection resource"));
+    assert!(rest.call(collection).await.failure().contains("cannot deletecollection resource"));
     let role =
         json!({"metadata": {"name": "m"}, "rules": [{"nonResourceURLs": ["/metrics*"], "verbs": ["get"]}]});
     let roles = "/apis/rbac.authorization.k8s.io/v1";
@@ -69,8 +69,8 @@ async fn roles_grant_access_to_paths() {
     let binding = json!({"metadata": {"name": "m"}, "subjects": [{"kind": "User", "name": "jane", "apiGroup": "rbac.authorization.k8s.io"}],
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "m"}});
     rest.send("POST", &format!("{roles}/clusterrolebindings"), &binding).await;
-    assert_eq!(rest.ask(jane("/metrics/more")).await.code, 404, "she may look, but nothing is there");
-    assert_eq!(rest.ask(jane("/metric")).await.code, 403);
+    assert_eq!(rest.call(jane("/metrics/more")).await.code, 404, "the path is allowed but does not exist");
+    assert_eq!(rest.call(jane("/metric")).await.code, 403);
 }
 
 #[tokio::test]
@@ -91,19 +91,19 @@ async fn masters_without_a_quorum_ask_clients_to_retry() {
 async fn impersonation_needs_permission_for_each_name() {
     let rest = RestFixture::new().await;
     let pods = "/api/v1/namespaces/default/pods";
-    let acting = |ask: TestRequest, user: &str| ask.header("impersonate-user", user);
+    let acting = |request: TestRequest, user: &str| request.header("impersonate-user", user);
     assert!(
-        rest.ask(acting(TestRequest::new("GET", pods), "jane"))
+        rest.call(acting(TestRequest::new("GET", pods), "jane"))
             .await
             .failure()
             .contains(r#"User "jane" cannot list"#),
-        "the administrator is jane now, and no more than her"
+        "the administrator has only jane's permissions"
     );
     let both = acting(TestRequest::new("GET", pods), "jane").header("impersonate-group", "system:masters");
-    assert_eq!(rest.ask(both).await.code, 200);
+    assert_eq!(rest.call(both).await.code, 200);
     let joe = acting(TestRequest::new("GET", pods).by("joe", "people"), "admin");
     assert_eq!(
-        rest.ask(joe).await.failure(),
+        rest.call(joe).await.failure(),
         r#"403 Forbidden: users "admin" is forbidden: User "joe" cannot impersonate resource "users" in API group "" at the cluster scope"#
     );
     let role = json!({"metadata": {"name": "i"}, "rules": [
@@ -114,13 +114,13 @@ async fn impersonation_needs_permission_for_each_name() {
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "i"}});
     rest.send("POST", &format!("{roles}/clusterrolebindings"), &binding).await;
     let jane = acting(TestRequest::new("GET", "/apis").by("joe", "people"), "jane");
-    assert_eq!(rest.ask(jane).await.code, 200);
+    assert_eq!(rest.call(jane).await.code, 200);
     let masters = acting(TestRequest::new("GET", pods).by("joe", "people"), "jane");
-    let masters = rest.ask(masters.header("impersonate-group", "system:masters")).await;
+    let masters = rest.call(masters.header("impersonate-group", "system:masters")).await;
     assert!(masters.failure().contains(r#"cannot impersonate resource "groups""#), "{}", masters.text());
     let uid = acting(TestRequest::new("GET", pods), "jane").header("impersonate-uid", "7");
-    assert_eq!(rest.ask(uid).await.code, 501);
-    assert_eq!(rest.ask(TestRequest::new("GET", pods).header("impersonate-group", "x")).await.code, 400);
+    assert_eq!(rest.call(uid).await.code, 501);
+    assert_eq!(rest.call(TestRequest::new("GET", pods).header("impersonate-group", "x")).await.code, 400);
 }
 
 /// Slow senders use only their own share of the slots, and only for a limited time.
@@ -135,24 +135,24 @@ async fn stalled_bodies_do_not_block_other_writers() {
     let binding = json!({"metadata": {"name": "w"}, "subjects": [{"kind": "Group", "name": "people", "apiGroup": "rbac.authorization.k8s.io"}],
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "w"}});
     rest.send("POST", &format!("{roles}/clusterrolebindings"), &binding).await;
-    let places = rest.api.0.settings().max_in_flight;
+    let slots = rest.api.0.settings().max_in_flight;
     let slow = || Body::from_stream(stream::pending::<Result<Bytes, std::io::Error>>());
-    let waiting: Vec<_> = (0..places)
+    let waiting: Vec<_> = (0..slots)
         .map(|_| TestRequest::new("POST", MAPS).by("eve", "people").body("application/json", slow()).request)
         .map(|request| tokio::spawn(rest.router.clone().oneshot(request)))
         .collect();
     // By then all of them are being received.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let map = |name: &str| json!({"metadata": {"name": name}});
-    let created = rest.ask(TestRequest::new("POST", MAPS).by("jane", "people").json(&map("a"))).await;
+    let created = rest.call(TestRequest::new("POST", MAPS).by("jane", "people").json(&map("a"))).await;
     assert_eq!(created.code, 201, "{}", created.text());
     let mut late = 0;
-    for answer in waiting {
-        let code = answer.await.expect("it does not panic").expect("infallible").status().as_u16();
+    for response in waiting {
+        let code = response.await.expect("it does not panic").expect("infallible").status().as_u16();
         assert!(matches!(code, 429 | 504), "{code}");
         late += usize::from(code == 504);
     }
-    assert_eq!(late, places / 4, "those that held a place were given half a minute");
-    let created = rest.ask(TestRequest::new("POST", MAPS).by("eve", "people").json(&map("b"))).await;
+    assert_eq!(late, slots / 4, "requests that held a slot time out");
+    let created = rest.call(TestRequest::new("POST", MAPS).by("eve", "people").json(&map("b"))).await;
     assert_eq!(created.code, 201, "{}", created.text());
 }

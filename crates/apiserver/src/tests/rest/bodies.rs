@@ -16,16 +16,16 @@ async fn json_yaml_and_bodies_without_a_type_are_read() {
         ("c", "application/json; charset=utf-8"),
         ("d", "application/yaml"),
     ] {
-        let created = rest.ask(TestRequest::new("POST", MAPS).body(content_type, map(name))).await;
+        let created = rest.call(TestRequest::new("POST", MAPS).body(content_type, map(name))).await;
         assert_eq!((created.code, &created.json()["data"]["a"]), (201, &json!("1")), "{content_type}");
     }
     let yaml = "metadata:\n  name: e\ndata:\n  text: |\n    two\n    lines\n";
-    let created = rest.ask(TestRequest::new("POST", MAPS).body("application/yaml", yaml)).await;
+    let created = rest.call(TestRequest::new("POST", MAPS).body("application/yaml", yaml)).await;
     assert_eq!(created.json()["data"]["text"], "two\nlines\n");
-    let shown =
-        rest.ask(TestRequest::new("GET", &format!("{MAPS}/e")).header("accept", "application/yaml")).await;
-    assert_eq!(shown.header("content-type"), "application/yaml");
-    assert!(shown.text().contains("data:\n  text: |\n    two\n    lines\n"), "{}", shown.text());
+    let actual =
+        rest.call(TestRequest::new("GET", &format!("{MAPS}/e")).header("accept", "application/yaml")).await;
+    assert_eq!(actual.header("content-type"), "application/yaml");
+    assert!(actual.text().contains("data:\n  text: |\n    two\n    lines\n"), "{}", actual.text());
 }
 
 #[tokio::test]
@@ -34,15 +34,15 @@ async fn undecodable_bodies_have_specific_errors() {
     let large = "x".repeat(3 * 1024 * 1024 + 1);
     let deep = "[".repeat(10_000);
     for (content_type, body, expected) in [
-        ("application/json", "{", "400 BadRequest: the body of the request is no JSON: EOF"),
-        ("application/json", "[1]", "400 BadRequest: the body of the request is no object"),
+        ("application/json", "{", "400 BadRequest: the request body is not valid JSON: EOF"),
+        ("application/json", "[1]", "400 BadRequest: the request body is not an object"),
         ("application/json", "", "400 BadRequest: the request has no body: send the object"),
         (
             "application/json",
             deep.as_str(),
-            "400 BadRequest: the body of the request is no JSON: recursion limit",
+            "400 BadRequest: the request body is not valid JSON: recursion limit",
         ),
-        ("application/yaml", "a: b: c", "400 BadRequest: the body of the request is no YAML: "),
+        ("application/yaml", "a: b: c", "400 BadRequest: the request body is not valid YAML: "),
         (
             "text/html",
             "<p>",
@@ -51,7 +51,7 @@ async fn undecodable_bodies_have_specific_errors() {
         (
             "application/vnd.kubernetes.protobuf",
             "k8s",
-            "400 BadRequest: the body of the request cannot be read as protobuf: does not begin with k8s\\0",
+            "400 BadRequest: the request body is not valid protobuf: does not begin with k8s\\0",
         ),
         (
             "application/json",
@@ -60,7 +60,7 @@ async fn undecodable_bodies_have_specific_errors() {
         ),
     ] {
         let output =
-            rest.ask(TestRequest::new("POST", MAPS).body(content_type, body.to_owned())).await.failure();
+            rest.call(TestRequest::new("POST", MAPS).body(content_type, body.to_owned())).await.failure();
         assert!(output.starts_with(expected), "{output}");
     }
     for (content_type, expected) in [
@@ -71,7 +71,7 @@ async fn undecodable_bodies_have_specific_errors() {
         ("application/json", "415 UnsupportedMediaType: the body of the request was in an unknown format"),
     ] {
         let patch = TestRequest::new("PATCH", &format!("{MAPS}/a")).body(content_type, "{}");
-        let output = rest.ask(patch).await.failure();
+        let output = rest.call(patch).await.failure();
         assert!(output.starts_with(expected), "{output}");
     }
 }
@@ -85,19 +85,19 @@ fn bomb() -> String {
 #[tokio::test]
 async fn decompression_bombs_are_rejected() {
     let rest = RestFixture::new().await;
-    let output = rest.ask(TestRequest::new("POST", MAPS).body("application/yaml", bomb())).await.failure();
+    let output = rest.call(TestRequest::new("POST", MAPS).body("application/yaml", bomb())).await.failure();
     assert_eq!(
         output,
         "413 RequestEntityTooLarge: Request entity too large: as JSON it has more than 3145728 bytes"
     );
     let yaml = "metadata: {name: small}\nx: &x one\ndata: {a: one, b: one}\n".replace("b: one", "b: *x");
-    let created = rest.ask(TestRequest::new("POST", MAPS).body("application/yaml", yaml)).await;
+    let created = rest.call(TestRequest::new("POST", MAPS).body("application/yaml", yaml)).await;
     assert_eq!((created.code, &created.json()["data"]["b"]), (201, &json!("one")), "an alias is fine");
 }
 
-/// A body is not read before its sender is authorised.
+/// A body is not read before its sender is authorized.
 #[tokio::test]
-async fn unauthorised_writes_are_refused_before_their_body_is_read() {
+async fn unauthorized_writes_are_refused_before_their_body_is_read() {
     let rest = RestFixture::new().await;
     let (one, patch) = (format!("{MAPS}/a"), "application/json-patch+json");
     for (method, path, content_type) in [
@@ -107,8 +107,8 @@ async fn unauthorised_writes_are_refused_before_their_body_is_read() {
         ("DELETE", &one, "application/yaml"),
         ("DELETE", MAPS, "application/yaml"),
     ] {
-        let ask = TestRequest::new(method, path).by("eve", "people").body(content_type, bomb());
-        let output = rest.ask(ask).await.failure();
+        let request = TestRequest::new(method, path).by("eve", "people").body(content_type, bomb());
+        let output = rest.call(request).await.failure();
         assert!(output.starts_with("403 Forbidden: configmaps"), "{method} {path}: {output}");
     }
 }
@@ -133,7 +133,7 @@ async fn stored_objects_can_be_read_and_deleted() {
     let (merge, patch) = ("application/merge-patch+json", "application/json-patch+json");
     let add = json!([{"op": "add", "path": "/data", "value": deeper["data"]}]);
     let further = json!([{"op": "copy", "from": "/data", "path": "/data/x"}]);
-    for (ask, content_type, body) in [
+    for (request, content_type, body) in [
         (TestRequest::new("POST", REVISIONS), "application/json", nested("deeper", 101)),
         (TestRequest::new("PUT", &path), "application/json", deeper.clone()),
         (TestRequest::new("PATCH", &path), merge, json!({"data": deeper["data"]})),
@@ -145,13 +145,13 @@ async fn stored_objects_can_be_read_and_deleted() {
         (TestRequest::new("PATCH", &path), patch, add),
         (TestRequest::new("PATCH", &path), patch, further),
     ] {
-        let output = rest.ask(ask.body(content_type, body.to_string())).await.failure();
+        let output = rest.call(request.body(content_type, body.to_string())).await.failure();
         assert_eq!(
-            output, "400 BadRequest: the object has more than 100 lists and maps within each other",
+            output, "400 BadRequest: the object is nested more than 100 levels deep",
             "{content_type}"
         );
     }
-    assert_eq!(rest.ask(TestRequest::new("DELETE", &path)).await.code, 200);
+    assert_eq!(rest.call(TestRequest::new("DELETE", &path)).await.code, 200);
     assert_eq!(rest.get(&path).await.code, 404);
 }
 
@@ -162,14 +162,14 @@ async fn bodies_in_protobuf_are_read() {
     let kind = b"\x0a\x0f\x0a\x02v1\x12\x09ConfigMap";
     let object = b"\x12\x0d\x0a\x03\x0a\x01a\x12\x06\x0a\x01a\x12\x011\x1a\x00\x22\x00";
     let body = [&b"k8s\0"[..], kind, object].concat();
-    let ask = TestRequest::new("POST", MAPS).body("application/vnd.kubernetes.protobuf", body);
-    let created = rest.ask(ask).await;
+    let request = TestRequest::new("POST", MAPS).body("application/vnd.kubernetes.protobuf", body);
+    let created = rest.call(request).await;
     assert_eq!((created.code, &created.json()["data"]), (201, &json!({"a": "1"})), "{}", created.text());
 
     let options = b"k8s\0\x0a\x13\x0a\x02v1\x12\x0dDeleteOptions\x12\x05\x22\x03Odd";
-    let ask = TestRequest::new("DELETE", &format!("{MAPS}/a"))
+    let request = TestRequest::new("DELETE", &format!("{MAPS}/a"))
         .body("application/vnd.kubernetes.protobuf", options.to_vec());
-    let output = rest.ask(ask).await.failure();
+    let output = rest.call(request).await.failure();
     assert!(output.contains("propagationPolicy"), "{output}");
 }
 
@@ -177,13 +177,13 @@ async fn bodies_in_protobuf_are_read() {
 async fn interactive_clients_get_indented_json() {
     let rest = RestFixture::new().await;
     let path = "/api/v1/namespaces/default";
-    for (ask, pretty) in [
+    for (request, pretty) in [
         (TestRequest::new("GET", path), false),
         (TestRequest::new("GET", &format!("{path}?pretty=true")), true),
         (TestRequest::new("GET", path).header("user-agent", "curl/8.0"), true),
         (TestRequest::new("GET", &format!("{path}?pretty=false")).header("user-agent", "curl/8.0"), false),
     ] {
-        let text = rest.ask(ask).await.text();
+        let text = rest.call(request).await.text();
         assert_eq!(text.starts_with("{\n  \"apiVersion\": \"v1\""), pretty, "{text}");
         assert!(text.ends_with("}\n"), "{text}");
     }
@@ -195,7 +195,7 @@ async fn large_responses_are_compressed_when_accepted() {
     let map = json!({"metadata": {"name": "large"}, "data": {"a": "x".repeat(200 * 1024)}});
     rest.send("POST", MAPS, &map).await;
     let plain = rest.get(MAPS).await;
-    let packed = rest.ask(TestRequest::new("GET", MAPS).header("accept-encoding", "gzip")).await;
+    let packed = rest.call(TestRequest::new("GET", MAPS).header("accept-encoding", "gzip")).await;
     assert_eq!((plain.header("content-encoding"), packed.header("content-encoding")), ("", "gzip"));
     assert!(packed.body.len() < plain.body.len() / 10, "{}", packed.body.len());
     let mut unpacked = Vec::new();

@@ -36,11 +36,11 @@ async fn plain(rest: &RestFixture) -> BTreeSet<String> {
 async fn aggregated(rest: &RestFixture, accept: &str, api_version: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for path in ["/api", "/apis"] {
-        let answer = rest.ask(TestRequest::new("GET", path).header("accept", accept)).await;
+        let response = rest.call(TestRequest::new("GET", path).header("accept", accept)).await;
         let version = api_version.rsplit('/').next().unwrap_or_default();
         let expected = format!("application/json;g=apidiscovery.k8s.io;v={version};as=APIGroupDiscoveryList");
-        assert_eq!(answer.header("content-type"), expected);
-        let document = answer.json();
+        assert_eq!(response.header("content-type"), expected);
+        let document = response.json();
         assert_eq!(document["apiVersion"], json!(api_version));
         for group in document["items"].as_array().expect("items") {
             for version in group["versions"].as_array().expect("versions") {
@@ -109,6 +109,6 @@ async fn discovery_describes_a_resource_completely() {
     for missing in ["/api/v2", "/apis/nowhere", "/apis/apps/v9"] {
         assert_eq!(rest.get(missing).await.code, 404, "{missing}");
     }
-    let version = rest.ask(TestRequest::new("GET", "/version").by_nobody()).await.json();
+    let version = rest.call(TestRequest::new("GET", "/version").anonymous()).await.json();
     assert_eq!((&version["major"], &version["minor"]), (&json!("1"), &json!("35")));
 }

@@ -48,19 +48,19 @@ async fn every_kind_is_created_read_listed_and_deleted() {
             let items = list["items"].as_array().expect("items");
             let found = items.iter().find(|item| name(item) == name(&created)).expect("it is in the list");
             assert_eq!(found["metadata"], created["metadata"], "{kind}");
-            assert_eq!(found.get("kind"), None, "{kind}: the list says it");
+            assert_eq!(found.get("kind"), None, "{kind}: items omit their kind");
         }
 
         let patch = TestRequest::new("PATCH", &path)
             .body("application/merge-patch+json", json!({"metadata": {"labels": {"a": "b"}}}).to_string());
-        let patched = rest.ask(patch).await;
+        let patched = rest.call(patch).await;
         assert_eq!((patched.code, &patched.json()["metadata"]["labels"]["a"]), (200, &json!("b")), "{kind}");
         let put = rest.send("PUT", &path, &patched.json()).await;
         assert_eq!((put.code, put.json()), (200, patched.json()), "{kind}: nothing changed");
         let stale = rest.send("PUT", &path, &created).await;
         assert_eq!(stale.code, 409, "{kind}: {}", stale.text());
 
-        let gone = rest.ask(TestRequest::new("DELETE", &path)).await;
+        let gone = rest.call(TestRequest::new("DELETE", &path)).await;
         assert_eq!(gone.code, 200, "{kind}: {}", gone.text());
         if kind == "Namespace" {
             assert_eq!(gone.json()["status"]["phase"], "Terminating");
@@ -84,7 +84,7 @@ async fn every_kind_is_created_read_listed_and_deleted() {
 async fn every_kind_supports_tables_and_metadata_only() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
         let kind = row.kind;
-        let table = rest.ask(TestRequest::new("GET", &collection(row)).header("accept", TABLE)).await.json();
+        let table = rest.call(TestRequest::new("GET", &collection(row)).header("accept", TABLE)).await.json();
         assert_eq!((&table["kind"], &table["apiVersion"]), (&json!("Table"), &json!("meta.k8s.io/v1")));
         assert_ne!(table["metadata"]["resourceVersion"], json!("0"), "{kind}");
         let columns = table["columnDefinitions"].as_array().expect("columns");
@@ -94,15 +94,15 @@ async fn every_kind_supports_tables_and_metadata_only() {
             assert_eq!(row["object"]["kind"], "PartialObjectMetadata", "{kind}");
         }
         let one = format!("{}/{}", collection(row), name(&created));
-        let table =
-            rest.ask(TestRequest::new("GET", &format!("{one}?includeObject=Object")).header("accept", TABLE));
+        let table = rest
+            .call(TestRequest::new("GET", &format!("{one}?includeObject=Object")).header("accept", TABLE));
         assert_eq!(table.await.json()["rows"][0]["object"], created, "{kind}");
         let table =
-            rest.ask(TestRequest::new("GET", &format!("{one}?includeObject=None")).header("accept", TABLE));
+            rest.call(TestRequest::new("GET", &format!("{one}?includeObject=None")).header("accept", TABLE));
         assert_eq!(table.await.json()["rows"][0]["object"], Value::Null, "{kind}");
 
         let list =
-            rest.ask(TestRequest::new("GET", &collection(row)).header("accept", METADATA)).await.json();
+            rest.call(TestRequest::new("GET", &collection(row)).header("accept", METADATA)).await.json();
         assert_eq!(list["kind"], "PartialObjectMetadataList", "{kind}");
         let items = list["items"].as_array().expect("items");
         let found = items.iter().find(|item| name(item) == name(&created)).expect("it is in the list");
@@ -119,7 +119,7 @@ async fn every_kind_can_be_watched_after_a_list() {
         let before = created["metadata"]["resourceVersion"].as_str().expect("a version");
         let path = format!("{}/{}", collection(row), name(&created));
         let patch = json!({"metadata": {"labels": {"a": "b"}}}).to_string();
-        rest.ask(TestRequest::new("PATCH", &path).body("application/merge-patch+json", patch)).await;
+        rest.call(TestRequest::new("PATCH", &path).body("application/merge-patch+json", patch)).await;
 
         let from = format!(
             "{}?watch=true&resourceVersion={before}&allowWatchBookmarks=true&timeoutSeconds=40",
@@ -160,7 +160,7 @@ async fn status_and_scale_routes_match_discovery() {
             let expected = status(row, "first");
             let patch = TestRequest::new("PATCH", &format!("{path}/status"))
                 .body("application/merge-patch+json", json!({"status": expected}).to_string());
-            let patched = rest.ask(patch).await;
+            let patched = rest.call(patch).await;
             assert_eq!(patched.code, 200, "{kind}: {}", patched.text());
             assert_eq!(rest.get(&format!("{path}/status")).await.json(), patched.json(), "{kind}");
             assert_eq!(rest.get(&path).await.json()["status"], patched.json()["status"], "{kind}");
@@ -170,7 +170,7 @@ async fn status_and_scale_routes_match_discovery() {
         if row.has_subresource("scale") {
             let patch = TestRequest::new("PATCH", &format!("{path}/scale"))
                 .body("application/merge-patch+json", r#"{"spec": {"replicas": 5}}"#);
-            let scale = rest.ask(patch).await.json();
+            let scale = rest.call(patch).await.json();
             assert_eq!((&scale["kind"], &scale["spec"]["replicas"]), (&json!("Scale"), &json!(5)), "{kind}");
             assert_eq!(rest.get(&path).await.json()["spec"]["replicas"], 5, "{kind}");
         }
@@ -185,21 +185,26 @@ async fn every_collection_can_be_deleted_by_a_selector() {
         let path = format!("{}/{}", collection(row), name(&created));
         let none = format!("{}?labelSelector=nobody%3Dhas-this", collection(row));
         if kind == "Namespace" {
-            let refused = rest.ask(TestRequest::new("DELETE", &collection(row))).await.failure();
-            let words =
+            let refused = rest.call(TestRequest::new("DELETE", &collection(row))).await.failure();
+            let expected_message =
                 "405 MethodNotAllowed: deletecollection is not supported on resources of kind \"namespaces\"";
-            assert_eq!(refused, words, "everything would go with them");
+            assert_eq!(refused, expected_message, "namespaces cannot be deleted in bulk");
             assert_eq!(rest.get(&path).await.json(), created);
             return;
         }
-        assert_eq!(rest.ask(TestRequest::new("DELETE", &none)).await.json()["items"], json!([]), "{kind}");
+        assert_eq!(rest.call(TestRequest::new("DELETE", &none)).await.json()["items"], json!([]), "{kind}");
         assert_eq!(rest.get(&path).await.code, 200, "{kind}");
         let own = name(&created).replace(':', "%3A");
         let own = format!("{}?fieldSelector=metadata.name%3D{own}", collection(row));
-        let tried = rest.ask(TestRequest::new("DELETE", &format!("{own}&dryRun=All"))).await;
-        assert_eq!(tried.json()["items"].as_array().map(Vec::len), Some(1), "{kind}: {}", tried.text());
+        let dry_run_result = rest.call(TestRequest::new("DELETE", &format!("{own}&dryRun=All"))).await;
+        assert_eq!(
+            dry_run_result.json()["items"].as_array().map(Vec::len),
+            Some(1),
+            "{kind}: {}",
+            dry_run_result.text()
+        );
         assert_eq!(rest.get(&path).await.json(), created, "{kind}: a dry run leaves everything");
-        let gone = rest.ask(TestRequest::new("DELETE", &own)).await;
+        let gone = rest.call(TestRequest::new("DELETE", &own)).await;
         assert_eq!((gone.code, name(&gone.json()["items"][0])), (200, name(&created)), "{kind}");
         let left = rest.get(&path).await;
         let going = left.json()["metadata"]["deletionTimestamp"].is_string();

@@ -38,13 +38,13 @@ async fn updates_reject_owners_without_a_uid() {
     let add = json!([{"op": "add", "path": "/metadata/ownerReferences", "value": [owner()]}]);
     for (kind, patch) in [("merge-patch", &owners), ("strategic-merge-patch", &owners), ("json-patch", &add)]
     {
-        let ask =
+        let request =
             TestRequest::new("PATCH", &path).body(&format!("application/{kind}+json"), patch.to_string());
-        let answer = rest.ask(ask).await.failure();
+        let response = rest.call(request).await.failure();
         // The uid is the merge key of this list, so a strategic merge patch fails earlier.
         let is_refused =
-            answer == format!("422 Invalid: {REFUSED}") || answer.contains("uid: Required value");
-        assert!(is_refused, "{kind}: {answer}");
+            response == format!("422 Invalid: {REFUSED}") || response.contains("uid: Required value");
+        assert!(is_refused, "{kind}: {response}");
     }
     let mut whole = created.clone();
     whole["metadata"]["ownerReferences"] = json!([owner()]);
@@ -71,10 +71,10 @@ async fn updates_reject_owners_without_a_uid() {
         ..v1::PatchRequest::default()
     };
     let long = v1::UpdateRequest { field_manager: "x".repeat(129), ..update.clone() };
-    let long = from_status(&service.update(asked(long)).await.expect_err("refused"));
+    let long = from_status(&service.update(admin_request(long)).await.expect_err("refused"));
     assert!(long.message.ends_with("fieldManager: Too long: may not be more than 128 bytes"), "{long}");
-    let updated = service.update(asked(update)).await.expect_err("refused");
-    let patched = service.patch(asked(patch)).await.expect_err("refused");
+    let updated = service.update(admin_request(update)).await.expect_err("refused");
+    let patched = service.patch(admin_request(patch)).await.expect_err("refused");
     assert_eq!([updated, patched].map(|status| from_status(&status).message), [REFUSED, REFUSED]);
 
     // As in Kubernetes, a status update can also change metadata.
@@ -83,9 +83,9 @@ async fn updates_reject_owners_without_a_uid() {
     assert_eq!(rest.send("PUT", &status, &whole).await.failure(), format!("422 Invalid: {REFUSED}"));
     // An update through `scale` ignores the metadata.
     let scale = json!({"metadata": {"ownerReferences": [owner()]}, "spec": {"replicas": 2}});
-    let ask = TestRequest::new("PATCH", &format!("{path}/scale"))
+    let request = TestRequest::new("PATCH", &format!("{path}/scale"))
         .body("application/merge-patch+json", scale.to_string());
-    assert_eq!(rest.ask(ask).await.json()["spec"]["replicas"], 2);
+    assert_eq!(rest.call(request).await.json()["spec"]["replicas"], 2);
     assert_eq!(rest.get(&path).await.json()["metadata"].get("ownerReferences"), None);
 }
 
@@ -102,8 +102,8 @@ async fn invalid_stored_objects_can_be_updated() {
     let transaction = Transaction { operations: vec![operation], ..Transaction::default() };
     rest.api.0.store().propose(transaction).await.expect("stored");
     let patch = async |patch: Value| {
-        let ask = TestRequest::new("PATCH", &format!("{SETS}/web"));
-        rest.ask(ask.body("application/merge-patch+json", patch.to_string())).await
+        let request = TestRequest::new("PATCH", &format!("{SETS}/web"));
+        rest.call(request.body("application/merge-patch+json", patch.to_string())).await
     };
     for change in [
         json!({"spec": {"replicas": 2}}),
@@ -113,14 +113,15 @@ async fn invalid_stored_objects_can_be_updated() {
     }
     let worse = patch(json!({"metadata": {"labels": {"a b": "d e"}}})).await;
     assert!(worse.failure().starts_with("422 Invalid: ReplicaSet.apps \"web\" is invalid: metadata.labels"));
-    let mended = patch(json!({"metadata": {"labels": {"a b": null}, "ownerReferences": null}})).await.json();
+    let repaired =
+        patch(json!({"metadata": {"labels": {"a b": null}, "ownerReferences": null}})).await.json();
     assert_eq!(
-        (&mended["metadata"]["labels"], mended["metadata"].get("ownerReferences")),
+        (&repaired["metadata"]["labels"], repaired["metadata"].get("ownerReferences")),
         (&json!({"fine": "too"}), None)
     );
 }
 
-fn asked<T>(message: T) -> Request<T> {
+fn admin_request<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.extensions_mut().insert(certificate("admin", "system:masters"));
     request

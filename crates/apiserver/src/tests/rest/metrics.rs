@@ -16,7 +16,7 @@ struct FakeAgents;
 impl NodeUsage for FakeAgents {
     async fn usage(&self, node: &str, node_only: bool) -> Result<UsageResponse, String> {
         if node != "n1" {
-            return Err(format!("node {node} is away"));
+            return Err(format!("node {node} is unreachable"));
         }
         let usage = Some(Usage { cpu_nanocores: 7, memory_working_set_bytes: 9 });
         let (namespace, pod, container) = ("default".to_owned(), "web".to_owned(), "a".to_owned());
@@ -30,7 +30,7 @@ const METRICS: &str = "/apis/metrics.k8s.io/v1beta1";
 #[tokio::test]
 async fn known_usage_is_reported_and_unknown_usage_omitted() {
     let rest = RestFixture::new().await;
-    assert_eq!(rest.get(&format!("{METRICS}/nodes")).await.code, 503, "nobody is there to measure");
+    assert_eq!(rest.get(&format!("{METRICS}/nodes")).await.code, 503, "no usage source is set");
     rest.api.0.set_usage(Arc::new(FakeAgents));
     for node in ["n1", "n2"] {
         rest.send("POST", "/api/v1/nodes", &json!({"metadata": {"name": node}})).await;
@@ -62,7 +62,7 @@ async fn known_usage_is_reported_and_unknown_usage_omitted() {
 
     assert_eq!(rest.get(&format!("{METRICS}/nothing")).await.code, 404);
     assert_eq!(rest.send("POST", &format!("{METRICS}/nodes"), &json!({})).await.code, 405);
-    let eve = rest.ask(TestRequest::new("GET", &format!("{METRICS}/nodes")).by("eve", "people")).await;
+    let eve = rest.call(TestRequest::new("GET", &format!("{METRICS}/nodes")).by("eve", "people")).await;
     assert_eq!(eve.code, 403);
     let discovered = rest.get(METRICS).await.json();
     let nodes = json!({"name": "nodes", "singularName": "", "namespaced": false, "kind": "NodeMetrics",

@@ -27,10 +27,10 @@ async fn documents_are_cached_and_compressed() {
     let plain = rest.get(path).await;
     assert_eq!((plain.code, plain.header("cache-control")), (200, "no-cache, private"));
     let tag = plain.header("etag").to_owned();
-    let again = rest.ask(TestRequest::new("GET", path).header("if-none-match", &tag)).await;
+    let again = rest.call(TestRequest::new("GET", path).header("if-none-match", &tag)).await;
     assert_eq!((again.code, again.body.len()), (304, 0));
 
-    let packed = rest.ask(TestRequest::new("GET", path).header("accept-encoding", "gzip")).await;
+    let packed = rest.call(TestRequest::new("GET", path).header("accept-encoding", "gzip")).await;
     assert_eq!(packed.header("content-encoding"), "gzip");
     let mut unpacked = Vec::new();
     let mut decoder = flate2::read::GzDecoder::new(packed.body.as_ref());

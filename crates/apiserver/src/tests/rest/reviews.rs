@@ -8,10 +8,10 @@ use crate::authentication::service_account::TokenKeys;
 const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";
 const AUTHORIZATION: &str = "/apis/authorization.k8s.io/v1";
 
-async fn status(rest: &RestFixture, ask: TestRequest) -> Value {
-    let answer = rest.ask(ask).await;
-    assert_eq!(answer.code, 201, "{}", answer.text());
-    answer.json()["status"].clone()
+async fn status(rest: &RestFixture, request: TestRequest) -> Value {
+    let response = rest.call(request).await;
+    assert_eq!(response.code, 201, "{}", response.text());
+    response.json()["status"].clone()
 }
 
 /// Lets jane read pods in `default`.
@@ -37,18 +37,18 @@ async fn self_reviews_return_the_user_and_rules() {
     assert_eq!(status(&rest, who).await, expected);
 
     let access = format!("{AUTHORIZATION}/selfsubjectaccessreviews");
-    for (asked, allowed) in [
+    for (requested, allowed) in [
         (json!({"verb": "list", "resource": "pods", "namespace": "default"}), true),
         (json!({"verb": "get", "resource": "pods", "subresource": "log", "namespace": "default"}), true),
         (json!({"verb": "list", "resource": "pods"}), false),
         (json!({"verb": "*", "resource": "*", "group": "*"}), false),
     ] {
-        let ask = jane(&access, json!({"resourceAttributes": asked}));
-        assert_eq!(status(&rest, ask).await, json!({"allowed": allowed}), "{asked}");
+        let request = jane(&access, json!({"resourceAttributes": requested}));
+        assert_eq!(status(&rest, request).await, json!({"allowed": allowed}), "{requested}");
     }
     let path = jane(&access, json!({"nonResourceAttributes": {"verb": "get", "path": "/api/v1"}}));
     assert_eq!(status(&rest, path).await, json!({"allowed": true}));
-    assert_eq!(rest.ask(jane(&access, json!({}))).await.code, 422, "a question about nothing");
+    assert_eq!(rest.call(jane(&access, json!({}))).await.code, 422, "the review has no attributes");
 
     let rules = jane(&format!("{AUTHORIZATION}/selfsubjectrulesreviews"), json!({"namespace": "default"}));
     let rules = status(&rest, rules).await;
@@ -67,18 +67,18 @@ async fn reviews_of_other_users_need_permission() {
     };
     let everywhere = format!("{AUTHORIZATION}/subjectaccessreviews");
     let local = format!("{AUTHORIZATION}/namespaces/default/localsubjectaccessreviews");
-    for (path, asked, allowed) in [
+    for (path, requested, allowed) in [
         (&everywhere, spec("jane", "default"), true),
         (&everywhere, spec("joe", "default"), false),
         (&local, spec("jane", "default"), true),
     ] {
-        let ask = TestRequest::new("POST", path).json(&asked);
-        assert_eq!(status(&rest, ask).await, json!({"allowed": allowed}), "{path} {asked}");
+        let request = TestRequest::new("POST", path).json(&requested);
+        assert_eq!(status(&rest, request).await, json!({"allowed": allowed}), "{path} {requested}");
     }
     assert_eq!(rest.send("POST", &local, &spec("jane", "other")).await.code, 422);
     assert_eq!(rest.send("POST", &everywhere, &spec("", "default")).await.code, 422);
     let jane = TestRequest::new("POST", &everywhere).by("jane", "people").json(&spec("joe", "default"));
-    assert_eq!(rest.ask(jane).await.code, 403);
+    assert_eq!(rest.call(jane).await.code, 403);
 }
 
 #[tokio::test]
@@ -106,14 +106,14 @@ async fn tokens_are_issued_and_reviewed() {
     assert_eq!(reviewed["audiences"], json!(["https://kubernetes.default.svc.cluster.local"]));
     let elsewhere = status(&rest, review(&token, json!(["somebody-else"]))).await;
     assert_eq!(elsewhere["authenticated"], false);
-    let rubbish = status(&rest, review("rubbish", json!(null))).await;
-    assert_eq!(rubbish["error"], "Unauthorized: the bearer token was refused: it is no JWT");
+    let garbage = status(&rest, review("rubbish", json!(null))).await;
+    assert_eq!(garbage["error"], "Unauthorized: invalid bearer token: it is not a JWT");
 
     let robot = |path: &str| {
-        TestRequest::new("GET", path).by_nobody().header("authorization", &format!("Bearer {token}"))
+        TestRequest::new("GET", path).anonymous().header("authorization", &format!("Bearer {token}"))
     };
-    assert_eq!(rest.ask(robot("/api/v1")).await.code, 200);
-    assert_eq!(rest.ask(robot("/api/v1/namespaces/default/secrets")).await.code, 403);
+    assert_eq!(rest.call(robot("/api/v1")).await.code, 200);
+    assert_eq!(rest.call(robot("/api/v1/namespaces/default/secrets")).await.code, 403);
 }
 
 #[tokio::test]
@@ -127,6 +127,9 @@ async fn reviews_cannot_be_read() {
     let spec = json!({"spec": {"resourceAttributes": {"verb": "list", "resource": "pods"}}});
     let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
     let only_table = TestRequest::new("POST", &path).json(&spec).header("accept", table);
-    assert_eq!(rest.ask(only_table).await.code, 406, "it has no columns");
-    assert_eq!(rest.ask(TestRequest::new("POST", &path).json(&spec).header("accept", TABLE)).await.code, 201);
+    assert_eq!(rest.call(only_table).await.code, 406, "it has no columns");
+    assert_eq!(
+        rest.call(TestRequest::new("POST", &path).json(&spec).header("accept", TABLE)).await.code,
+        201
+    );
 }

@@ -28,8 +28,8 @@ async fn open(rest: &RestFixture, path: &str, protocol: &str) -> WebSocketStream
     let mut request = format!("ws://{address}{path}").into_client_request().expect("a request");
     request.headers_mut().insert("sec-websocket-protocol", protocol.parse().expect("a header"));
     let stream = TcpStream::connect(address).await.expect("connects");
-    let (socket, answer) = client_async(request, stream).await.expect("upgraded");
-    assert_eq!(answer.headers()["sec-websocket-protocol"], protocol);
+    let (socket, response) = client_async(request, stream).await.expect("upgraded");
+    assert_eq!(response.headers()["sec-websocket-protocol"], protocol);
     socket
 }
 
@@ -40,25 +40,25 @@ async fn command_output_and_exit_code_arrive_on_channels() {
     for message in [&b"\0text"[..], b"\xff\0"] {
         socket.send(Message::binary(message)).await.expect("sent");
     }
-    let mut said = Vec::new();
+    let mut messages = Vec::new();
     let end = loop {
         match socket.next().await {
-            Some(Ok(Message::Binary(bytes))) => said.push(bytes),
+            Some(Ok(Message::Binary(bytes))) => messages.push(bytes),
             end => break end,
         }
     };
     // kubectl treats a close frame without a code as a failure.
     assert!(matches!(end, Some(Ok(Message::Close(Some(frame)))) if frame.code == 1000.into()));
-    let status: Value = serde_json::from_slice(&said.pop().expect("a status")[1..]).expect("JSON");
+    let status: Value = serde_json::from_slice(&messages.pop().expect("a status")[1..]).expect("JSON");
     assert_eq!(status["details"]["causes"][0]["message"], "3");
-    assert_eq!(said, [&b"\x01"[..], b"\x01text"]);
+    assert_eq!(messages, [&b"\x01"[..], b"\x01text"]);
 }
 
 #[tokio::test]
 async fn logs_are_plain_text_and_truncated_on_errors() {
     let rest = rest().await;
-    let ask = TestRequest::new("GET", "/api/v1/namespaces/default/pods/web/log?container=a&tailLines=1");
-    let response = rest.router.clone().oneshot(ask.request).await.expect("infallible");
+    let request = TestRequest::new("GET", "/api/v1/namespaces/default/pods/web/log?container=a&tailLines=1");
+    let response = rest.router.clone().oneshot(request.request).await.expect("infallible");
     assert_eq!(
         (response.status().as_u16(), &response.headers()["content-type"]),
         (200, &"text/plain".parse().expect("a header"))
@@ -83,16 +83,17 @@ async fn logs_end_with_the_refusal_when_the_permission_is_lost() {
     let binding = json!({"metadata": {"name": "r"}, "subjects": [{"kind": "User", "name": "jane", "apiGroup": group}],
         "roleRef": {"apiGroup": group, "kind": "Role", "name": "r"}});
     rest.send("POST", &format!("{roles}/rolebindings"), &binding).await;
-    let ask = TestRequest::new("GET", "/api/v1/namespaces/default/pods/web/log?container=a&follow=true");
-    let response = rest.router.clone().oneshot(ask.by("jane", "people").request).await.expect("infallible");
+    let request = TestRequest::new("GET", "/api/v1/namespaces/default/pods/web/log?container=a&follow=true");
+    let response =
+        rest.router.clone().oneshot(request.by("jane", "people").request).await.expect("infallible");
     let mut body = response.into_body().into_data_stream();
     assert_eq!(body.next().await.expect("a piece").expect("whole"), "a line\n");
-    assert_eq!(rest.ask(TestRequest::new("DELETE", &format!("{roles}/rolebindings/r"))).await.code, 200);
+    assert_eq!(rest.call(TestRequest::new("DELETE", &format!("{roles}/rolebindings/r"))).await.code, 200);
     let last = body.next().await.expect("a piece").expect("whole");
     let last = String::from_utf8_lossy(&last).into_owned();
     assert!(last.starts_with("pods/log \"web\" is forbidden: User \"jane\" cannot get resource"), "{last}");
     assert!(last.ends_with('\n'));
-    body.next().await.expect("an end").expect_err("it is not whole");
+    body.next().await.expect("an end").expect_err("the body is truncated");
 }
 
 #[tokio::test]
@@ -100,16 +101,16 @@ async fn refusals_have_a_status_code_before_the_upgrade() {
     let rest = rest().await;
     let refused = async |method: &str, path: &str| rest.get_as(method, path).await;
     let plain = refused("GET", EXEC).await;
-    assert_eq!(plain, "400 BadRequest: Upgrade request required: ask for a WebSocket");
+    assert_eq!(plain, "400 BadRequest: Upgrade request required: use a WebSocket");
     // A client whose WebSocket failed tries SPDY next. It must still get the pod's error.
     let missing = refused("POST", &EXEC.replace("/web/", "/none/")).await;
     assert_eq!(missing, "404 NotFound: pods \"none\" not found");
     let ports = refused("POST", "/api/v1/namespaces/default/pods/new/portforward").await;
-    let why = "400 BadRequest: unable to forward port because pod is not running. Current status=Pending";
-    assert_eq!(ports, why);
+    let detail = "400 BadRequest: unable to forward port because pod is not running. Current status=Pending";
+    assert_eq!(ports, detail);
     let nothing = refused("GET", "/api/v1/namespaces/default/pods/web/attach?container=a").await;
     assert_eq!(nothing, "400 BadRequest: you must specify at least 1 of stdin, stdout, stderr");
-    let stranger = rest.ask(TestRequest::new("GET", EXEC).by("eve", "")).await;
+    let stranger = rest.call(TestRequest::new("GET", EXEC).by("eve", "")).await;
     assert!(
         stranger.failure().starts_with(
             "403 Forbidden: pods/exec \"web\" is forbidden: User \"eve\" cannot create resource"
@@ -137,17 +138,17 @@ async fn exec_needs_the_verb_create() {
     let attach = format!("{pod}/attach?container=a&stdout=true");
     for path in [EXEC.to_owned(), attach, format!("{pod}/portforward?ports=80")] {
         let output =
-            async |user: &str| rest.ask(TestRequest::new("GET", &path).by(user, "people")).await.failure();
+            async |user: &str| rest.call(TestRequest::new("GET", &path).by(user, "people")).await.failure();
         let reader = output("reader").await;
         assert!(reader.contains("User \"reader\" cannot create resource \"pods/"), "{path}: {reader}");
         let runner = output("runner").await;
-        assert_eq!(runner, "400 BadRequest: Upgrade request required: ask for a WebSocket", "{path}");
+        assert_eq!(runner, "400 BadRequest: Upgrade request required: use a WebSocket", "{path}");
     }
 }
 
 impl RestFixture {
     /// The error of a request.
     async fn get_as(&self, method: &str, path: &str) -> String {
-        self.ask(TestRequest::new(method, path)).await.failure()
+        self.call(TestRequest::new(method, path)).await.failure()
     }
 }

@@ -16,7 +16,7 @@ fn pod(name: &str) -> Value {
 async fn tables_match_kubectl_output() {
     let rest = RestFixture::new().await;
     rest.send("POST", PODS, &pod("web")).await;
-    let table = rest.ask(TestRequest::new("GET", PODS).header("accept", TABLE)).await.json();
+    let table = rest.call(TestRequest::new("GET", PODS).header("accept", TABLE)).await.json();
     let columns: Vec<String> = table["columnDefinitions"]
         .as_array()
         .expect("columns")
@@ -47,8 +47,8 @@ async fn expired_pages_return_a_new_continue_token() {
     assert_eq!(names, ["c"], "all pages show one revision");
     assert_eq!(second["metadata"]["resourceVersion"], first["metadata"]["resourceVersion"]);
     assert_eq!(second["metadata"].get("continue"), None);
-    let bad = rest.get(&format!("{MAPS}?continue=rubbish")).await;
-    assert_eq!(bad.failure(), "400 BadRequest: continue: not a token that this server made");
+    let rejected = rest.get(&format!("{MAPS}?continue=rubbish")).await;
+    assert_eq!(rejected.failure(), "400 BadRequest: continue: invalid token");
 
     let exact = first["metadata"]["resourceVersion"].as_str().expect("a version");
     let exact = rest.get(&format!("{MAPS}?resourceVersion={exact}&resourceVersionMatch=Exact")).await.json();
@@ -63,10 +63,10 @@ async fn expired_pages_return_a_new_continue_token() {
 async fn delete_returns_the_object_or_a_status() {
     let rest = RestFixture::new().await;
     let map = rest.send("POST", MAPS, &json!({"metadata": {"name": "a"}})).await.json();
-    let wrong = json!({"preconditions": {"uid": "another"}});
-    assert_eq!(rest.send("DELETE", &format!("{MAPS}/a"), &wrong).await.code, 409);
-    let tried = rest.ask(TestRequest::new("DELETE", &format!("{MAPS}/a?dryRun=All"))).await;
-    assert_eq!((tried.code, rest.get(&format!("{MAPS}/a")).await.code), (200, 200));
+    let invalid = json!({"preconditions": {"uid": "another"}});
+    assert_eq!(rest.send("DELETE", &format!("{MAPS}/a"), &invalid).await.code, 409);
+    let dry_run_result = rest.call(TestRequest::new("DELETE", &format!("{MAPS}/a?dryRun=All"))).await;
+    assert_eq!((dry_run_result.code, rest.get(&format!("{MAPS}/a")).await.code), (200, 200));
     let gone = rest.send("DELETE", &format!("{MAPS}/a"), &json!({"propagationPolicy": "Background"})).await;
     let details = json!({"name": "a", "kind": "configmaps", "uid": map["metadata"]["uid"]});
     assert_eq!(
@@ -79,9 +79,13 @@ async fn delete_returns_the_object_or_a_status() {
     let web = json!({"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": template}});
     rest.send("POST", deployments, &web).await;
     let foreground =
-        rest.ask(TestRequest::new("DELETE", &format!("{deployments}/web?propagationPolicy=Foreground")));
+        rest.call(TestRequest::new("DELETE", &format!("{deployments}/web?propagationPolicy=Foreground")));
     let foreground = foreground.await.json();
-    assert_eq!(foreground["metadata"]["finalizers"], json!(["foregroundDeletion"]), "it waits for its own");
+    assert_eq!(
+        foreground["metadata"]["finalizers"],
+        json!(["foregroundDeletion"]),
+        "it waits for its dependents"
+    );
 
     rest.send("POST", PODS, &pod("web")).await;
     let gone = rest.send("DELETE", &format!("{PODS}/web"), &json!({"gracePeriodSeconds": 0})).await;
@@ -91,12 +95,12 @@ async fn delete_returns_the_object_or_a_status() {
 #[tokio::test]
 async fn field_validation_follows_the_query() {
     let rest = RestFixture::new().await;
-    let wrong = |name: &str| {
+    let invalid = |name: &str| {
         let mut pod = pod(name);
         pod["spec"]["containers"][0]["imag"] = "c".into();
         pod
     };
-    let strict = rest.send("POST", &format!("{PODS}?fieldValidation=Strict"), &wrong("a")).await;
+    let strict = rest.send("POST", &format!("{PODS}?fieldValidation=Strict"), &invalid("a")).await;
     expect![[
         r#"400 BadRequest: Pod in version "v1" cannot be handled as a Pod: strict decoding error: unknown field "spec.containers[0].imag""#
     ]]
@@ -106,7 +110,7 @@ async fn field_validation_follows_the_query() {
         ("&fieldValidation=Warn", r#"299 - "unknown field \"spec.containers[0].imag\"""#),
         ("&fieldValidation=Ignore", ""),
     ] {
-        let created = rest.send("POST", &format!("{PODS}?dryRun=All{query}"), &wrong("a")).await;
+        let created = rest.send("POST", &format!("{PODS}?dryRun=All{query}"), &invalid("a")).await;
         assert_eq!((created.code, created.header("warning")), (201, warning), "{query}");
         assert_eq!(created.json()["spec"]["containers"][0].get("imag"), None, "{query}: it is dropped");
     }
@@ -118,7 +122,7 @@ async fn duplicate_fields_are_reported_and_the_last_one_is_used() {
     let rest = RestFixture::new().await;
     let text = r#"{"metadata": {"name": "a"}, "data": {"a": "1", "a": "2"}, "data": {"b": "1", "b": "2"}}"#;
     let post = async |query: &str| {
-        rest.ask(TestRequest::new("POST", &format!("{MAPS}?{query}")).body("application/json", text)).await
+        rest.call(TestRequest::new("POST", &format!("{MAPS}?{query}")).body("application/json", text)).await
     };
     expect![[
         r#"400 BadRequest: ConfigMap in version "v1" cannot be handled as a ConfigMap: strict decoding error: duplicate field "data.a", duplicate field "data", duplicate field "data.b""#
@@ -139,7 +143,7 @@ async fn duplicate_fields_are_reported_and_the_last_one_is_used() {
     );
     let yaml = TestRequest::new("PUT", &format!("{MAPS}/a?fieldValidation=Strict"))
         .body("application/yaml", "data: {a: b}\ndata: {c: d}\n");
-    let refused = rest.ask(yaml).await.failure();
+    let refused = rest.call(yaml).await.failure();
     assert!(refused.ends_with(r#"strict decoding error: duplicate field "data""#), "{refused}");
 }
 
@@ -148,9 +152,9 @@ async fn field_validation_of_patches_follows_the_query() {
     let rest = RestFixture::new().await;
     rest.send("POST", MAPS, &json!({"metadata": {"name": "a"}, "data": {"a": "1"}})).await;
     let patch = async |query: &str, text: &'static str| {
-        let ask = TestRequest::new("PATCH", &format!("{MAPS}/a?{query}"))
+        let request = TestRequest::new("PATCH", &format!("{MAPS}/a?{query}"))
             .body("application/merge-patch+json", text);
-        rest.ask(ask).await
+        rest.call(request).await
     };
     let (unknown, twice) = (r#"{"dta": {"a": "2"}}"#, r#"{"data": {"a": "2", "a": "3"}}"#);
     expect![[
@@ -170,12 +174,12 @@ async fn field_validation_of_patches_follows_the_query() {
 #[tokio::test]
 async fn type_errors_name_the_field_path() {
     let rest = RestFixture::new().await;
-    let wrong = json!({"metadata": {"name": "a"}, "data": {"a": 1}});
+    let invalid = json!({"metadata": {"name": "a"}, "data": {"a": 1}});
     for query in ["fieldValidation=Strict", "fieldValidation=Ignore", ""] {
         expect![[
             r#"400 BadRequest: ConfigMap in version "v1" cannot be handled as a ConfigMap: data[a]: invalid type: integer `1`, expected a string"#
         ]]
-        .assert_eq(&rest.send("POST", &format!("{MAPS}?{query}"), &wrong).await.failure());
+        .assert_eq(&rest.send("POST", &format!("{MAPS}?{query}"), &invalid).await.failure());
     }
     rest.send("POST", MAPS, &json!({"metadata": {"name": "a"}})).await;
     let patch = TestRequest::new("PATCH", &format!("{MAPS}/a"))
@@ -183,14 +187,14 @@ async fn type_errors_name_the_field_path() {
     expect![[
         r#"422 Invalid: ConfigMap "a" is invalid: data[a]: invalid type: integer `1`, expected a string"#
     ]]
-    .assert_eq(&rest.ask(patch).await.failure());
+    .assert_eq(&rest.call(patch).await.failure());
 }
 
 #[tokio::test]
 async fn field_manager_defaults_to_the_user_agent() {
     let rest = RestFixture::new().await;
-    let manager = async |ask: TestRequest| {
-        let fields = &rest.ask(ask).await.json()["metadata"]["managedFields"];
+    let manager = async |request: TestRequest| {
+        let fields = &rest.call(request).await.json()["metadata"]["managedFields"];
         fields.as_array().and_then(|list| list.last()?["manager"].as_str().map(str::to_owned))
     };
     let map = |name: &str| json!({"metadata": {"name": name}, "data": {"a": "b"}});
@@ -216,7 +220,7 @@ async fn subresources_that_are_created() {
 
     let namespace = rest.send("POST", "/api/v1/namespaces", &json!({"metadata": {"name": "a"}})).await.json();
     assert_eq!(namespace["spec"]["finalizers"], json!(["kubernetes"]));
-    rest.ask(TestRequest::new("DELETE", "/api/v1/namespaces/a")).await;
+    rest.call(TestRequest::new("DELETE", "/api/v1/namespaces/a")).await;
     let mut done = rest.get("/api/v1/namespaces/a").await.json();
     done["spec"]["finalizers"] = json!([]);
     let finalized = rest.send("PUT", "/api/v1/namespaces/a/finalize", &done).await;
@@ -228,23 +232,23 @@ async fn subresources_that_are_created() {
 async fn certificate_requests_record_the_user() {
     let rest = RestFixture::new().await;
     let path = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
-    let asked =
+    let requested =
         json!({"request": "LS0tLS1CRUdJTg==", "usages": ["client auth"], "signerName": "example.com/s"});
-    let mut claimed = asked.clone();
+    let mut claimed = requested.clone();
     claimed["username"] = "system:node:n1".into();
     claimed["groups"] = json!(["system:nodes"]);
     claimed["uid"] = "7".into();
     let request = json!({"metadata": {"name": "a"}, "spec": claimed});
     let created =
-        rest.ask(TestRequest::new("POST", path).by("jane", "system:masters").json(&request)).await.json();
-    let mut wanted = asked;
-    wanted["username"] = "jane".into();
-    wanted["groups"] = json!(["system:masters", "system:authenticated"]);
-    assert_eq!(created["spec"], wanted);
+        rest.call(TestRequest::new("POST", path).by("jane", "system:masters").json(&request)).await.json();
+    let mut expected = requested;
+    expected["username"] = "jane".into();
+    expected["groups"] = json!(["system:masters", "system:authenticated"]);
+    assert_eq!(created["spec"], expected);
     let patch = r#"{"metadata": {"labels": {"a": "b"}}, "spec": {"username": "eve", "request": "AAAA"}}"#;
     let patch = TestRequest::new("PATCH", &format!("{path}/a")).body("application/merge-patch+json", patch);
-    let patched = rest.ask(patch).await.json();
-    assert_eq!((&patched["spec"], &patched["metadata"]["labels"]["a"]), (&wanted, &json!("b")));
+    let patched = rest.call(patch).await.json();
+    assert_eq!((&patched["spec"], &patched["metadata"]["labels"]["a"]), (&expected, &json!("b")));
 }
 
 #[tokio::test]
@@ -254,20 +258,20 @@ async fn namespaces_enforce_pod_security_levels() {
     let patch = json!({"metadata": {"labels": labels}}).to_string();
     let patch =
         TestRequest::new("PATCH", "/api/v1/namespaces/default").body("application/merge-patch+json", patch);
-    assert_eq!(rest.ask(patch).await.code, 200);
-    let mut wrong = pod("a");
-    wrong["spec"]["hostNetwork"] = true.into();
-    wrong["spec"]["containers"][0]["securityContext"] = json!({"privileged": true});
+    assert_eq!(rest.call(patch).await.code, 200);
+    let mut invalid = pod("a");
+    invalid["spec"]["hostNetwork"] = true.into();
+    invalid["spec"]["containers"][0]["securityContext"] = json!({"privileged": true});
     expect![[
         r#"403 Forbidden: pods "a" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true), privileged (container "a" must not set securityContext.privileged=true)"#
     ]]
-    .assert_eq(&rest.send("POST", PODS, &wrong).await.failure());
-    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": wrong["spec"]});
+    .assert_eq(&rest.send("POST", PODS, &invalid).await.failure());
+    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": invalid["spec"]});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     let deployments = "/apis/apps/v1/namespaces/default/deployments";
     let created = rest.send("POST", deployments, &json!({"metadata": {"name": "web"}, "spec": spec})).await;
     let warning = created.header("warning");
-    assert_eq!(created.code, 201, "what makes pods is only warned of");
+    assert_eq!(created.code, 201, "workloads only get a warning");
     assert!(
         warning.starts_with(r#"299 - "would violate PodSecurity \"restricted:latest\": host namespaces"#),
         "{warning}"
@@ -277,15 +281,15 @@ async fn namespaces_enforce_pod_security_levels() {
     assert!(fine.header("warning").contains("runAsNonRoot != true"), "{}", fine.header("warning"));
     let label = TestRequest::new("PATCH", &format!("{PODS}/b"))
         .body("application/merge-patch+json", r#"{"metadata": {"labels": {"a": "b"}}}"#);
-    let label = rest.ask(label).await;
-    assert_eq!((label.code, label.header("warning")), (200, ""), "nothing changed that it is about");
+    let label = rest.call(label).await;
+    assert_eq!((label.code, label.header("warning")), (200, ""), "the pod spec did not change");
 }
 
 #[tokio::test]
 async fn unsupported_methods_and_media_types() {
     let rest = RestFixture::new().await;
-    let output = |answer: &super::TestResponse| answer.failure();
-    for (method, path, wanted) in [
+    let output = |response: &super::TestResponse| response.failure();
+    for (method, path, expected) in [
         ("PUT", MAPS, "405 MethodNotAllowed: PUT is not supported on a collection of configmaps"),
         (
             "POST",
@@ -302,15 +306,15 @@ async fn unsupported_methods_and_media_types() {
             "404 NotFound: the server could not find the requested resource",
         ),
     ] {
-        assert_eq!(output(&rest.ask(TestRequest::new(method, path)).await), wanted, "{method} {path}");
+        assert_eq!(output(&rest.call(TestRequest::new(method, path)).await), expected, "{method} {path}");
     }
     let accept = TestRequest::new("GET", MAPS).header("accept", "application/vnd.kubernetes.protobuf");
     assert_eq!(
-        rest.ask(accept).await.failure(),
+        rest.call(accept).await.failure(),
         "406 NotAcceptable: only the following media types are accepted: application/json, application/yaml"
     );
-    let head = rest.ask(TestRequest::new("HEAD", MAPS)).await;
+    let head = rest.call(TestRequest::new("HEAD", MAPS)).await;
     assert_eq!((head.code, head.body.len()), (200, 0));
-    let metadata = rest.ask(TestRequest::new("GET", "/api/v1/namespaces").header("accept", METADATA)).await;
+    let metadata = rest.call(TestRequest::new("GET", "/api/v1/namespaces").header("accept", METADATA)).await;
     assert_eq!(metadata.json()["items"][0]["apiVersion"], "meta.k8s.io/v1");
 }

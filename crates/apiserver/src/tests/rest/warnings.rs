@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::{RestFixture, TestResponse};
 
-fn headers(answer: &TestResponse) -> Vec<String> {
-    let all = answer.headers.get_all("warning").iter();
+fn headers(response: &TestResponse) -> Vec<String> {
+    let all = response.headers.get_all("warning").iter();
     all.map(|value| String::from_utf8(value.as_bytes().to_vec()).expect("UTF-8")).collect()
 }
 

@@ -16,7 +16,7 @@ async fn events_are_lines_until_the_timeout() {
     let first = make(&rest, "a").await;
     let before = first["metadata"]["resourceVersion"].as_str().expect("a version");
     let second = make(&rest, "b").await;
-    rest.ask(TestRequest::new("DELETE", &format!("{MAPS}/a"))).await;
+    rest.call(TestRequest::new("DELETE", &format!("{MAPS}/a"))).await;
     let path = format!("{MAPS}?watch=true&resourceVersion={before}&timeoutSeconds=1");
     let seen = rest.lines(TestRequest::new("GET", &path), 9).await;
     assert_eq!(seen.len(), 2);
@@ -50,9 +50,9 @@ async fn watches_can_skip_initial_events() {
         "{MAPS}?watch=true&sendInitialEvents=false&resourceVersionMatch=NotOlderThan&timeoutSeconds=1"
     );
     assert_eq!(rest.lines(TestRequest::new("GET", &from_now), 9).await, Vec::<Value>::new());
-    for wrong in ["sendInitialEvents=true", "resourceVersionMatch=NotOlderThan", "timeoutSeconds=x"] {
-        let answer = rest.get(&format!("{MAPS}?watch=true&{wrong}")).await;
-        assert_eq!(answer.code, 422, "{wrong}: {}", answer.text());
+    for invalid in ["sendInitialEvents=true", "resourceVersionMatch=NotOlderThan", "timeoutSeconds=x"] {
+        let response = rest.get(&format!("{MAPS}?watch=true&{invalid}")).await;
+        assert_eq!(response.code, 422, "{invalid}: {}", response.text());
     }
 }
 

@@ -1,6 +1,7 @@
-//! JSON patches (RFC 6902), one operation after the other, each only if what it makes stays within
-//! bounds. A few bytes of a patch can ask for much: `copy` doubles what is there (CVE-2019-1002100),
-//! and `move` nests it ever deeper, which nothing that walks over a value would survive.
+//! JSON patches (RFC 6902), with limits that are checked before each operation.
+//!
+//! A small patch can be expensive: `copy` can double the document (CVE-2019-1002100), and `move` can
+//! nest it until recursive code overflows the stack.
 
 use json_patch::{PatchError, PatchOperation};
 use serde::Deserialize as _;
@@ -28,11 +29,11 @@ pub(super) fn apply(document: &mut Value, patch: &Value) -> Result<(), ApiError>
         return Err(ApiError::new(Reason::RequestEntityTooLarge, message));
     }
     let operations = Vec::<PatchOperation>::deserialize(patch).map_err(|error| {
-        ApiError::new(Reason::BadRequest, format!("a JSON patch is a list of operations: {error}"))
+        ApiError::new(Reason::BadRequest, format!("a JSON patch must be a list of operations: {error}"))
     })?;
-    let mut left = MAX_MOVED_BYTES;
+    let mut budget = MAX_MOVED_BYTES;
     for (number, operation) in operations.iter().enumerate() {
-        left = left.checked_sub(moved_bytes(document, operation)).ok_or_else(too_much)?;
+        budget = budget.checked_sub(moved_bytes(document, operation)).ok_or_else(too_large_error)?;
         if nests_too_deep(document, operation) {
             return Err(depth::too_deep());
         }
@@ -43,19 +44,19 @@ pub(super) fn apply(document: &mut Value, patch: &Value) -> Result<(), ApiError>
 }
 
 /// The value that an operation adds to the document, and its path.
-fn placed<'a>(document: &'a Value, operation: &'a PatchOperation) -> Option<(&'a str, &'a Value)> {
+fn added_value<'a>(document: &'a Value, operation: &'a PatchOperation) -> Option<(&'a str, &'a Value)> {
     match operation {
-        PatchOperation::Add(it) => Some((it.path.as_str(), &it.value)),
-        PatchOperation::Replace(it) => Some((it.path.as_str(), &it.value)),
-        PatchOperation::Copy(it) => Some((it.path.as_str(), document.pointer(it.from.as_str())?)),
-        PatchOperation::Move(it) => Some((it.path.as_str(), document.pointer(it.from.as_str())?)),
+        PatchOperation::Add(op) => Some((op.path.as_str(), &op.value)),
+        PatchOperation::Replace(op) => Some((op.path.as_str(), &op.value)),
+        PatchOperation::Copy(op) => Some((op.path.as_str(), document.pointer(op.from.as_str())?)),
+        PatchOperation::Move(op) => Some((op.path.as_str(), document.pointer(op.from.as_str())?)),
         PatchOperation::Remove(_) | PatchOperation::Test(_) => None,
     }
 }
 
 /// Each step of the path is a level above the added value.
 fn nests_too_deep(document: &Value, operation: &PatchOperation) -> bool {
-    placed(document, operation).is_some_and(|(path, value)| {
+    added_value(document, operation).is_some_and(|(path, value)| {
         let above = path.bytes().filter(|byte| *byte == b'/').count();
         depth::exceeds(value, MAX_LEVELS.saturating_sub(above))
     })
@@ -65,15 +66,15 @@ fn nests_too_deep(document: &Value, operation: &PatchOperation) -> bool {
 fn moved_bytes(document: &Value, operation: &PatchOperation) -> usize {
     let own = match operation {
         PatchOperation::Copy(_) | PatchOperation::Move(_) => {
-            placed(document, operation).map_or(0, |(_, value)| bytes(value))
+            added_value(document, operation).map_or(0, |(_, value)| bytes(value))
         }
         _ => 0,
     };
     let (taken, put) = match operation {
-        PatchOperation::Remove(it) => (Some(it.path.as_str()), None),
-        PatchOperation::Add(it) => (None, Some(it.path.as_str())),
-        PatchOperation::Copy(it) => (None, Some(it.path.as_str())),
-        PatchOperation::Move(it) => (Some(it.from.as_str()), Some(it.path.as_str())),
+        PatchOperation::Remove(op) => (Some(op.path.as_str()), None),
+        PatchOperation::Add(op) => (None, Some(op.path.as_str())),
+        PatchOperation::Copy(op) => (None, Some(op.path.as_str())),
+        PatchOperation::Move(op) => (Some(op.from.as_str()), Some(op.path.as_str())),
         PatchOperation::Replace(_) | PatchOperation::Test(_) => (None, None),
     };
     own + [taken, put].into_iter().flatten().map(|path| shifted_bytes(document, path)).sum::<usize>()
@@ -100,7 +101,7 @@ fn bytes(value: &Value) -> usize {
     size_of::<Value>() + parts
 }
 
-fn too_much() -> ApiError {
+fn too_large_error() -> ApiError {
     let message = format!(
         "the JSON patch copies and moves more than {MAX_MOVED_BYTES} bytes: send the values themselves, or several patches"
     );
@@ -138,7 +139,7 @@ mod tests {
         assert_eq!(patched(json!({}), second), Err(words.into()));
     }
 
-    /// The first of two ways to crash a master with a small request.
+    /// Without a limit, this small request exhausts a master's memory.
     #[test]
     fn repeated_copies_are_limited() {
         let grow: Vec<Value> =
@@ -147,7 +148,7 @@ mod tests {
         assert!(refused.starts_with("the JSON patch copies and moves more than 33554432 bytes"), "{refused}");
     }
 
-    /// The second one: nesting was limited only by the size of the request.
+    /// Without a limit, this request overflows a master's stack.
     #[test]
     fn stepwise_nesting_is_limited() {
         let level = [

@@ -10,14 +10,14 @@ use crate::ApiServer;
 use crate::authentication::Authenticator;
 use crate::authentication::service_account;
 
-pub(super) fn answer(server: &ApiServer, state: &State, question: &Object) -> Result<Value, ApiError> {
-    let token = question.text(&["spec", "token"]);
+pub(super) fn evaluate(server: &ApiServer, state: &State, review: &Object) -> Result<Value, ApiError> {
+    let token = review.text(&["spec", "token"]);
     if token.is_empty() {
         let cause = FieldError::required("spec.token", "the token to review");
-        return Err(ApiError::invalid("authentication.k8s.io", question.kind(), "", vec![cause]));
+        return Err(ApiError::invalid("authentication.k8s.io", review.kind(), "", vec![cause]));
     }
     let issuer = service_account::issuer(&server.settings().cluster_domain);
-    let requested = question.get(&["spec", "audiences"]).and_then(Value::as_array);
+    let requested = review.get(&["spec", "audiences"]).and_then(Value::as_array);
     let mut audiences: Vec<&str> = requested.into_iter().flatten().filter_map(Value::as_str).collect();
     if audiences.is_empty() {
         audiences.push(&issuer);
@@ -25,7 +25,7 @@ pub(super) fn answer(server: &ApiServer, state: &State, question: &Object) -> Re
     let keys = server.token_keys();
     let now = server.settings().clock.now();
     let authenticator = Authenticator { keys: keys.as_deref(), issuer: &issuer, now };
-    Ok(match authenticator.by_token(token, &audiences, state) {
+    Ok(match authenticator.authenticate_token(token, &audiences, state) {
         Ok((user, audiences)) => {
             json!({"authenticated": true, "user": user_info(&user), "audiences": audiences})
         }

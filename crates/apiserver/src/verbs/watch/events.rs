@@ -39,23 +39,23 @@ pub(super) fn initial(
 /// The event that a watcher receives for a stored event.
 pub(super) fn transition(event: &Event, matcher: &ObjectFilter) -> Result<Option<WatchEvent>, ApiError> {
     let new = || matcher.read(&event.value, event.revision);
-    let seen = |kind, object| Ok(Some(WatchEvent { kind, object, revision: event.revision }));
+    let emit = |kind, object| Ok(Some(WatchEvent { kind, object, revision: event.revision }));
     match event.kind {
         EventKind::Added => {
             let object = new()?;
-            if matcher.matches(&object)? { seen(WatchKind::Added, object) } else { Ok(None) }
+            if matcher.matches(&object)? { emit(WatchKind::Added, object) } else { Ok(None) }
         }
         EventKind::Deleted => {
             let object = new()?;
-            if matcher.matches(&object)? { seen(WatchKind::Deleted, object) } else { Ok(None) }
+            if matcher.matches(&object)? { emit(WatchKind::Deleted, object) } else { Ok(None) }
         }
-        EventKind::Modified if matcher.is_empty() => seen(WatchKind::Modified, new()?),
+        EventKind::Modified if matcher.is_empty() => emit(WatchKind::Modified, new()?),
         EventKind::Modified => {
             let (object, previous) = (new()?, matcher.read(&event.previous, event.revision)?);
             match (matcher.matches(&previous)?, matcher.matches(&object)?) {
-                (true, true) => seen(WatchKind::Modified, object),
-                (false, true) => seen(WatchKind::Added, object),
-                (true, false) => seen(WatchKind::Deleted, previous),
+                (true, true) => emit(WatchKind::Modified, object),
+                (false, true) => emit(WatchKind::Added, object),
+                (true, false) => emit(WatchKind::Deleted, previous),
                 (false, false) => Ok(None),
             }
         }

@@ -1,4 +1,4 @@
-//! Checks that the user of an open watch is still authorised.
+//! Checks that the user of an open watch is still authorized.
 //!
 //! The permission ends when a role binding is deleted, or the ServiceAccount or pod of a token.
 
@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::authentication::is_account_gone;
+use crate::authentication::is_token_revoked;
 use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, User, Verb};
 
 /// The interval between permission checks of a long-running request.
-pub(crate) const CHECK_RIGHT_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The permission of one watch.
-pub(super) struct WatchRight {
+pub(super) struct WatchPermission {
     authorizer: Authorizer,
     user: User,
     target: Target,
@@ -21,8 +21,8 @@ pub(super) struct WatchRight {
     next_check: Instant,
 }
 
-impl WatchRight {
-    /// The permission of a watch that was just authorised.
+impl WatchPermission {
+    /// The permission of a watch that was just authorized.
     pub(super) fn new(
         authorizer: &Authorizer,
         ctx: &RequestContext,
@@ -34,7 +34,7 @@ impl WatchRight {
             user: ctx.user.clone(),
             target: target.clone(),
             field_selector: field_selector.to_owned(),
-            next_check: Instant::now() + CHECK_RIGHT_EVERY,
+            next_check: Instant::now() + PERMISSION_CHECK_INTERVAL,
         }
     }
 
@@ -43,14 +43,14 @@ impl WatchRight {
         if now < self.next_check {
             return false;
         }
-        self.next_check = now + CHECK_RIGHT_EVERY;
+        self.next_check = now + PERMISSION_CHECK_INTERVAL;
         let (verb, target) = (Verb::Watch.as_str(), &self.target);
-        let (resource, namespace) = (target.resource(), target.rights_namespace(verb));
+        let (resource, namespace) = (target.resource(), target.rbac_namespace(verb));
         let attributes = AccessRequest {
             field_selector: &self.field_selector,
             ..AccessRequest::new(verb, target.row.group, &resource, namespace, &target.name)
         };
         let state = store.state();
-        is_account_gone(&self.user, &state) || !self.authorizer.allows(&state, &self.user, &attributes)
+        is_token_revoked(&self.user, &state) || !self.authorizer.allows(&state, &self.user, &attributes)
     }
 }

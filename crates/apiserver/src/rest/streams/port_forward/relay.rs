@@ -10,9 +10,9 @@ use xebec_rpc::v1::port_forward_request::Message as Outgoing;
 use xebec_rpc::v1::port_forward_response::Message as PortResponse;
 
 use super::super::spdy;
-use crate::pod_streams::Ports;
+use crate::pod_streams::PodPorts;
 
-pub(super) struct Connection {
+pub(super) struct ForwardedConnection {
     pub(super) data: u32,
     pub(super) errors: u32,
     pub(super) port: u16,
@@ -20,26 +20,30 @@ pub(super) struct Connection {
 }
 
 /// Serves a connection until it ends, and closes both of its streams.
-pub(super) async fn serve(connection: Connection, ports: Ports, input: mpsc::Receiver<Outgoing>) -> [u32; 2] {
-    let Connection { data, errors, port, outgoing } = &connection;
-    let why = match relay(&connection, &ports, input).await {
+pub(super) async fn serve(
+    connection: ForwardedConnection,
+    ports: PodPorts,
+    input: mpsc::Receiver<Outgoing>,
+) -> [u32; 2] {
+    let ForwardedConnection { data, errors, port, outgoing } = &connection;
+    let detail = match relay(&connection, &ports, input).await {
         Ok(()) => String::new(),
         Err(error) => format!("error forwarding port {port} to {}: {}", ports.pod(), error.message),
     };
     // If the client has disconnected, there is nobody to notify.
-    let _ = outgoing.send(spdy::data(*errors, why.as_bytes(), true)).await;
+    let _ = outgoing.send(spdy::data(*errors, detail.as_bytes(), true)).await;
     let _ = outgoing.send(spdy::data(*data, &[], true)).await;
     [*data, *errors]
 }
 
 async fn relay(
-    connection: &Connection,
-    ports: &Ports,
+    connection: &ForwardedConnection,
+    ports: &PodPorts,
     input: mpsc::Receiver<Outgoing>,
 ) -> Result<(), ApiError> {
-    let mut answers = ports.connect(connection.port.into(), ReceiverStream::new(input).boxed()).await?;
-    while let Some(answer) = answers.next().await {
-        let frame = match answer? {
+    let mut responses = ports.connect(connection.port.into(), ReceiverStream::new(input).boxed()).await?;
+    while let Some(response) = responses.next().await {
+        let frame = match response? {
             PortResponse::Data(bytes) => spdy::data(connection.data, &bytes, false),
             // Clients treat the end of the data as the end of the connection.
             PortResponse::Closed(_) => return Ok(()),

@@ -13,40 +13,40 @@ use xebec_rpc::v1::port_forward_request::Message;
 
 use super::super::socket::SocketReader;
 use super::super::spdy::{self, Frame, Inflater};
-use super::relay::{self, Connection};
-use crate::pod_streams::Ports;
+use super::relay::{self, ForwardedConnection};
+use crate::pod_streams::PodPorts;
 
 /// The maximum number of open streams of a client. A connection has two.
 const MAX_STREAMS: usize = 2000;
 /// The number of messages that are buffered for a connection to a pod.
-const WAITING: usize = 16;
+const CHANNEL_CAPACITY: usize = 16;
 /// How long the session waits for the client to read the final errors.
-const ENDING: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The status codes `PROTOCOL_ERROR` and `REFUSED_STREAM` of RST_STREAM.
 const PROTOCOL_ERROR: u32 = 1;
 const REFUSED_STREAM: u32 = 3;
 
 /// The streams of a session.
-enum Stream {
+enum SessionStream {
     /// The error stream of a request.
     Error { request: String },
     /// A data stream. Its data goes to the connection, which reports errors on the `errors` stream.
     Data { sender: mpsc::Sender<Message>, errors: u32, connection: AbortHandle },
 }
 
-struct Session {
-    ports: Ports,
+struct PortForwardSession {
+    ports: PodPorts,
     outgoing: mpsc::Sender<Bytes>,
     inflater: Inflater,
     replied: bool,
-    streams: HashMap<u32, Stream>,
+    streams: HashMap<u32, SessionStream>,
     connections: JoinSet<[u32; 2]>,
 }
 
 /// Serves a session until it ends, and then closes its connections.
-pub(super) async fn run(ports: Ports, mut incoming: SocketReader, outgoing: mpsc::Sender<Bytes>) {
-    let right = ports.clone();
-    let mut session = Session {
+pub(super) async fn run(ports: PodPorts, mut incoming: SocketReader, outgoing: mpsc::Sender<Bytes>) {
+    let watched_ports = ports.clone();
+    let mut session = PortForwardSession {
         ports,
         outgoing,
         inflater: Inflater::new(),
@@ -64,28 +64,28 @@ pub(super) async fn run(ports: Ports, mut incoming: SocketReader, outgoing: mpsc
                 }
                 continue;
             }
-            () = right.permission_lost() => return session.report_close_reason().await,
+            () = watched_ports.permission_lost() => return session.report_close_reason().await,
         };
         let Some(message) = message else { return };
         buffer.extend_from_slice(&message);
-        if let Err(why) = session.take(&mut buffer).await {
-            tracing::debug!(why, "a port-forward ended");
+        if let Err(detail) = session.handle_frames(&mut buffer).await {
+            tracing::debug!(detail, "a port-forward ended");
             return;
         }
     }
 }
 
-impl Session {
+impl PortForwardSession {
     /// Each connection reports the reason when it ends. The session waits only briefly for clients that
     /// do not read.
     async fn report_close_reason(&mut self) {
         let ended = async { while self.connections.join_next().await.is_some() {} };
-        if tokio::time::timeout(ENDING, ended).await.is_err() {
-            tracing::debug!("a client does not hear why its port-forward ends");
+        if tokio::time::timeout(DRAIN_TIMEOUT, ended).await.is_err() {
+            tracing::debug!("timed out sending the close reason to a port-forward client");
         }
     }
 
-    async fn take(&mut self, buffer: &mut BytesMut) -> Result<(), String> {
+    async fn handle_frames(&mut self, buffer: &mut BytesMut) -> Result<(), String> {
         while let Some(frame) = spdy::decode(buffer).map_err(|error| error.to_string())? {
             self.on_frame(frame).await?;
         }
@@ -99,7 +99,7 @@ impl Session {
                 self.inflater.headers(&headers).map(drop).map_err(|error| error.to_string())
             }
             Frame::Data { stream, data, fin } => {
-                self.pass(stream, data, fin).await;
+                self.forward_data(stream, data, fin).await;
                 Ok(())
             }
             Frame::RstStream { stream } => self.reset(stream).await,
@@ -109,7 +109,7 @@ impl Session {
     }
 
     async fn send(&self, frame: Bytes) -> Result<(), String> {
-        self.outgoing.send(frame).await.map_err(|_| "the client is gone".to_owned())
+        self.outgoing.send(frame).await.map_err(|_| "the client disconnected".to_owned())
     }
 
     async fn open(&mut self, stream: u32, headers: &[u8], fin: bool) -> Result<(), String> {
@@ -120,7 +120,7 @@ impl Session {
         let request = headers.get("requestid").to_owned();
         match (headers.get("streamtype"), headers.get("port").parse::<u16>()) {
             ("error", _) => {
-                self.streams.insert(stream, Stream::Error { request });
+                self.streams.insert(stream, SessionStream::Error { request });
             }
             ("data", Ok(port)) => match self.error_stream(&request) {
                 Some(errors) => self.connect(stream, errors, port, fin),
@@ -133,26 +133,25 @@ impl Session {
     }
 
     fn error_stream(&self, requested: &str) -> Option<u32> {
-        let of_request =
-            |stream: &Stream| matches!(stream, Stream::Error { request } if request == requested);
-        self.streams.iter().find(|(_, stream)| of_request(stream)).map(|(id, _)| *id)
+        let matches_request = |stream: &SessionStream| matches!(stream, SessionStream::Error { request } if request == requested);
+        self.streams.iter().find(|(_, stream)| matches_request(stream)).map(|(id, _)| *id)
     }
 
     fn connect(&mut self, data: u32, errors: u32, port: u16, fin: bool) {
-        let (sender, input) = mpsc::channel(WAITING);
+        let (sender, input) = mpsc::channel(CHANNEL_CAPACITY);
         if fin {
             // The channel is empty, so this cannot fail.
             let _ = sender.try_send(Message::Closed(true));
         }
-        let connection = Connection { data, errors, port, outgoing: self.outgoing.clone() };
+        let connection = ForwardedConnection { data, errors, port, outgoing: self.outgoing.clone() };
         let connection = self.connections.spawn(relay::serve(connection, self.ports.clone(), input));
-        self.streams.insert(data, Stream::Data { sender, errors, connection });
+        self.streams.insert(data, SessionStream::Data { sender, errors, connection });
     }
 
     /// The client resets a stream. Resetting the data stream ends the connection, and the client
     /// expects an empty error stream.
     async fn reset(&mut self, stream: u32) -> Result<(), String> {
-        let Some(Stream::Data { errors, connection, .. }) = self.streams.remove(&stream) else {
+        let Some(SessionStream::Data { errors, connection, .. }) = self.streams.remove(&stream) else {
             return Ok(());
         };
         connection.abort();
@@ -163,8 +162,8 @@ impl Session {
     }
 
     /// Forwards data to a stream. Drops it if the stream is closed or accepts no data.
-    async fn pass(&mut self, stream: u32, data: Bytes, fin: bool) {
-        let Some(Stream::Data { sender, .. }) = self.streams.get(&stream) else { return };
+    async fn forward_data(&mut self, stream: u32, data: Bytes, fin: bool) {
+        let Some(SessionStream::Data { sender, .. }) = self.streams.get(&stream) else { return };
         let messages =
             [(!data.is_empty()).then_some(Message::Data(data)), fin.then_some(Message::Closed(true))];
         for message in messages.into_iter().flatten() {

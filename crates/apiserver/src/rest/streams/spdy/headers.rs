@@ -27,14 +27,14 @@ const TEXT: &str = "100101201202205206300302303304305306307402405406407408409410
 /// Why a header block cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(in super::super) enum HeaderError {
-    #[error("headers that are not compressed with SPDY's dictionary")]
+    #[error("headers are not compressed with SPDY's dictionary")]
     Dictionary,
-    #[error("headers that cannot be inflated")]
+    #[error("headers cannot be inflated")]
     Inflate,
-    #[error("headers of more than {MAX_BYTES} bytes")]
+    #[error("headers exceed {MAX_BYTES} bytes")]
     TooLarge,
-    #[error("headers that end before their last value")]
-    CutShort,
+    #[error("headers are truncated")]
+    Truncated,
 }
 
 /// Names in lower case, and values.
@@ -136,14 +136,14 @@ fn parse(mut bytes: &[u8]) -> Result<Headers, HeaderError> {
 }
 
 fn number(bytes: &mut &[u8]) -> Result<usize, HeaderError> {
-    let (number, rest) = bytes.split_first_chunk().ok_or(HeaderError::CutShort)?;
+    let (number, rest) = bytes.split_first_chunk().ok_or(HeaderError::Truncated)?;
     *bytes = rest;
     Ok(u32::from_be_bytes(*number) as usize)
 }
 
 fn text(bytes: &mut &[u8]) -> Result<String, HeaderError> {
     let length = number(bytes)?;
-    let (text, rest) = bytes.split_at_checked(length).ok_or(HeaderError::CutShort)?;
+    let (text, rest) = bytes.split_at_checked(length).ok_or(HeaderError::Truncated)?;
     *bytes = rest;
     Ok(String::from_utf8_lossy(text).into_owned())
 }
