@@ -15,6 +15,8 @@
 pub mod authentication;
 mod authorizer;
 pub mod clock;
+#[cfg(any(test, feature = "fake"))]
+pub mod fake;
 pub mod grpc;
 pub mod metrics;
 mod object_rules;
@@ -27,7 +29,6 @@ mod server;
 mod settings;
 pub mod store;
 pub mod system_objects;
-pub mod testing;
 mod verbs;
 
 pub use authentication::request_identity::IdentityObserver;

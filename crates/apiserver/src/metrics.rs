@@ -182,7 +182,7 @@ mod tests {
     use xebec_rpc::v1::Usage;
 
     use super::*;
-    use crate::testing::Fixture;
+    use crate::fake::Fixture;
 
     /// `n1` answers, `n3` answers with pods of other nodes, and all other nodes fail.
     struct FakeAgents;

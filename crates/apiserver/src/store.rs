@@ -1,7 +1,7 @@
 //! The interface to the replicated store: propose, barrier, applied state, and notification of new
 //! revisions.
 //!
-//! The master implements it with Raft, tests with [`crate::testing::MemoryStore`].
+//! The master implements it with Raft, tests with `fake::MemoryStore`.
 
 pub(crate) mod codec;
 

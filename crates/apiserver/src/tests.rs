@@ -33,8 +33,8 @@ use std::time::Duration;
 use futures::StreamExt;
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 
+use crate::fake::Fixture;
 use crate::grpc::PeerCertificates;
-use crate::testing::Fixture;
 use crate::{ApiServer, Patch, RequestContext, Target, User, WatchKind, WatchOptions};
 
 /// The server. The fixture's other parts are rarely needed.

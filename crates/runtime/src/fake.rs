@@ -25,7 +25,7 @@ use crate::{
 
 /// How the containers of an image behave.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Behaviour {
+pub enum Behavior {
     /// Runs until it is signaled. SIGTERM ends it with exit code 143.
     Run,
     /// Runs, and ignores all signals except SIGKILL.
@@ -77,7 +77,7 @@ impl FakeRuntime {
     }
 
     /// Adds an image with this behavior. Adding it again affects only containers that start later.
-    pub fn add_image(&self, name: &str, behavior: Behaviour) {
+    pub fn add_image(&self, name: &str, behavior: Behavior) {
         self.lock().images.insert(name.to_owned(), behavior);
     }
 
@@ -209,7 +209,7 @@ impl Runtime for FakeRuntime {
     async fn start_container(&self, pod_uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         let now = self.now();
         let late = match self.lock().images.get(&spec.image) {
-            Some(Behaviour::StartLate { after }) => Some(*after),
+            Some(Behavior::StartLate { after }) => Some(*after),
             _ => None,
         };
         let started = self.current_state().start_container(pod_uid, spec, now);

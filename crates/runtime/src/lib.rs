@@ -1,9 +1,9 @@
 //! The container runtime of a node: images, sandboxes, shims, containers and the pod network.
 //!
 //! The agent uses it through the [`Runtime`] trait. [`NodeRuntime`] is the real implementation, and
-//! [`fake::FakeRuntime`] the one for tests. This crate does not know the Kubernetes API: the agent
-//! translates a pod to a [`SandboxSpec`] and several [`ContainerSpec`]s in which all references are
-//! resolved.
+//! `fake::FakeRuntime` (feature `fake`) the one for tests. This crate does not know the Kubernetes API:
+//! the agent translates a pod to a [`SandboxSpec`] and several [`ContainerSpec`]s in which all
+//! references are resolved.
 
 mod cgroup;
 mod disk;
@@ -19,6 +19,7 @@ mod spec;
 mod status;
 mod usage;
 
+#[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod image;
 pub mod runtime;

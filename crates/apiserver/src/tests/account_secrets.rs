@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 
 use super::tokens::{authenticate, with_keys};
 use super::{admin, object, target};
-use crate::testing::Fixture;
+use crate::fake::Fixture;
 use crate::{DeleteOptions, Patch, RequestContext};
 
 /// A Secret as the leader's controller completes it.

@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 use xebec_state::{Key, Operation, Precondition, Transaction};
 
 use super::{TestServer, admin, api, object, target};
-use crate::testing::{Fixture, SequentialIds};
+use crate::fake::{Fixture, SequentialIds};
 use crate::{ApiServer, DeleteOptions, Settings, Target};
 
 fn service(name: &str, spec: Value) -> Object {

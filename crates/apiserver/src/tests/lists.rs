@@ -8,7 +8,7 @@ use xebec_api::error::Reason;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::{admin, api, config_map, events, target};
-use crate::testing::Fixture;
+use crate::fake::Fixture;
 use crate::{ApiServer, DeleteOptions, ListOptions, Settings, Target, WatchKind, WatchOptions};
 
 #[tokio::test]

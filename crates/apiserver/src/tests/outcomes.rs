@@ -6,8 +6,8 @@ use xebec_api::error::Reason;
 use xebec_state::{Key, Operation, Reply, Transaction};
 
 use super::{admin, config_map, object, pod, target};
+use crate::fake::{Fixture, ProposalFault};
 use crate::store::codec;
-use crate::testing::{Fixture, ProposalFault};
 use crate::{Binding, DeleteOptions, Patch, RequestContext};
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use super::{admin, object, pod, target, user};
 use crate::authentication::Credentials;
 use crate::authentication::service_account::TokenKeys;
-use crate::testing::Fixture;
+use crate::fake::Fixture;
 use crate::{Binding, DeleteOptions, User};
 
 pub(super) async fn with_keys() -> Fixture {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::Behaviour;
+use super::Behavior;
 use crate::{
     CgroupUsage, ContainerPhase, ContainerSpec, ContainerState, ContainerUsage, ImageInfo, NodeNetwork,
     RuntimeError, Sandbox, SandboxSpec,
@@ -17,7 +17,7 @@ const DIGEST: &str = "sha256:000000000000000000000000000000000000000000000000000
 
 #[derive(Debug, Default)]
 pub(super) struct FakeState {
-    pub(super) images: BTreeMap<String, Behaviour>,
+    pub(super) images: BTreeMap<String, Behavior>,
     pub(super) execs: BTreeMap<String, (i32, String)>,
     pub(super) fail_sandboxes: Option<String>,
     pub(super) sandboxes: BTreeMap<String, FakeSandbox>,
@@ -36,7 +36,7 @@ pub(super) struct FakeSandbox {
     pub(super) spec: SandboxSpec,
     pub(super) sandbox: Sandbox,
     pub(super) specs: BTreeMap<String, ContainerSpec>,
-    behaviors: BTreeMap<String, Behaviour>,
+    behaviors: BTreeMap<String, Behavior>,
     /// Containers that will start later.
     late: Vec<ContainerState>,
 }
@@ -89,12 +89,12 @@ impl FakeState {
         if entry.specs.contains_key(&spec.id) {
             return Err(RuntimeError::Exists { what: format!("container {:?}", spec.id) });
         }
-        if let Behaviour::FailStart { message } = &behavior {
+        if let Behavior::FailStart { message } = &behavior {
             let command = spec.command.first().cloned().unwrap_or_default();
             return Err(RuntimeError::Start { command, message: message.clone(), exit_code: 127 });
         }
         let ends_after = match &behavior {
-            Behaviour::Exit { after, .. } => Some(*after),
+            Behavior::Exit { after, .. } => Some(*after),
             _ => None,
         };
         let state = ContainerState {
@@ -105,7 +105,7 @@ impl FakeState {
             started_at: now,
             phase: ContainerPhase::Running,
         };
-        let late = if let Behaviour::StartLate { after } = &behavior { Some(*after) } else { None };
+        let late = if let Behavior::StartLate { after } = &behavior { Some(*after) } else { None };
         entry.behaviors.insert(spec.id.clone(), behavior);
         entry.specs.insert(spec.id.clone(), spec);
         if let Some(after) = late {
@@ -127,7 +127,7 @@ impl FakeState {
         let missing = || RuntimeError::NoContainer { pod_uid: pod_uid.into(), id: id.into() };
         let entry = self.sandboxes.get(pod_uid).ok_or_else(missing)?;
         let behavior = entry.behaviors.get(id).ok_or_else(missing)?;
-        if signal == libc::SIGKILL || *behavior != Behaviour::IgnoreSignals {
+        if signal == libc::SIGKILL || *behavior != Behavior::IgnoreSignals {
             self.end(pod_uid, id, 128 + signal, Some(signal), false, now);
         }
         Ok(())
@@ -198,7 +198,7 @@ impl FakeState {
         let mut ended = Vec::new();
         for (uid, entry) in &self.sandboxes {
             for container in &entry.sandbox.containers {
-                if let Some(Behaviour::Exit { code, after }) = entry.behaviors.get(&container.id)
+                if let Some(Behavior::Exit { code, after }) = entry.behaviors.get(&container.id)
                     && container.started_at + *after <= now
                 {
                     ended.push((uid.clone(), container.id.clone(), *code, container.started_at + *after));

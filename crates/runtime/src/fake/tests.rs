@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use expect_test::expect;
 
-use super::{Behaviour, FakeRuntime};
+use super::{Behavior, FakeRuntime};
 use crate::{ContainerPhase, ContainerSpec, Runtime, SandboxSpec};
 
 fn sandbox() -> SandboxSpec {
@@ -23,9 +23,9 @@ fn container(id: &str, image: &str) -> ContainerSpec {
 #[tokio::test(start_paused = true)]
 async fn scripted_containers_run_exit_and_fail() {
     let fake = FakeRuntime::new();
-    fake.add_image("run", Behaviour::Run);
-    fake.add_image("once", Behaviour::Exit { code: 3, after: Duration::from_secs(2) });
-    fake.add_image("broken", Behaviour::FailStart { message: "no such file".into() });
+    fake.add_image("run", Behavior::Run);
+    fake.add_image("once", Behavior::Exit { code: 3, after: Duration::from_secs(2) });
+    fake.add_image("broken", Behavior::FailStart { message: "no such file".into() });
     fake.on_exec("true", 0, "fine");
     let mut events = fake.events();
     fake.run_sandbox(sandbox()).await.expect("run_sandbox succeeds");
