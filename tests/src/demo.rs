@@ -7,24 +7,24 @@ use std::process::{Command, Output, Stdio};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::leaks::Footprint;
-use crate::machine::Machine;
+use crate::leaks::MachineFootprint;
+use crate::machine_lock::MachineLock;
 use crate::programs;
 use crate::skips::root_or_skip;
-use crate::xctl::{Watch, Xctl};
+use crate::xctl::{Xctl, XctlWatch};
 
 /// A running demo. Dropping it takes it down, also when the test failed.
 pub struct Demo {
     dir: PathBuf,
-    form: Form,
-    closing: Closing,
-    before: Footprint,
-    _machine: Machine,
+    topology: Topology,
+    access: DemoAccess,
+    footprint_before: MachineFootprint,
+    _machine_lock: MachineLock,
 }
 
 /// The lines that `up.sh` closes with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Closing {
+pub struct DemoAccess {
     /// Where the guestbook is.
     pub url: String,
     /// Where the ingress takes HTTP.
@@ -35,7 +35,7 @@ pub struct Closing {
 
 /// What `up.sh` boots.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Form {
+enum Topology {
     ThreeMasters,
     Single,
 }
@@ -47,7 +47,7 @@ impl Demo {
     /// When the cluster does not come up; shows every host's log.
     #[must_use]
     pub fn up() -> Option<Self> {
-        Self::boot(Form::ThreeMasters)
+        Self::boot(Topology::ThreeMasters)
     }
 
     /// Boots the embedded form and the webshop. `None` without root.
@@ -56,44 +56,45 @@ impl Demo {
     /// When the cluster does not come up; shows its log.
     #[must_use]
     pub fn up_single() -> Option<Self> {
-        Self::boot(Form::Single)
+        Self::boot(Topology::Single)
     }
 
-    fn boot(form: Form) -> Option<Self> {
+    fn boot(topology: Topology) -> Option<Self> {
         if !root_or_skip("network namespaces, mounts and cgroups") {
             return None;
         }
-        let machine = Machine::alone();
+        let machine_lock = MachineLock::exclusive();
         let dir = PathBuf::from("/var/lib/xebec-e2e");
-        let before = Footprint::of_this_machine();
-        let mut demo = Self { dir, form, closing: Default::default(), before, _machine: machine };
-        demo.script("down.sh", &[]).expect("down.sh works on nothing");
-        demo.closing = demo.bring_up();
+        let footprint_before = MachineFootprint::capture();
+        let mut demo =
+            Self { dir, topology, access: Default::default(), footprint_before, _machine_lock: machine_lock };
+        demo.run_script("down.sh", &[]).expect("down.sh works on nothing");
+        demo.access = demo.run_up_script();
         Some(demo)
     }
 
     /// What the first `up.sh` closed with.
     #[must_use]
-    pub fn closing(&self) -> &Closing {
-        &self.closing
+    pub fn access(&self) -> &DemoAccess {
+        &self.access
     }
 
     /// Runs `up.sh` again, which mends what is down. Gives the lines that it closes with.
     ///
     /// # Panics
     /// When it fails; shows every host's log.
-    pub fn bring_up(&self) -> Closing {
-        let args: &[&str] = if self.form == Form::Single { &["--single"] } else { &[] };
-        match self.script("up.sh", args) {
+    pub fn run_up_script(&self) -> DemoAccess {
+        let args: &[&str] = if self.topology == Topology::Single { &["--single"] } else { &[] };
+        match self.run_script("up.sh", args) {
             Ok(output) => {
-                let mut last = output.lines().rev();
+                let mut lines_from_end = output.lines().rev();
                 let mut value = |key: &str| {
-                    let line = last.next().and_then(|line| line.strip_prefix(key));
+                    let line = lines_from_end.next().and_then(|line| line.strip_prefix(key));
                     line.expect("up.sh closes with url=, ingress= and kubeconfig=").to_owned()
                 };
                 let kubeconfig = value("kubeconfig=");
                 let ingress = value("ingress=");
-                Closing { url: value("url="), ingress, kubeconfig }
+                DemoAccess { url: value("url="), ingress, kubeconfig }
             }
             Err(error) => panic!("up.sh failed: {error:#}\n{}", self.logs()),
         }
@@ -104,7 +105,7 @@ impl Demo {
     /// # Panics
     /// When the script fails.
     pub fn cut_power(&self, host: &str) {
-        self.script("down.sh", &[host]).expect("down.sh cuts one host");
+        self.run_script("down.sh", &[host]).expect("down.sh cuts one host");
     }
 
     /// Takes everything down and shows that nothing is left.
@@ -112,8 +113,8 @@ impl Demo {
     /// # Panics
     /// When something is: names it.
     pub fn down(self) {
-        self.script("down.sh", &[]).expect("down.sh ends everything");
-        self.before.assert_nothing_new();
+        self.run_script("down.sh", &[]).expect("down.sh ends everything");
+        self.footprint_before.assert_no_leaks();
     }
 
     /// Kills one process of a host, by its pid file: the component, not its pods.
@@ -166,9 +167,9 @@ impl Demo {
     /// The admin kubeconfig.
     #[must_use]
     pub fn kubeconfig(&self) -> PathBuf {
-        match self.form {
-            Form::ThreeMasters => self.dir.join("admin.kubeconfig"),
-            Form::Single => self.dir.join("single/data/admin.kubeconfig"),
+        match self.topology {
+            Topology::ThreeMasters => self.dir.join("admin.kubeconfig"),
+            Topology::Single => self.dir.join("single/data/admin.kubeconfig"),
         }
     }
 
@@ -182,7 +183,7 @@ impl Demo {
 
     /// Runs `xctl … -w` beside everything else.
     #[must_use]
-    pub fn watch(&self, args: &[&str]) -> Watch {
+    pub fn watch(&self, args: &[&str]) -> XctlWatch {
         Xctl::new(&self.kubeconfig()).watch(args)
     }
 
@@ -228,7 +229,7 @@ impl Demo {
     ///
     /// # Errors
     /// With the output, when one of them fails.
-    pub fn run_as_reader(&self, commands: &str) -> Result<String> {
+    pub fn run_documented_commands(&self, commands: &str) -> Result<String> {
         let xctl = format!("'{} ctl'", programs::xebec().display());
         let commands = commands
             .replace("/var/lib/xebec-demo", &self.dir.display().to_string())
@@ -240,12 +241,12 @@ impl Demo {
             .env("XEBEC_BIN", programs::xebec())
             .stdin(Stdio::null())
             .output()?;
-        let shown = String::from_utf8_lossy(&output.stdout);
-        ensure!(output.status.success(), "{shown}\n{}", String::from_utf8_lossy(&output.stderr));
-        Ok(shown.into_owned())
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        ensure!(output.status.success(), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
+        Ok(stdout.into_owned())
     }
 
-    fn script(&self, name: &str, args: &[&str]) -> Result<String> {
+    fn run_script(&self, name: &str, args: &[&str]) -> Result<String> {
         let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts");
         let output = Command::new(scripts.join(name))
             .args(args)
@@ -262,6 +263,6 @@ impl Demo {
 impl Drop for Demo {
     fn drop(&mut self) {
         // Ok after `down()` too: down.sh changes nothing when nothing is there.
-        let _ = self.script("down.sh", &[]);
+        let _ = self.run_script("down.sh", &[]);
     }
 }

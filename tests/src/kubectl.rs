@@ -10,7 +10,7 @@ use serde_json::Value;
 /// The module that kubectl is built from where the machine has none.
 const MODULE: &str = "k8s.io/kubectl@v0.32.4";
 /// kubectl has no main package in its own module; this is one.
-const MAIN: &str = r#"package main
+const MAIN_GO: &str = r#"package main
 
 import (
 	"os"
@@ -39,7 +39,7 @@ impl Kubectl {
     /// When there is no kubectl and none can be built.
     #[must_use]
     pub fn new(kubeconfig: &Path) -> Self {
-        Self { program: program(), kubeconfig: kubeconfig.to_owned() }
+        Self { program: find_or_build(), kubeconfig: kubeconfig.to_owned() }
     }
 
     /// Gives what it prints.
@@ -47,18 +47,18 @@ impl Kubectl {
     /// # Errors
     /// With what it wrote to stderr, when it fails.
     pub fn run(&self, args: &[&str]) -> Result<String> {
-        self.with_input(args, "")
+        self.run_with_input(args, "")
     }
 
     /// As [`Kubectl::run`], with something to read.
     ///
     /// # Errors
     /// With what it wrote to stderr, when it fails.
-    pub fn with_input(&self, args: &[&str], input: &str) -> Result<String> {
+    pub fn run_with_input(&self, args: &[&str], input: &str) -> Result<String> {
         let output = self.output(args, input)?;
-        let told = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         if !output.status.success() {
-            bail!("kubectl {}: {told}", args.join(" "));
+            bail!("kubectl {}: {stderr}", args.join(" "));
         }
         Ok(String::from_utf8(output.stdout)?)
     }
@@ -89,7 +89,7 @@ impl Kubectl {
     /// # Panics
     /// When it does not fail.
     #[must_use]
-    pub fn refusal(&self, args: &[&str]) -> String {
+    pub fn expect_failure(&self, args: &[&str]) -> String {
         let output = self.output(args, "").expect("kubectl starts");
         assert!(!output.status.success(), "kubectl {} must fail", args.join(" "));
         String::from_utf8_lossy(&output.stderr).trim().to_owned()
@@ -107,7 +107,7 @@ impl Kubectl {
     }
 }
 
-fn program() -> PathBuf {
+fn find_or_build() -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let found = std::env::split_paths(&path).map(|folder| folder.join("kubectl")).find(|file| file.exists());
     found.unwrap_or_else(build)
@@ -123,7 +123,7 @@ fn build() -> PathBuf {
     }
     std::fs::create_dir_all(&folder).expect("a folder for programs");
     let source = tempfile::tempdir().expect("a folder for the source");
-    std::fs::write(source.path().join("main.go"), MAIN).expect("a source");
+    std::fs::write(source.path().join("main.go"), MAIN_GO).expect("a source");
     // Beside its place, and moved: two tests may build at once.
     let built = source.path().join("kubectl");
     for args in [
@@ -134,7 +134,9 @@ fn build() -> PathBuf {
         let go = Command::new("go").args(args).current_dir(source.path()).status();
         assert!(go.expect("go").success(), "go {}", args.join(" "));
     }
-    let part = program.with_extension(std::process::id().to_string());
-    std::fs::copy(built, &part).and_then(|_| std::fs::rename(&part, &program)).expect("kubectl is kept");
+    let partial = program.with_extension(std::process::id().to_string());
+    std::fs::copy(built, &partial)
+        .and_then(|_| std::fs::rename(&partial, &program))
+        .expect("kubectl is kept");
     program
 }

@@ -4,21 +4,21 @@
 //! [`demo`] is the whole demo cluster that `scripts/up.sh` boots; it owns fixed names on
 //! the machine, so one test at a time holds it. [`masters`] is one or three masters only.
 
+pub mod child_process;
 pub mod demo;
-pub mod forward;
 pub mod grpcurl;
-pub mod hosts;
+pub mod host_network;
 pub mod kubectl;
 pub mod leaks;
-pub mod lone;
-pub mod machine;
+pub mod machine_lock;
 pub mod masters;
 pub mod orphans;
-pub mod outcome;
+pub mod port_forward;
 pub mod processes;
 pub mod program_image;
 pub mod programs;
 pub mod skips;
+pub mod standalone_master;
 pub mod terminal;
 pub mod waiting;
 pub mod xctl;

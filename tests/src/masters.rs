@@ -1,5 +1,5 @@
 //! One or three real masters without nodes, in a folder of their own: on loopback
-//! addresses that no other test has, or each on a host of [`Hosts`].
+//! addresses that no other test has, or each on a host of [`HostNetwork`].
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -13,26 +13,26 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::hosts::Hosts;
+use crate::host_network::HostNetwork;
 use crate::kubectl::Kubectl;
-use crate::machine::Machine;
+use crate::machine_lock::MachineLock;
 use crate::programs;
 use crate::waiting::eventually;
 use crate::xctl::Xctl;
 
 /// How long a master may take to answer, or to get a vote.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Running masters. Dropping them ends them.
 pub struct Masters {
-    masters: Vec<Master>,
-    hosts: Option<Hosts>,
+    masters: Vec<MasterProcess>,
+    hosts: Option<HostNetwork>,
     dir: TempDir,
-    _machine: Machine,
+    _machine_lock: MachineLock,
 }
 
 /// One of them.
-struct Master {
+struct MasterProcess {
     name: String,
     address: String,
     child: Option<Child>,
@@ -45,7 +45,7 @@ impl Masters {
     /// When it does not come up; shows its log.
     #[must_use]
     pub fn one() -> Self {
-        Self::on(Machine::shared(), 1, None)
+        Self::boot(MachineLock::shared(), 1, None)
     }
 
     /// Three masters on loopback.
@@ -54,7 +54,7 @@ impl Masters {
     /// When they do not come up; shows their logs.
     #[must_use]
     pub fn three() -> Self {
-        Self::on(Machine::shared(), 3, None)
+        Self::boot(MachineLock::shared(), 3, None)
     }
 
     /// Three masters on three hosts. `None`, said loudly, without root.
@@ -63,34 +63,34 @@ impl Masters {
     /// When they do not come up; shows their logs.
     #[must_use]
     pub fn on_hosts() -> Option<Self> {
-        let machine = Machine::shared();
-        Some(Self::on(machine, 3, Some(Hosts::new(3)?)))
+        let machine_lock = MachineLock::shared();
+        Some(Self::boot(machine_lock, 3, Some(HostNetwork::new(3)?)))
     }
 
-    fn on(machine: Machine, count: u8, hosts: Option<Hosts>) -> Self {
+    fn boot(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>) -> Self {
         let dir = tempfile::tempdir().expect("a folder for the masters");
-        let loopback = loopback();
-        let master = |number| Master {
+        let loopback = unique_loopback_addresses();
+        let master = |number| MasterProcess {
             name: format!("m{number}"),
             address: hosts.as_ref().map_or_else(|| loopback(number), |hosts| hosts.address(number)),
             child: None,
         };
         let masters = (1..=count).map(master).collect();
-        let mut all = Self { masters, hosts, dir, _machine: machine };
-        for index in 0..all.masters.len() {
-            all.bring_in(index);
+        let mut cluster = Self { masters, hosts, dir, _machine_lock: machine_lock };
+        for index in 0..cluster.masters.len() {
+            cluster.add_master(index);
         }
-        all
+        cluster
     }
 
     /// Starts a master for the first time: the first makes the cluster, the others join.
-    fn bring_in(&mut self, index: usize) {
+    fn add_master(&mut self, index: usize) {
         let name = self.masters[index].name.clone();
-        fs::create_dir_all(self.dir_of(&name)).expect("a folder");
-        fs::write(self.dir_of(&name).join("master.toml"), self.config(index)).expect("a configuration");
+        fs::create_dir_all(self.master_dir(&name)).expect("a folder");
+        fs::write(self.master_dir(&name).join("master.toml"), self.config(index)).expect("a configuration");
         if index > 0 {
             let token = self.xctl().run(&["token", "create", "--master", "--ttl", "10m"]).expect("a token");
-            write_private(&self.dir_of(&name).join("token"), &token);
+            write_private(&self.master_dir(&name).join("token"), &token);
         }
         self.start(&name);
         self.eventually(&format!("{name} is a voter"), || {
@@ -101,8 +101,8 @@ impl Masters {
     }
 
     fn config(&self, index: usize) -> String {
-        let Master { name, address, .. } = &self.masters[index];
-        let dir = self.dir_of(name);
+        let MasterProcess { name, address, .. } = &self.masters[index];
+        let dir = self.master_dir(name);
         let others = self.masters.iter().filter(|other| other.name != *name);
         let join: Vec<String> = others.map(|other| format!("{}:6443", other.address)).collect();
         let mut text = format!(
@@ -122,13 +122,13 @@ impl Masters {
     /// # Panics
     /// When it runs, or cannot be started.
     pub fn start(&mut self, name: &str) {
-        let log = File::options().create(true).append(true).open(self.dir_of(name).join("log"));
+        let log = File::options().create(true).append(true).open(self.master_dir(name).join("log"));
         let log = log.expect("a log");
         let mut command = match &self.hosts {
             Some(hosts) => hosts.command(self.index(name), &programs::xebec()),
             None => Command::new(programs::xebec()),
         };
-        command.args(["master", "--config"]).arg(self.dir_of(name).join("master.toml"));
+        command.args(["master", "--config"]).arg(self.master_dir(name).join("master.toml"));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         let index = self.index(name);
         assert!(self.masters[index].child.is_none(), "{name} runs already");
@@ -171,11 +171,11 @@ impl Masters {
     ///
     /// # Panics
     /// When it does not run, or goes on running.
-    pub fn ended(&mut self, name: &str) -> ExitStatus {
+    pub fn wait_for_exit(&mut self, name: &str) -> ExitStatus {
         let index = self.index(name);
         let child = self.masters[index].child.as_mut().expect("the master runs");
-        let what = format!("{name} ends");
-        let status = eventually(&what, PATIENCE, || child.try_wait()?.context("it goes on running"));
+        let description = format!("{name} ends");
+        let status = eventually(&description, TIMEOUT, || child.try_wait()?.context("it goes on running"));
         self.masters[index].child = None;
         status
     }
@@ -197,8 +197,8 @@ impl Masters {
     /// # Panics
     /// When there is no kubeconfig yet.
     #[must_use]
-    pub fn xctl_of(&self, name: &str) -> Xctl {
-        let mut config = self.admin();
+    pub fn xctl_for(&self, name: &str) -> Xctl {
+        let mut config = self.admin_config();
         let cluster = &mut config["clusters"][0]["cluster"];
         cluster["server"] = format!("https://{}", self.client_address(name)).into();
         cluster["extensions"] = Value::Array(Vec::new());
@@ -212,7 +212,7 @@ impl Masters {
     /// # Panics
     /// When there is none yet.
     #[must_use]
-    pub fn admin(&self) -> Value {
+    pub fn admin_config(&self) -> Value {
         let text = fs::read_to_string(self.kubeconfig()).expect("the admin's kubeconfig");
         serde_json::from_str(&text).expect("JSON")
     }
@@ -258,14 +258,14 @@ impl Masters {
 
     /// A master's own folder: its configuration, its log, its data.
     #[must_use]
-    pub fn dir_of(&self, name: &str) -> PathBuf {
+    pub fn master_dir(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
     /// What a master has logged.
     #[must_use]
     pub fn log(&self, name: &str) -> String {
-        fs::read_to_string(self.dir_of(name).join("log")).unwrap_or_default()
+        fs::read_to_string(self.master_dir(name).join("log")).unwrap_or_default()
     }
 
     /// The hosts that they run on.
@@ -273,7 +273,7 @@ impl Masters {
     /// # Panics
     /// When they run on loopback.
     #[must_use]
-    pub fn hosts(&self) -> &Hosts {
+    pub fn hosts(&self) -> &HostNetwork {
         self.hosts.as_ref().expect("these masters are on hosts")
     }
 
@@ -281,7 +281,7 @@ impl Masters {
     ///
     /// # Errors
     /// When nobody answers or nobody leads.
-    pub fn leader_by(&self, xctl: &Xctl) -> Result<String> {
+    pub fn leader_seen_by(&self, xctl: &Xctl) -> Result<String> {
         let status = xctl.json(&["cluster", "status"])?;
         let leader = status["leader"].as_str().context("a leader's name")?;
         ensure!(!leader.is_empty(), "there is no leader");
@@ -289,10 +289,10 @@ impl Masters {
     }
 
     /// As [`eventually`], and shows every log when it gives up.
-    pub fn eventually<T>(&self, what: &str, probe: impl FnMut() -> Result<T>) -> T {
-        let shown = LogsOnPanic(self);
-        let value = eventually(what, PATIENCE, probe);
-        std::mem::forget(shown);
+    pub fn eventually<T>(&self, description: &str, probe: impl FnMut() -> Result<T>) -> T {
+        let guard = LogsOnPanic(self);
+        let value = eventually(description, TIMEOUT, probe);
+        std::mem::forget(guard);
         value
     }
 
@@ -334,7 +334,7 @@ pub fn voters(status: &Value) -> Vec<String> {
 }
 
 /// A /29 of 127.0.0.0/8 that nobody else uses, without its last number.
-fn loopback() -> impl Fn(u8) -> String {
+fn unique_loopback_addresses() -> impl Fn(u8) -> String {
     static CLUSTERS: AtomicU8 = AtomicU8::new(0);
     let first = u16::from(CLUSTERS.fetch_add(1, Ordering::Relaxed) % 31) * 8;
     let [.., high, low] = std::process::id().to_be_bytes();

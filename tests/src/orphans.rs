@@ -15,44 +15,45 @@ use crate::demo::Demo;
 ///
 /// # Errors
 /// What is there and what was expected.
-pub fn host_holds_its_pods_only(demo: &Demo, host: &str) -> Result<()> {
+pub fn check_no_orphans(demo: &Demo, host: &str) -> Result<()> {
     let pods =
         demo.xctl_json(&["get", "pods", "-A", "--field-selector", &format!("spec.nodeName={host}")])?;
     let pods: Vec<&Value> = pods["items"].as_array().context("a list")?.iter().collect();
-    let uids: BTreeSet<String> = pods.iter().map(|pod| text(pod, "/metadata/uid")).collect();
+    let uids: BTreeSet<String> = pods.iter().map(|pod| string_at(pod, "/metadata/uid")).collect();
     let routed = pods.iter().filter(|pod| pod["spec"]["hostNetwork"] != true);
-    let addresses: BTreeSet<String> = routed.map(|pod| text(pod, "/status/podIP")).collect();
+    let addresses: BTreeSet<String> = routed.map(|pod| string_at(pod, "/status/podIP")).collect();
     let data = demo.dir().join(host).join("data");
-    for (what, found) in [
-        ("folders of running pods", folders(&data.join("run"))),
-        ("shims", shims(&data.join("run"))),
-        ("cgroups", cgroups(host)),
-        ("pods that processes belong to", cgroups_of_processes(host)),
+    for (resource, found) in [
+        ("folders of running pods", entry_names(&data.join("run"))),
+        ("shims", pods_with_shims(&data.join("run"))),
+        ("cgroups", pods_with_cgroups(host)),
+        ("pods that processes belong to", pods_with_processes(host)),
     ] {
-        ensure!(found == uids, "{host}: {what}: {found:?}, but its pods are {uids:?}");
+        ensure!(found == uids, "{host}: {resource}: {found:?}, but its pods are {uids:?}");
     }
-    let routes = routes(host)?;
+    let routes = routed_pod_addresses(host)?;
     ensure!(routes == addresses, "{host}: routes to {routes:?}, but its pods have {addresses:?}");
-    let links = lines(host, "ip -o link show")?.into_iter().filter(|line| line.contains(": xb")).count();
+    let links =
+        run_on_host(host, "ip -o link show")?.into_iter().filter(|line| line.contains(": xb")).count();
     ensure!(links == addresses.len(), "{host}: {links} links for {} pods", addresses.len());
-    let tables = lines(host, "nft list tables")?;
+    let tables = run_on_host(host, "nft list tables")?;
     ensure!(tables == ["table inet xebec"], "{host}: {tables:?}");
-    mounts_belong_to(&uids, demo, host, &data)
+    check_mounts(&uids, demo, host, &data)
 }
 
-fn text(pod: &Value, pointer: &str) -> String {
+fn string_at(pod: &Value, pointer: &str) -> String {
     pod.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
-fn folders(dir: &Path) -> BTreeSet<String> {
+fn entry_names(dir: &Path) -> BTreeSet<String> {
     let entries = fs::read_dir(dir).into_iter().flatten().filter_map(Result::ok);
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
 /// The pods of the shims that live.
-fn shims(run: &Path) -> BTreeSet<String> {
+fn pods_with_shims(run: &Path) -> BTreeSet<String> {
     let prefix = format!("{}/", run.display());
-    let lines = processes().filter_map(|dir| fs::read(dir.join("cmdline")).ok());
+    let lines = process_dirs().filter_map(|dir| fs::read(dir.join("cmdline")).ok());
     let words = lines.flat_map(|line| {
         let words = line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned());
         words.collect::<Vec<_>>()
@@ -60,28 +61,28 @@ fn shims(run: &Path) -> BTreeSet<String> {
     words.filter_map(|word| word.strip_prefix(&prefix).map(str::to_owned)).collect()
 }
 
-fn processes() -> impl Iterator<Item = std::path::PathBuf> {
+fn process_dirs() -> impl Iterator<Item = std::path::PathBuf> {
     let entries = fs::read_dir("/proc").expect("/proc is there").filter_map(Result::ok);
     entries.map(|entry| entry.path()).filter(|path| path.join("cgroup").exists())
 }
 
 /// The pods that have a cgroup, in any hierarchy.
-fn cgroups(host: &str) -> BTreeSet<String> {
-    let below = |root: &Path| pod_names(folders(&root.join("xebec").join(host)));
+fn pods_with_cgroups(host: &str) -> BTreeSet<String> {
+    let pods_under = |root: &Path| pod_uids(entry_names(&root.join("xebec").join(host)));
     let root = Path::new("/sys/fs/cgroup");
-    let mut all = below(root);
-    all.extend(folders(root).iter().flat_map(|hierarchy| below(&root.join(hierarchy))));
-    all
+    let mut uids = pods_under(root);
+    uids.extend(entry_names(root).iter().flat_map(|hierarchy| pods_under(&root.join(hierarchy))));
+    uids
 }
 
-fn pod_names(folders: BTreeSet<String>) -> BTreeSet<String> {
+fn pod_uids(folders: BTreeSet<String>) -> BTreeSet<String> {
     folders.iter().filter_map(|name| name.strip_prefix("pod")).map(str::to_owned).collect()
 }
 
 /// The pods by whose cgroups processes run.
-fn cgroups_of_processes(host: &str) -> BTreeSet<String> {
+fn pods_with_processes(host: &str) -> BTreeSet<String> {
     let marker = format!("/xebec/{host}/pod");
-    let texts = processes().filter_map(|dir| fs::read_to_string(dir.join("cgroup")).ok());
+    let texts = process_dirs().filter_map(|dir| fs::read_to_string(dir.join("cgroup")).ok());
     let pods = texts.filter_map(|text| {
         let (_, rest) = text.split_once(&marker)?;
         rest.split(['/', '\n']).next().map(str::to_owned)
@@ -90,12 +91,12 @@ fn cgroups_of_processes(host: &str) -> BTreeSet<String> {
 }
 
 /// The addresses on this host that the pod network routes to a link.
-fn routes(host: &str) -> Result<BTreeSet<String>> {
-    let routes = lines(host, "ip -o route show proto 118 scope link")?;
+fn routed_pod_addresses(host: &str) -> Result<BTreeSet<String>> {
+    let routes = run_on_host(host, "ip -o route show proto 118 scope link")?;
     Ok(routes.iter().filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
 }
 
-fn lines(host: &str, command: &str) -> Result<Vec<String>> {
+fn run_on_host(host: &str, command: &str) -> Result<Vec<String>> {
     let output = Command::new("ip")
         .args(["netns", "exec", &format!("xeb-{host}")])
         .args(command.split(' '))
@@ -105,7 +106,7 @@ fn lines(host: &str, command: &str) -> Result<Vec<String>> {
 }
 
 /// Whether every mount below the data folder, as the agent sees them, is of a pod.
-fn mounts_belong_to(uids: &BTreeSet<String>, demo: &Demo, host: &str, data: &Path) -> Result<()> {
+fn check_mounts(uids: &BTreeSet<String>, demo: &Demo, host: &str, data: &Path) -> Result<()> {
     let mounts = fs::read_to_string(format!("/proc/{}/mounts", demo.pid(host)?))?;
     let data = data.display().to_string();
     for mount in mounts.lines().filter(|line| line.contains(&data)) {

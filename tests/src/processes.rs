@@ -7,7 +7,7 @@ use std::fs;
 /// # Panics
 /// Without `/proc`.
 #[must_use]
-pub fn processes_of(command_line: &[u8]) -> Vec<i32> {
+pub fn pids_with_command_line(command_line: &[u8]) -> Vec<i32> {
     let pids = fs::read_dir("/proc")
         .expect("/proc")
         .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());

@@ -9,7 +9,7 @@ use std::process::Command;
 /// # Panics
 /// When this is no test of cargo's.
 #[must_use]
-pub fn folder() -> PathBuf {
+pub fn profile_dir() -> PathBuf {
     let test = std::env::current_exe().expect("a test has a path");
     let deps = test.parent().expect("a test lies in deps/");
     deps.parent().expect("deps/ lies in the profile's folder").to_owned()
@@ -18,7 +18,7 @@ pub fn folder() -> PathBuf {
 /// The binary.
 #[must_use]
 pub fn xebec() -> PathBuf {
-    folder().join("xebec")
+    profile_dir().join("xebec")
 }
 
 /// The command line client: the same file by its other name.

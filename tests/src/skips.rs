@@ -23,12 +23,12 @@ pub fn root_or_skip(needed_for: &str) -> bool {
 ///
 /// # Panics
 /// Where nothing may be skipped.
-pub fn skip(why: &str) {
+pub fn skip(reason: &str) {
     let thread = std::thread::current();
     // libtest names a thread after its test, unless all of them run on the first one.
     let test = thread.name().filter(|name| *name != "main").unwrap_or("a test");
     let no_skips = std::env::var_os(NO_SKIPS).is_some_and(|value| !value.is_empty());
-    match verdict(no_skips, test, why) {
+    match skip_message(no_skips, test, reason) {
         Ok(line) => {
             // Where stderr is closed there is nobody to tell.
             let _ = std::io::stderr().write_all(line.as_bytes());
@@ -38,11 +38,11 @@ pub fn skip(why: &str) {
 }
 
 /// What is said of a test that cannot run; an error where it must.
-fn verdict(no_skips: bool, test: &str, why: &str) -> Result<String, String> {
+fn skip_message(no_skips: bool, test: &str, reason: &str) -> Result<String, String> {
     if no_skips {
-        return Err(format!("{test} cannot run, and {NO_SKIPS} says that every test must: {why}"));
+        return Err(format!("{test} cannot run, and {NO_SKIPS} says that every test must: {reason}"));
     }
-    Ok(format!("SKIPPED {test}: {why}\n"))
+    Ok(format!("SKIPPED {test}: {reason}\n"))
 }
 
 #[cfg(test)]
@@ -50,10 +50,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_skip_says_why_and_is_a_failure_where_none_is_allowed() {
-        let why = "root is needed for mounts";
-        assert_eq!(verdict(false, "volumes::mounts", why), Ok(format!("SKIPPED volumes::mounts: {why}\n")));
+    fn skip_reports_its_reason_and_fails_when_forbidden() {
+        let reason = "root is needed for mounts";
+        assert_eq!(
+            skip_message(false, "volumes::mounts", reason),
+            Ok(format!("SKIPPED volumes::mounts: {reason}\n"))
+        );
         let failure = "volumes::mounts cannot run, and XEBEC_TEST_NO_SKIPS says that every test must: root is needed for mounts";
-        assert_eq!(verdict(true, "volumes::mounts", why), Err(failure.to_owned()));
+        assert_eq!(skip_message(true, "volumes::mounts", reason), Err(failure.to_owned()));
     }
 }

@@ -15,16 +15,16 @@ use nix::pty::{Winsize, openpty};
 use crate::waiting::eventually;
 
 /// What a program may take to show or to do something.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A program on a terminal. Dropping it ends the program.
 pub struct Terminal {
     child: Child,
     /// The program's end. As long as it is open here, the screen does not go with the program.
-    end: OwnedFd,
+    tty: OwnedFd,
     keyboard: File,
     screen: Arc<Mutex<Vec<u8>>>,
-    settings: String,
+    original_settings: String,
 }
 
 impl Terminal {
@@ -36,26 +36,26 @@ impl Terminal {
     pub fn run(command: &Command, rows: u16, columns: u16) -> Self {
         let size = Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
         let pair = openpty(&size, None).expect("a terminal");
-        let settings = stty(&pair.slave, &["-g"]);
+        let original_settings = stty(&pair.slave, &["-g"]);
         let copy = || Stdio::from(pair.slave.try_clone().expect("a file descriptor"));
         // A session of its own, so that a change of size is told to the program.
-        let mut held = Command::new("setsid");
-        held.arg("--ctty").arg(command.get_program()).args(command.get_args());
+        let mut session = Command::new("setsid");
+        session.arg("--ctty").arg(command.get_program()).args(command.get_args());
         for (name, value) in command.get_envs() {
-            held.env(name, value.unwrap_or_default());
+            session.env(name, value.unwrap_or_default());
         }
-        let child = held.stdin(copy()).stdout(copy()).stderr(copy()).spawn();
+        let child = session.stdin(copy()).stdout(copy()).stderr(copy()).spawn();
         let screen = Arc::default();
         let keyboard = File::from(pair.master);
         let reader = keyboard.try_clone().expect("a file descriptor");
-        let shown = Arc::clone(&screen);
-        thread::spawn(move || show(reader, &shown));
+        let shared_screen = Arc::clone(&screen);
+        thread::spawn(move || copy_to_screen(reader, &shared_screen));
         Self {
             child: child.expect("setsid (packages: util-linux)"),
-            end: pair.slave,
+            tty: pair.slave,
             keyboard,
             screen,
-            settings,
+            original_settings,
         }
     }
 
@@ -63,7 +63,7 @@ impl Terminal {
     ///
     /// # Panics
     /// When the terminal is gone.
-    pub fn types(&mut self, text: &str) {
+    pub fn type_text(&mut self, text: &str) {
         self.keyboard.write_all(text.replace('\n', "\r").as_bytes()).expect("the terminal is there");
     }
 
@@ -72,13 +72,13 @@ impl Terminal {
     /// # Panics
     /// When it cannot have it.
     pub fn resize(&self, rows: u16, columns: u16) {
-        stty(&self.end, &["rows", &rows.to_string(), "cols", &columns.to_string()]);
+        stty(&self.tty, &["rows", &rows.to_string(), "cols", &columns.to_string()]);
     }
 
     /// Whether the terminal is set as it was before the program: what is typed is shown, lines are edited.
     #[must_use]
-    pub fn is_set_as_before(&self) -> bool {
-        stty(&self.end, &["-g"]) == self.settings
+    pub fn has_original_settings(&self) -> bool {
+        stty(&self.tty, &["-g"]) == self.original_settings
     }
 
     /// Everything that was shown so far.
@@ -91,8 +91,8 @@ impl Terminal {
     ///
     /// # Panics
     /// When it never is; tells what was.
-    pub fn shows(&self, text: &str) {
-        eventually(&format!("{text:?} on the terminal"), PATIENCE, || {
+    pub fn wait_for_text(&self, text: &str) {
+        eventually(&format!("{text:?} on the terminal"), TIMEOUT, || {
             let screen = self.screen();
             ensure!(screen.contains(text), "it shows {screen:?}");
             Ok(())
@@ -103,11 +103,11 @@ impl Terminal {
     ///
     /// # Panics
     /// When it does not end; tells what it showed.
-    pub fn ends(&mut self) -> ExitStatus {
+    pub fn wait_for_exit(&mut self) -> ExitStatus {
         let (child, screen) = (&mut self.child, &self.screen);
-        eventually("the program's end", PATIENCE, || {
-            let ended = child.try_wait()?;
-            ended.with_context(|| String::from_utf8_lossy(&screen.lock().expect("whole")).into_owned())
+        eventually("the program's end", TIMEOUT, || {
+            let status = child.try_wait()?;
+            status.with_context(|| String::from_utf8_lossy(&screen.lock().expect("whole")).into_owned())
         })
     }
 }
@@ -121,15 +121,15 @@ impl Drop for Terminal {
 }
 
 /// What `stty` says of a terminal.
-fn stty(end: &OwnedFd, args: &[&str]) -> String {
-    let end = end.try_clone().expect("a file descriptor");
-    let output = Command::new("stty").args(args).stdin(end).output().expect("stty (packages: coreutils)");
+fn stty(tty: &OwnedFd, args: &[&str]) -> String {
+    let tty = tty.try_clone().expect("a file descriptor");
+    let output = Command::new("stty").args(args).stdin(tty).output().expect("stty (packages: coreutils)");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Ends with the last end of the terminal.
-fn show(mut terminal: File, screen: &Mutex<Vec<u8>>) {
+fn copy_to_screen(mut terminal: File, screen: &Mutex<Vec<u8>>) {
     let mut chunk = [0; 4096];
     while let Ok(length @ 1..) = terminal.read(&mut chunk) {
         screen.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(&chunk[..length]);

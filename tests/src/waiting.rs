@@ -7,13 +7,17 @@ use std::time::{Duration, Instant};
 ///
 /// # Panics
 /// When `within` has passed, with the last reason that `probe` gave.
-pub fn eventually<T>(what: &str, within: Duration, mut probe: impl FnMut() -> anyhow::Result<T>) -> T {
+pub fn eventually<T>(
+    description: &str,
+    timeout: Duration,
+    mut probe: impl FnMut() -> anyhow::Result<T>,
+) -> T {
     let start = Instant::now();
     loop {
         match probe() {
             Ok(value) => return value,
-            Err(error) if start.elapsed() > within => {
-                panic!("gave up after {within:?} waiting for {what}: {error:#}")
+            Err(error) if start.elapsed() > timeout => {
+                panic!("gave up after {timeout:?} waiting for {description}: {error:#}")
             }
             Err(_) => thread::park_timeout(Duration::from_millis(50)),
         }

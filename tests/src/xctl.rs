@@ -11,12 +11,12 @@ use serde_json::Value;
 use crate::programs;
 
 /// An `xctl get -w` that somebody looks at. Dropping it ends it.
-pub struct Watch {
+pub struct XctlWatch {
     child: Child,
     lines: Arc<Mutex<Vec<String>>>,
 }
 
-impl Watch {
+impl XctlWatch {
     /// What it has shown so far, a row each.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
@@ -25,12 +25,12 @@ impl Watch {
 
     /// What it has shown since it had shown so many rows.
     #[must_use]
-    pub fn since(&self, rows: usize) -> Vec<String> {
+    pub fn lines_after(&self, rows: usize) -> Vec<String> {
         self.lines().split_off(rows)
     }
 }
 
-impl Drop for Watch {
+impl Drop for XctlWatch {
     fn drop(&mut self) {
         // It may have ended by itself.
         let _ = self.child.kill();
@@ -84,18 +84,18 @@ impl Xctl {
     /// # Panics
     /// When it cannot be started.
     #[must_use]
-    pub fn watch(&self, args: &[&str]) -> Watch {
+    pub fn watch(&self, args: &[&str]) -> XctlWatch {
         let mut command = self.command(&[args, &["-w"]].concat());
         let mut child = command.stdout(Stdio::piped()).spawn().expect("xctl starts");
         let lines: Arc<Mutex<Vec<String>>> = Arc::default();
-        let (stdout, seen) = (child.stdout.take().expect("it is piped"), Arc::clone(&lines));
+        let (stdout, shared_lines) = (child.stdout.take().expect("it is piped"), Arc::clone(&lines));
         // Ends with the child.
         std::thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                seen.lock().unwrap_or_else(PoisonError::into_inner).push(line);
+                shared_lines.lock().unwrap_or_else(PoisonError::into_inner).push(line);
             }
         });
-        Watch { child, lines }
+        XctlWatch { child, lines }
     }
 
     /// Runs `xctl … -o json` and parses what it prints.
@@ -112,7 +112,7 @@ impl Xctl {
     /// # Panics
     /// When it does not fail.
     #[must_use]
-    pub fn refusal(&self, args: &[&str]) -> String {
+    pub fn expect_failure(&self, args: &[&str]) -> String {
         let output = self.output(args).expect("xctl starts");
         assert!(!output.status.success(), "xctl {} must fail", args.join(" "));
         String::from_utf8_lossy(&output.stderr).trim().to_owned()

@@ -10,8 +10,8 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::{Masters, write_private};
-use xebec_tests::outcome::refusal;
 use xebec_tests::programs;
 
 /// A file with everything wrong that a document can be, between two good ones.
@@ -90,7 +90,7 @@ metadata: {name: good-two}
 "#;
 
 #[test]
-fn every_document_is_told_of_and_the_good_ones_are_applied() {
+fn invalid_documents_are_reported_and_valid_ones_applied() {
     let masters = Masters::one();
     let output = apply(&masters, "all.yaml", MANIFESTS.as_bytes());
     assert_eq!(output.status.code(), Some(1));
@@ -98,7 +98,7 @@ fn every_document_is_told_of_and_the_good_ones_are_applied() {
         configmap/good-one created
         configmap/good-two created
     "#]]
-    .assert_eq(&told(&masters, &output.stdout));
+    .assert_eq(&redact_dir(&masters, &output.stdout));
     expect![[r#"
         error: configmap/unknown-field: ConfigMap "unknown-field" is invalid: dta: unknown field (did you mean "data"?)
         error: deployment.apps/unknown-field-far-down: Deployment.apps "unknown-field-far-down" is invalid: spec.template.spec.containers[0].whatever: unknown field
@@ -114,18 +114,18 @@ fn every_document_is_told_of_and_the_good_ones_are_applied() {
         error: DIR/all.yaml: document 13 (line 61): expected an object with apiVersion and kind, found a text
         error: DIR/all.yaml: document 14 (line 64): did not find expected ',' or ']'
         error: pod/two-mistakes: Pod "two-mistakes" is invalid: spec.containers[0].imagePullPolicy: Unsupported value: "Maybe": supported values: "Always", "IfNotPresent", "Never"; spec.containers[0].ports[0].containerPort: Invalid value: 99999: must be between 1 and 65535, inclusive
-    "#]].assert_eq(&told(&masters, &output.stderr));
+    "#]].assert_eq(&redact_dir(&masters, &output.stderr));
     expect![[r#"
         configmap/good-one
         configmap/good-two
         configmap/kube-root-ca.crt
     "#]]
     .assert_eq(&masters.xctl().run(&["get", "configmaps,deployments,pods", "-o", "name"]).expect("a list"));
-    nothing_panicked(&masters);
+    assert_master_is_healthy(&masters);
 }
 
 #[test]
-fn what_is_no_manifest_or_too_much_of_one_is_refused() {
+fn empty_binary_and_oversized_manifests_are_rejected() {
     let masters = Masters::one();
     let large = format!(
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: large}}\ndata: {{a: {}}}\n",
@@ -147,11 +147,11 @@ fn what_is_no_manifest_or_too_much_of_one_is_refused() {
         ("deeper.yaml", deep(5_000).into_bytes()),
         ("noise.yaml", (0..=255).cycle().take(4096).collect()),
     ];
-    let mut all = String::new();
+    let mut errors = String::new();
     for (name, bytes) in files {
         let output = apply(&masters, name, &bytes);
         assert_eq!((output.status.code(), output.stdout.len()), (Some(1), 0), "{name}");
-        all.push_str(&told(&masters, &output.stderr));
+        errors.push_str(&redact_dir(&masters, &output.stderr));
     }
     for args in
         [&["create", "-f", "DIR/large.yaml"][..], &["apply", "-f", "DIR/nowhere.yaml"], &["get", "podz"]]
@@ -159,8 +159,8 @@ fn what_is_no_manifest_or_too_much_of_one_is_refused() {
         let args: Vec<String> =
             args.iter().map(|arg| arg.replace("DIR", &masters.dir().display().to_string())).collect();
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
-        all.push_str(&told(&masters, masters.xctl().refusal(&args).as_bytes()));
-        all.push('\n');
+        errors.push_str(&redact_dir(&masters, masters.xctl().expect_failure(&args).as_bytes()));
+        errors.push('\n');
     }
     expect![[r#"
         error: there is no object in DIR/empty.yaml
@@ -173,17 +173,17 @@ fn what_is_no_manifest_or_too_much_of_one_is_refused() {
         error: configmap/large: the object has 3000104 bytes; 1572864 are the limit
         error: read DIR/nowhere.yaml: No such file or directory (os error 2)
         error: there is no kind "podz" (did you mean "pods"?): `xctl api-resources` lists them
-    "#]].assert_eq(&all);
-    nothing_panicked(&masters);
+    "#]].assert_eq(&errors);
+    assert_master_is_healthy(&masters);
 }
 
 /// What a master would have died of, sent by somebody who may: each is answered, and it goes on.
 #[test]
-fn a_small_request_that_asks_for_much_is_refused() {
+fn small_requests_that_expand_beyond_the_limits_are_rejected() {
     let masters = Masters::one();
     masters.xctl().run(&["create", "configmap", "settings", "--from-literal=a=b"]).expect("made");
-    let maps = "/api/v1/namespaces/default/configmaps";
-    let one = format!("{maps}/settings");
+    let collection = "/api/v1/namespaces/default/configmaps";
+    let object_path = format!("{collection}/settings");
     let aliases = format!("a: &a {}\nb: [{}]\n", "x".repeat(1 << 20), "*a, ".repeat(500_000));
     let doubled: Vec<Value> =
         (0..35).map(|n| json!({"op": "copy", "from": "/data", "path": format!("/data/{n}")})).collect();
@@ -197,11 +197,11 @@ fn a_small_request_that_asks_for_much_is_refused() {
     let deep = (0..110).fold(json!(1), |inner, _| json!({"a": inner}));
     let revision = json!({"metadata": {"name": "deep"}, "revision": 1, "data": deep});
     let patch = "application/json-patch+json";
-    let mut told = String::new();
+    let mut responses = String::new();
     for (method, path, content_type, body) in [
-        ("POST", maps, "application/yaml", aliases),
-        ("PATCH", &one, patch, Value::from(doubled).to_string()),
-        ("PATCH", &one, patch, Value::from(nested).to_string()),
+        ("POST", collection, "application/yaml", aliases),
+        ("PATCH", &object_path, patch, Value::from(doubled).to_string()),
+        ("PATCH", &object_path, patch, Value::from(nested).to_string()),
         (
             "POST",
             "/apis/apps/v1/namespaces/default/controllerrevisions",
@@ -209,8 +209,8 @@ fn a_small_request_that_asks_for_much_is_refused() {
             revision.to_string(),
         ),
     ] {
-        let (code, status) = send(&masters, method, path, content_type, &body);
-        told.push_str(&format!("{code} {}\n", status["message"].as_str().unwrap_or_default()));
+        let (code, status) = send_as_admin(&masters, method, path, content_type, &body);
+        responses.push_str(&format!("{code} {}\n", status["message"].as_str().unwrap_or_default()));
     }
     expect![[r#"
         413 Request entity too large: as JSON it has more than 3145728 bytes
@@ -218,15 +218,21 @@ fn a_small_request_that_asks_for_much_is_refused() {
         400 the object has more than 100 lists and maps within each other
         400 the object has more than 100 lists and maps within each other
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&responses);
     let settings = masters.xctl().json(&["get", "configmap", "settings"]).expect("it is there");
     assert_eq!(settings["data"], json!({"a": "b"}), "nothing is half done");
-    nothing_panicked(&masters);
+    assert_master_is_healthy(&masters);
 }
 
 /// The code and the body of an answer to the administrator.
-fn send(masters: &Masters, method: &str, path: &str, content_type: &str, body: &str) -> (String, Value) {
-    let user = masters.admin()["users"][0]["user"].clone();
+fn send_as_admin(
+    masters: &Masters,
+    method: &str,
+    path: &str,
+    content_type: &str,
+    body: &str,
+) -> (String, Value) {
+    let user = masters.admin_config()["users"][0]["user"].clone();
     let file = |name: &str, field: &str| {
         let path = masters.dir().join(name);
         let text = BASE64_STANDARD.decode(user[field].as_str().expect("a credential")).expect("base64");
@@ -234,28 +240,28 @@ fn send(masters: &Masters, method: &str, path: &str, content_type: &str, body: &
         path
     };
     let (cert, key) = (file("admin.crt", "client-certificate-data"), file("admin.key", "client-key-data"));
-    let sent = masters.dir().join("body");
-    fs::write(&sent, body).expect("a body");
+    let body_file = masters.dir().join("body");
+    fs::write(&body_file, body).expect("a body");
     let mut curl = Command::new("curl");
     curl.args(["--silent", "--show-error", "--write-out", "\n%{http_code}", "--request", method, "--cacert"]);
-    curl.arg(masters.dir_of("m1").join("data/pki/ca.crt"));
+    curl.arg(masters.master_dir("m1").join("data/pki/ca.crt"));
     curl.arg("--cert").arg(cert).arg("--key").arg(key);
     curl.args(["--header", &format!("content-type: {content_type}"), "--data-binary"]);
-    curl.arg(format!("@{}", sent.display()));
+    curl.arg(format!("@{}", body_file.display()));
     let output = curl.arg(format!("https://{}{path}", masters.client_address("m1"))).output().expect("curl");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let told = String::from_utf8(output.stdout).expect("text");
-    let (body, code) = told.rsplit_once('\n').expect("the code comes last");
+    let responses = String::from_utf8(output.stdout).expect("text");
+    let (body, code) = responses.rsplit_once('\n').expect("the code comes last");
     (code.to_owned(), serde_json::from_str(body).unwrap_or_default())
 }
 
 #[test]
-fn a_configuration_that_cannot_be_used_is_refused_with_the_line_and_the_fix() {
+fn invalid_configuration_is_reported_with_line_and_fix() {
     let dir = tempfile::tempdir().expect("a folder");
-    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let taken = taken.local_addr().expect("an address");
+    let occupied = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let occupied = occupied.local_addr().expect("an address");
     let master = format!(
-        "name = \"m1\"\ndata_dir = \"{}/data\"\nclient_address = \"{taken}\"\npeer_address = \"127.0.0.1:16444\"\n",
+        "name = \"m1\"\ndata_dir = \"{}/data\"\nclient_address = \"{occupied}\"\npeer_address = \"127.0.0.1:16444\"\n",
         dir.path().display()
     );
     let node = format!(
@@ -271,25 +277,26 @@ fn a_configuration_that_cannot_be_used_is_refused_with_the_line_and_the_fix() {
         ("master", format!("{master}join = [\n")),
         ("master", master.replace("data\"", "${NOWHERE}\"")),
         ("master", format!("{master}bootstrap = true\n")),
-        ("master", master.replace(&taken.to_string(), "192.0.2.1:6443")),
-        ("master", master.replace(&taken.to_string(), "127.0.0.1:16443")),
+        ("master", master.replace(&occupied.to_string(), "192.0.2.1:6443")),
+        ("master", master.replace(&occupied.to_string(), "127.0.0.1:16443")),
         ("node", format!("{node}lables = {{}}\n")),
         ("node", node.replace("[\"127.0.0.1:1\"]", "[]")),
         ("node", node.replace("\"127.0.0.1\"", "\"here\"")),
         ("node", node.clone()),
         ("node", format!("{node}token_file = \"/nowhere/token\"\n")),
     ];
-    let mut all = String::new();
+    let mut errors = String::new();
     for (role, text) in cases {
         let config = dir.path().join("config.toml");
         fs::write(&config, text).expect("a configuration");
-        all.push_str(&start(role, &config));
+        errors.push_str(&startup_error(role, &config));
     }
     for role in ["master", "node"] {
-        all.push_str(&start(role, &dir.path().join("nowhere.toml")));
-        all.push_str(&start(role, dir.path()));
+        errors.push_str(&startup_error(role, &dir.path().join("nowhere.toml")));
+        errors.push_str(&startup_error(role, dir.path()));
     }
-    let all = all.replace(&dir.path().display().to_string(), "DIR").replace(&taken.to_string(), "TAKEN");
+    let errors =
+        errors.replace(&dir.path().display().to_string(), "DIR").replace(&occupied.to_string(), "TAKEN");
     expect![[r#"
         error: DIR/config.toml: line 5 (boostrap = true): unknown field `boostrap`, expected one of `name`, `data_dir`, `client_address`, `peer_address`, `bootstrap`, `join`, `token_file`, `admin_kubeconfig`, `cluster`
         error: DIR/config.toml: cluster.service_cidr = "10.43.0.0/24": write a /16, such as "10.43.0.0/16"
@@ -310,15 +317,15 @@ fn a_configuration_that_cannot_be_used_is_refused_with_the_line_and_the_fix() {
         error: DIR: Is a directory (os error 21)
         error: DIR/nowhere.toml: No such file or directory (os error 2)
         error: DIR: Is a directory (os error 21)
-    "#]].assert_eq(&all);
-    assert!(!all.contains("panicked"), "{all}");
-    let made: Vec<PathBuf> =
+    "#]].assert_eq(&errors);
+    assert!(!errors.contains("panicked"), "{errors}");
+    let data_files: Vec<PathBuf> =
         ["data/log", "data/state", "data/meta.json"].iter().map(|name| dir.path().join(name)).collect();
-    assert!(made.iter().all(|path| !path.exists()), "nothing half made: {made:?}");
+    assert!(data_files.iter().all(|path| !path.exists()), "nothing half made: {data_files:?}");
 }
 
-fn start(role: &str, config: &Path) -> String {
-    refusal(Command::new(programs::xebec()).args([role, "--config"]).arg(config))
+fn startup_error(role: &str, config: &Path) -> String {
+    expect_failure(Command::new(programs::xebec()).args([role, "--config"]).arg(config))
 }
 
 fn apply(masters: &Masters, name: &str, bytes: &[u8]) -> Output {
@@ -327,11 +334,11 @@ fn apply(masters: &Masters, name: &str, bytes: &[u8]) -> Output {
     masters.xctl().output(&["apply", "-f", &path.display().to_string()]).expect("xctl starts")
 }
 
-fn told(masters: &Masters, bytes: &[u8]) -> String {
+fn redact_dir(masters: &Masters, bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).replace(&masters.dir().display().to_string(), "DIR")
 }
 
-fn nothing_panicked(masters: &Masters) {
+fn assert_master_is_healthy(masters: &Masters) {
     let log = masters.log("m1");
     assert!(!log.contains("panicked"), "{log}");
     masters.xctl().run(&["cluster", "status"]).expect("the master goes on");

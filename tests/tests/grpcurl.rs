@@ -8,7 +8,7 @@ use xebec_tests::grpcurl;
 use xebec_tests::masters::Masters;
 
 /// What comes after the manual's commands: how numbers fare.
-const NUMBERS: &str = r#"
+const NUMBER_COMMANDS: &str = r#"
 xg -d '{"target": {"resource": "services", "namespace": "default"}, "object": {"struct": {
           "metadata": {"name": "web"}, "spec": {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}}}}' \
     10.99.0.11:6443 xebec.v1.Resources/Create >service.json
@@ -19,17 +19,17 @@ xg -d '{"target": {"resource": "services", "namespace": "default", "name": "web"
 #[test]
 fn the_manuals_commands_work() {
     let masters = Masters::three();
-    let manual = commands_of_the_manual();
+    let manual = documented_commands();
     assert!(
         manual.contains(&format!("go install {}\n", grpcurl::PROGRAM)),
         "the manual installs what is tested"
     );
     let commands: Vec<&str> = manual.lines().filter(|line| !line.starts_with("go ")).collect();
-    let told = run(&masters, &commands.join("\n"));
-    expect_file!["grpcurl.txt"].assert_eq(&stable(&told));
+    let stdout = run(&masters, &commands.join("\n"));
+    expect_file!["grpcurl.txt"].assert_eq(&normalize(&stdout));
 
-    let way_in: Vec<&str> = commands.iter().copied().take_while(|line| !line.starts_with("xg 10")).collect();
-    let numbers = run(&masters, &format!("{}{NUMBERS}", way_in.join("\n")));
+    let setup: Vec<&str> = commands.iter().copied().take_while(|line| !line.starts_with("xg 10")).collect();
+    let numbers = run(&masters, &format!("{}{NUMBER_COMMANDS}", setup.join("\n")));
     expect![[r#"
         "ports":[{"nodePort":30080,"port":80,"protocol":"TCP","targetPort":80}]
     "#]]
@@ -37,7 +37,7 @@ fn the_manuals_commands_work() {
 }
 
 /// The block of commands under "With grpcurl".
-fn commands_of_the_manual() -> String {
+fn documented_commands() -> String {
     let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/api.md");
     let manual = std::fs::read_to_string(manual).expect("the manual");
     let (_, section) = manual.split_once("\n## With grpcurl\n").expect("a section on grpcurl");
@@ -59,24 +59,24 @@ fn run(masters: &Masters, commands: &str) -> String {
         .env("PATH", format!("{}:{path}", grpcurl::folder().display()))
         .output()
         .expect("bash");
-    let told = String::from_utf8(output.stdout).expect("text");
-    assert!(output.status.success(), "{told}\n{}", String::from_utf8_lossy(&output.stderr));
-    told
+    let stdout = String::from_utf8(output.stdout).expect("text");
+    assert!(output.status.success(), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
+    stdout
 }
 
 /// The answers without what differs from run to run: text as it is, objects one a line.
-fn stable(told: &str) -> String {
-    let start = told.find("\n{\n").expect("answers after the descriptions") + 1;
-    let (mut text, answers) = (told[..start].to_owned(), &told[start..]);
+fn normalize(stdout: &str) -> String {
+    let start = stdout.find("\n{\n").expect("answers after the descriptions") + 1;
+    let (mut text, answers) = (stdout[..start].to_owned(), &stdout[start..]);
     for answer in serde_json::Deserializer::from_str(answers).into_iter::<Value>() {
         let mut answer = answer.expect("JSON");
-        settle(&mut answer);
+        redact_volatile_fields(&mut answer);
         text.push_str(&format!("{answer}\n"));
     }
     text
 }
 
-fn settle(value: &mut Value) {
+fn redact_volatile_fields(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             for (name, field) in fields {
@@ -85,11 +85,11 @@ fn settle(value: &mut Value) {
                         assert!(field.as_str().is_some_and(|text| !text.is_empty()), "{name}: {field}");
                         *field = format!("({name})").into();
                     }
-                    _ => settle(field),
+                    _ => redact_volatile_fields(field),
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(settle),
+        Value::Array(items) => items.iter_mut().for_each(redact_volatile_fields),
         _ => {}
     }
 }

@@ -12,53 +12,53 @@ use serde_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::orphans;
 use xebec_tests::waiting::eventually;
-use xebec_tests::xctl::Watch;
+use xebec_tests::xctl::XctlWatch;
 
-const NODES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
-const SOON: Duration = Duration::from_secs(30);
+const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
 fn the_guestbook_survives_the_loss_of_a_leader_an_agent_and_a_node() {
     let Some(demo) = Demo::up() else { return };
-    for node in NODES {
+    for node in NODE_ADDRESSES {
         post(node, &format!("from-{node}"));
     }
-    running_it_again_changes_nothing(&demo);
+    second_up_changes_nothing(&demo);
     a_user_looks_around(&demo);
-    a_user_rolls_out_and_back(&demo);
-    nothing_is_orphaned(&demo);
-    the_leader_is_killed(&demo);
-    nothing_is_orphaned(&demo);
-    an_agent_is_killed(&demo);
-    nothing_is_orphaned(&demo);
-    a_node_without_redis_loses_power(&demo);
-    nothing_is_orphaned(&demo);
-    the_node_with_redis_loses_power(&demo);
-    demo.bring_up();
-    nothing_is_orphaned(&demo);
+    entries_survive_a_rollout_and_its_undo(&demo);
+    assert_no_orphans(&demo);
+    pods_are_unaffected_by_a_killed_leader(&demo);
+    assert_no_orphans(&demo);
+    restarted_agent_adopts_running_pods(&demo);
+    assert_no_orphans(&demo);
+    pods_move_when_their_node_loses_power(&demo);
+    assert_no_orphans(&demo);
+    redis_restarts_empty_when_its_node_loses_power(&demo);
+    demo.run_up_script();
+    assert_no_orphans(&demo);
     demo.down();
 }
 
-fn running_it_again_changes_nothing(demo: &Demo) {
-    let before = (pids(demo), pods(demo));
-    let closing = demo.bring_up();
-    assert_eq!(closing.url, "http://10.99.0.21:30080");
-    assert_eq!(closing.ingress, "http://10.99.0.21:30880");
-    assert_eq!(closing.kubeconfig, demo.kubeconfig().display().to_string());
-    assert_eq!((pids(demo), pods(demo)), before, "a second up.sh changes nothing that works");
+fn second_up_changes_nothing(demo: &Demo) {
+    let before = (pids(demo), container_identities(demo));
+    let access = demo.run_up_script();
+    assert_eq!(access.url, "http://10.99.0.21:30080");
+    assert_eq!(access.ingress, "http://10.99.0.21:30880");
+    assert_eq!(access.kubeconfig, demo.kubeconfig().display().to_string());
+    assert_eq!((pids(demo), container_identities(demo)), before, "a second up.sh changes nothing that works");
 }
 
 /// Every host holds what its pods explain, and nothing of pods that are gone.
-fn nothing_is_orphaned(demo: &Demo) {
+fn assert_no_orphans(demo: &Demo) {
     for host in ["n1", "n2"] {
         eventually("a host with its pods only", Duration::from_secs(30), || {
-            orphans::host_holds_its_pods_only(demo, host)
+            orphans::check_no_orphans(demo, host)
         });
     }
 }
 
 fn a_user_looks_around(demo: &Demo) {
-    let website = name_of(demo, "website");
+    let website = ready_pod_name(demo, "website");
     let exec = |words: &[&str]| demo.xctl_output(&[&["exec", &website, "--"], words].concat()).expect("xctl");
     let page = exec(&["cat", "/www/index.html"]);
     assert_eq!(String::from_utf8_lossy(&page.stdout), "<h1>Xebec</h1><p>A website served by busybox.</p>\n");
@@ -84,32 +84,32 @@ fn a_user_looks_around(demo: &Demo) {
     assert!(token.starts_with("xbc1") && token.trim().split('.').count() == 3, "a token");
 }
 
-fn a_user_rolls_out_and_back(demo: &Demo) {
-    let template = || {
+fn entries_survive_a_rollout_and_its_undo(demo: &Demo) {
+    let active_replica_set = || {
         let sets = demo.xctl_json(&["get", "replicasets", "-l", "app=guestbook"]).expect("sets");
         let live = items(&sets).find(|set| set["spec"]["replicas"] == 2).expect("one set has the pods");
         live["metadata"]["name"].clone()
     };
-    let first = template();
-    let done = |demo: &Demo| {
+    let first = active_replica_set();
+    let wait_for_rollout = |demo: &Demo| {
         demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"]).expect("rolls out");
         eventually("one ReplicaSet with the pods", Duration::from_secs(20), || {
             let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
-            ensure!(items(&pods).count() == 2 && items(&pods).all(is_ready), "{pods}");
+            ensure!(items(&pods).count() == 2 && items(&pods).all(is_serving), "{pods}");
             Ok(())
         });
     };
     demo.xctl(&["rollout", "restart", "deployment/guestbook"]).expect("restarts");
-    done(demo);
-    assert_ne!(template(), first, "new pods of a new template");
+    wait_for_rollout(demo);
+    assert_ne!(active_replica_set(), first, "new pods of a new template");
     demo.xctl(&["rollout", "undo", "deployment/guestbook"]).expect("goes back");
-    done(demo);
-    assert_eq!(template(), first, "the old template again");
-    assert_all_entries_everywhere(&["from-10.99.0.21", "from-10.99.0.22"]);
+    wait_for_rollout(demo);
+    assert_eq!(active_replica_set(), first, "the old template again");
+    assert_every_node_serves(&["from-10.99.0.21", "from-10.99.0.22"]);
 }
 
-fn the_leader_is_killed(demo: &Demo) {
-    let before = pods(demo);
+fn pods_are_unaffected_by_a_killed_leader(demo: &Demo) {
+    let before = container_identities(demo);
     let leader = demo.leader().expect("a leader");
     demo.kill_component(&leader);
     let next = eventually("another leader", Duration::from_secs(10), || {
@@ -119,40 +119,40 @@ fn the_leader_is_killed(demo: &Demo) {
     });
     assert_ne!(next, leader);
     demo.xctl(&["create", "configmap", "after-the-leader", "--from-literal=a=b"]).expect("writes go on");
-    assert_all_entries_everywhere(&["from-10.99.0.21", "from-10.99.0.22"]);
-    assert_eq!(pods(demo), before, "no pod notices the loss of a master");
-    demo.bring_up();
+    assert_every_node_serves(&["from-10.99.0.21", "from-10.99.0.22"]);
+    assert_eq!(container_identities(demo), before, "no pod notices the loss of a master");
+    demo.run_up_script();
     demo.xctl(&["delete", "configmap", "after-the-leader"]).expect("deletes");
 }
 
-fn an_agent_is_killed(demo: &Demo) {
-    let before = pods(demo);
+fn restarted_agent_adopts_running_pods(demo: &Demo) {
+    let before = container_identities(demo);
     demo.kill_component("n1");
-    assert_all_entries_everywhere(&["from-10.99.0.21", "from-10.99.0.22"]);
-    demo.bring_up();
-    assert_eq!(pods(demo), before, "the next agent adopts the pods as they run");
+    assert_every_node_serves(&["from-10.99.0.21", "from-10.99.0.22"]);
+    demo.run_up_script();
+    assert_eq!(container_identities(demo), before, "the next agent adopts the pods as they run");
 }
 
-fn a_node_without_redis_loses_power(demo: &Demo) {
-    let (spare, kept) = if node_of(demo, "redis") == "n1" { ("n2", "n1") } else { ("n1", "n2") };
-    let address = if kept == "n1" { NODES[0] } else { NODES[1] };
-    let (nodes, watched) =
+fn pods_move_when_their_node_loses_power(demo: &Demo) {
+    let (lost, survivor) = if ready_pod_node(demo, "redis") == "n1" { ("n2", "n1") } else { ("n1", "n2") };
+    let address = if survivor == "n1" { NODE_ADDRESSES[0] } else { NODE_ADDRESSES[1] };
+    let (nodes, pod_watch) =
         (demo.watch(&["get", "nodes"]), demo.watch(&["get", "pods", "-l", "app=guestbook"]));
-    eventually("both watches", SOON, || {
+    eventually("both watches", TIMEOUT, || {
         ensure!(
-            nodes.lines().len() == 3 && watched.lines().len() == 3,
+            nodes.lines().len() == 3 && pod_watch.lines().len() == 3,
             "{:?} {:?}",
             nodes.lines(),
-            watched.lines()
+            pod_watch.lines()
         );
         Ok(())
     });
     let visitors = Visitors::come(address);
-    demo.cut_power(spare);
+    demo.cut_power(lost);
     eventually("two guestbooks on the other node", Duration::from_secs(30), || {
         let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
-        let ready = items(&pods).filter(|pod| pod["spec"]["nodeName"] == kept && is_ready(pod)).count();
-        ensure!(ready == 2, "{ready} are ready on {kept}");
+        let ready = items(&pods).filter(|pod| pod["spec"]["nodeName"] == survivor && is_serving(pod)).count();
+        ensure!(ready == 2, "{ready} are ready on {survivor}");
         Ok(())
     });
     eventually("the entries", Duration::from_secs(10), || {
@@ -162,28 +162,28 @@ fn a_node_without_redis_loses_power(demo: &Demo) {
     });
     let failed = visitors.leave();
     assert!(
-        failed.iter().all(|after| *after < SOON),
+        failed.iter().all(|after| *after < TIMEOUT),
         "the other node's visitors were refused after {failed:?}"
     );
-    the_loss_is_seen(demo, spare, &nodes, &watched);
-    demo.bring_up();
-    eventually("the node again", SOON, || {
-        let rows = nodes.since(3);
-        let last = rows.iter().rfind(|row| row.starts_with(spare)).map(String::as_str).unwrap_or_default();
+    assert_node_loss_is_reported(demo, lost, &nodes, &pod_watch);
+    demo.run_up_script();
+    eventually("the node again", TIMEOUT, || {
+        let rows = nodes.lines_after(3);
+        let last = rows.iter().rfind(|row| row.starts_with(lost)).map(String::as_str).unwrap_or_default();
         ensure!(last.split_whitespace().nth(1) == Some("Ready"), "{rows:?}");
         Ok(())
     });
     eventually("both ways in", Duration::from_secs(20), || {
-        NODES.iter().try_for_each(|n| entries(n).map(drop))
+        NODE_ADDRESSES.iter().try_for_each(|n| entries(n).map(drop))
     });
 }
 
 /// Who watches sees the node go and its pods replaced, and later finds why.
-fn the_loss_is_seen(demo: &Demo, node: &str, nodes: &Watch, pods: &Watch) {
+fn assert_node_loss_is_reported(demo: &Demo, node: &str, nodes: &XctlWatch, pods: &XctlWatch) {
     let column = |row: &str, number: usize| row.split_whitespace().nth(number).unwrap_or_default().to_owned();
-    let rows = nodes.since(3);
+    let rows = nodes.lines_after(3);
     assert!(rows.iter().any(|row| column(row, 0) == node && column(row, 1) == "NotReady"), "{rows:?}");
-    let rows = pods.since(3);
+    let rows = pods.lines_after(3);
     for status in ["Terminating", "Pending", "Running"] {
         assert!(rows.iter().any(|row| column(row, 2) == status), "no pod was {status}: {rows:?}");
     }
@@ -193,9 +193,9 @@ fn the_loss_is_seen(demo: &Demo, node: &str, nodes: &Watch, pods: &Watch) {
     assert!(page.contains("node.kubernetes.io/unreachable"), "{page}");
 }
 
-fn the_node_with_redis_loses_power(demo: &Demo) {
-    let lost = node_of(demo, "redis");
-    let address = if lost == "n1" { NODES[1] } else { NODES[0] };
+fn redis_restarts_empty_when_its_node_loses_power(demo: &Demo) {
+    let lost = ready_pod_node(demo, "redis");
+    let address = if lost == "n1" { NODE_ADDRESSES[1] } else { NODE_ADDRESSES[0] };
     demo.cut_power(&lost);
     eventually("redis elsewhere, empty as its emptyDir says", Duration::from_secs(40), || {
         let found = entries(address)?;
@@ -206,20 +206,20 @@ fn the_node_with_redis_loses_power(demo: &Demo) {
     assert!(entries(address).expect("answers").contains("after-redis"));
 }
 
-fn assert_all_entries_everywhere(wanted: &[&str]) {
-    for node in NODES {
+fn assert_every_node_serves(expected: &[&str]) {
+    for node in NODE_ADDRESSES {
         eventually(&format!("the entries by {node}"), Duration::from_secs(10), || {
             let found = entries(node)?;
-            ensure!(wanted.iter().all(|entry| found.contains(entry)), "{found}");
+            ensure!(expected.iter().all(|entry| found.contains(entry)), "{found}");
             Ok(())
         });
     }
 }
 
 /// What a user would see change if a pod were replaced or restarted.
-fn pods(demo: &Demo) -> Vec<(String, String, u64)> {
+fn container_identities(demo: &Demo) -> Vec<(String, String, u64)> {
     let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("pods");
-    let mut seen: Vec<_> = items(&pods)
+    let mut identities: Vec<_> = items(&pods)
         .map(|pod| {
             let name = pod["metadata"]["name"].as_str().expect("a name").to_owned();
             let container = pod["status"]["containerStatuses"][0].clone();
@@ -227,23 +227,23 @@ fn pods(demo: &Demo) -> Vec<(String, String, u64)> {
             (name, id, container["restartCount"].as_u64().unwrap_or_default())
         })
         .collect();
-    seen.sort();
-    seen
+    identities.sort();
+    identities
 }
 
 fn pids(demo: &Demo) -> Vec<i32> {
     ["m1", "m2", "m3", "n1", "n2"].map(|host| demo.pid(host).expect("a pid")).to_vec()
 }
 
-fn name_of(demo: &Demo, app: &str) -> String {
+fn ready_pod_name(demo: &Demo, app: &str) -> String {
     let pods = demo.xctl_json(&["get", "pods", "-l", &format!("app={app}")]).expect("pods");
-    let pod = items(&pods).find(|pod| is_ready(pod)).expect("a ready pod");
+    let pod = items(&pods).find(|pod| is_serving(pod)).expect("a ready pod");
     pod["metadata"]["name"].as_str().expect("a name").to_owned()
 }
 
-fn node_of(demo: &Demo, app: &str) -> String {
+fn ready_pod_node(demo: &Demo, app: &str) -> String {
     let pods = demo.xctl_json(&["get", "pods", "-l", &format!("app={app}")]).expect("pods");
-    let pod = items(&pods).find(|pod| is_ready(pod)).expect("a ready pod");
+    let pod = items(&pods).find(|pod| is_serving(pod)).expect("a ready pod");
     pod["spec"]["nodeName"].as_str().expect("a node").to_owned()
 }
 
@@ -251,7 +251,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list["items"].as_array().into_iter().flatten()
 }
 
-fn is_ready(pod: &Value) -> bool {
+fn is_serving(pod: &Value) -> bool {
     let conditions = pod["status"]["conditions"].as_array();
     pod["metadata"]["deletionTimestamp"].is_null()
         && conditions.into_iter().flatten().any(|c| c["type"] == "Ready" && c["status"] == "True")

@@ -9,38 +9,38 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
-use xebec_tests::machine::Machine;
+use xebec_tests::machine_lock::MachineLock;
 use xebec_tests::programs;
 use xebec_tests::skips::root_or_skip;
 use xebec_tests::waiting::eventually;
 
 /// In the environment of everything that the host runs.
-const MARK: &str = "XEBEC_TEST_HOST=host-address";
+const ENV_MARKER: &str = "XEBEC_TEST_HOST=host-address";
 const NAMESPACE: &str = "xebt-address";
 
 /// A network namespace with nothing but loopback, and the cluster in it.
-struct Host {
+struct IsolatedHost {
     dir: TempDir,
     child: Child,
-    _machine: Machine,
+    _machine_lock: MachineLock,
 }
 
-impl Host {
+impl IsolatedHost {
     fn new() -> Option<Self> {
         if !root_or_skip("a network namespace") {
             return None;
         }
-        let _machine = Machine::alone();
+        let _machine_lock = MachineLock::exclusive();
         let dir = tempfile::Builder::new().prefix("xbaddr").tempdir_in("/var/tmp").expect("a folder");
-        run(&format!("ip netns add {NAMESPACE}"));
-        run(&format!("ip -n {NAMESPACE} link set lo up"));
+        run_command_line(&format!("ip netns add {NAMESPACE}"));
+        run_command_line(&format!("ip -n {NAMESPACE} link set lo up"));
         let log = File::create(dir.path().join("log")).expect("a log");
-        let (name, value) = MARK.split_once('=').expect("a variable");
-        let mut command = inside(&programs::xebec());
+        let (name, value) = ENV_MARKER.split_once('=').expect("a variable");
+        let mut command = command_in_namespace(&programs::xebec());
         command.arg("up").arg("--data-dir").arg(dir.path().join("data")).env(name, value);
         let child =
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("it starts");
-        Some(Self { dir, child, _machine })
+        Some(Self { dir, child, _machine_lock })
     }
 
     fn log(&self) -> String {
@@ -49,7 +49,7 @@ impl Host {
 
     fn get(&self, args: &[&str]) -> Result<Vec<Value>> {
         let kubeconfig = self.dir.path().join("data/admin.kubeconfig");
-        let mut command = inside(&programs::xebec());
+        let mut command = command_in_namespace(&programs::xebec());
         command.args(["ctl", "--kubeconfig"]).arg(kubeconfig).arg("get").args(args).args(["-o", "json"]);
         let output = command.output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -58,14 +58,14 @@ impl Host {
     }
 
     /// The same, with what the cluster logged where it is not.
-    fn comes_up_at(&self, address: &str) {
+    fn wait_until_ready_at(&self, address: &str) {
         eventually(&format!("the cluster at {address}"), Duration::from_secs(90), || {
-            self.is_whole_at(address).with_context(|| self.log())
+            self.check_ready_at(address).with_context(|| self.log())
         });
     }
 
     /// Whether the node and all that every cluster runs are ready, and the masters and the node at this address.
-    fn is_whole_at(&self, address: &str) -> Result<()> {
+    fn check_ready_at(&self, address: &str) -> Result<()> {
         let node = self.get(&["nodes"])?.pop().context("a node")?;
         ensure!(node["status"]["addresses"][0]["address"] == address, "{}", node["status"]["addresses"]);
         let slices = self.get(&["endpointslices", "-n", "default"])?;
@@ -82,32 +82,32 @@ impl Host {
     }
 }
 
-impl Drop for Host {
+impl Drop for IsolatedHost {
     fn drop(&mut self) {
         // Pods outlive their agent: whatever has the mark goes, also what was being started during the first look.
         for _ in 0..3 {
-            for pid in marked() {
+            for pid in marked_pids() {
                 let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
             }
             let _ = self.child.wait();
         }
         let trees = fs::read_dir("/sys/fs/cgroup").into_iter().flatten().flatten().map(|entry| entry.path());
         for tree in trees.chain([PathBuf::from("/sys/fs/cgroup")]) {
-            let left = || remove_cgroup(&tree.join("xebec/n1")).context("processes are still in it");
+            let remove = || remove_cgroup(&tree.join("xebec/n1")).context("processes are still in it");
             if tree.join("xebec/n1").exists() {
-                eventually("the cgroups are gone", Duration::from_secs(10), left);
+                eventually("the cgroups are gone", Duration::from_secs(10), remove);
             }
         }
         let _ = Command::new("ip").args(["netns", "del", NAMESPACE]).output();
     }
 }
 
-fn marked() -> Vec<nix::unistd::Pid> {
+fn marked_pids() -> Vec<nix::unistd::Pid> {
     let pids = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     let has_mark = |pid: &i32| {
         let variables = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-        variables.split(|byte| *byte == 0).any(|variable| variable == MARK.as_bytes())
+        variables.split(|byte| *byte == 0).any(|variable| variable == ENV_MARKER.as_bytes())
     };
     pids.filter(has_mark).map(nix::unistd::Pid::from_raw).collect()
 }
@@ -120,13 +120,13 @@ fn remove_cgroup(folder: &Path) -> std::io::Result<()> {
     fs::remove_dir(folder)
 }
 
-fn inside(program: &Path) -> Command {
+fn command_in_namespace(program: &Path) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", NAMESPACE]).arg(program);
     command
 }
 
-fn run(line: &str) {
+fn run_command_line(line: &str) {
     let mut words = line.split(' ');
     let output = Command::new(words.next().unwrap_or_default()).args(words).output().expect("iproute2");
     assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
@@ -134,8 +134,8 @@ fn run(line: &str) {
 
 #[test]
 fn a_cluster_waits_for_its_hosts_address_and_follows_it() {
-    let Some(host) = Host::new() else { return };
-    let ip = |line: &str| run(&format!("ip -n {NAMESPACE} {line}"));
+    let Some(host) = IsolatedHost::new() else { return };
+    let ip = |line: &str| run_command_line(&format!("ip -n {NAMESPACE} {line}"));
     eventually("it says that it waits", Duration::from_secs(10), || {
         ensure!(host.log().contains("waiting for its network"), "{}", host.log());
         Ok(())
@@ -146,15 +146,15 @@ fn a_cluster_waits_for_its_hosts_address_and_follows_it() {
     ip("link set eth0 up");
     ip("addr add 10.97.0.5/24 dev eth0");
     ip("route add default via 10.97.0.1");
-    host.comes_up_at("10.97.0.5");
-    let names = |pods: Vec<Value>| -> Vec<String> {
+    host.wait_until_ready_at("10.97.0.5");
+    let uids = |pods: Vec<Value>| -> Vec<String> {
         pods.iter().map(|pod| pod["metadata"]["uid"].to_string()).collect()
     };
-    let before = names(host.get(&["pods", "-n", "kube-system"]).expect("pods"));
+    let before = uids(host.get(&["pods", "-n", "kube-system"]).expect("pods"));
 
     ip("addr del 10.97.0.5/24 dev eth0");
     ip("addr add 10.97.0.9/24 dev eth0");
     ip("route replace default via 10.97.0.1");
-    host.comes_up_at("10.97.0.9");
-    assert_eq!(names(host.get(&["pods", "-n", "kube-system"]).expect("pods")), before, "no pod was replaced");
+    host.wait_until_ready_at("10.97.0.9");
+    assert_eq!(uids(host.get(&["pods", "-n", "kube-system"]).expect("pods")), before, "no pod was replaced");
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::masters::Masters;
 
-const SETTINGS: &str = r#"
+const MANIFEST: &str = r#"
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -27,7 +27,7 @@ spec:
 "#;
 
 /// What kubectl prints, with ages and addresses taken out.
-fn stable(text: &str) -> String {
+fn normalize(text: &str) -> String {
     let cell = |word: &str| {
         let number = word.trim_end_matches(['s', 'm', 'h', 'd']);
         let age =
@@ -43,8 +43,8 @@ fn stable(text: &str) -> String {
     text.lines().map(|line| line.split_whitespace().map(cell).collect::<Vec<_>>().join(" ") + "\n").collect()
 }
 
-fn prints(kubectl: &Kubectl, args: &[&str], wanted: Expect) {
-    wanted.assert_eq(&stable(&kubectl.run(args).expect("kubectl")));
+fn assert_prints(kubectl: &Kubectl, args: &[&str], expected: Expect) {
+    expected.assert_eq(&normalize(&kubectl.run(args).expect("kubectl")));
 }
 
 #[test]
@@ -52,16 +52,16 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
     let apply = &["apply", "--validate=false", "-f", "-"];
-    for (text, wanted) in [
-        (SETTINGS.to_owned(), "configmap/settings created\nservice/web created\n"),
-        (SETTINGS.to_owned(), "configmap/settings unchanged\nservice/web unchanged\n"),
-        (SETTINGS.replace("green", "blue"), "configmap/settings configured\nservice/web unchanged\n"),
-        (SETTINGS.to_owned(), "configmap/settings configured\nservice/web unchanged\n"),
+    for (text, expected) in [
+        (MANIFEST.to_owned(), "configmap/settings created\nservice/web created\n"),
+        (MANIFEST.to_owned(), "configmap/settings unchanged\nservice/web unchanged\n"),
+        (MANIFEST.replace("green", "blue"), "configmap/settings configured\nservice/web unchanged\n"),
+        (MANIFEST.to_owned(), "configmap/settings configured\nservice/web unchanged\n"),
     ] {
-        assert_eq!(kubectl.with_input(apply, &text).expect("applied"), wanted);
+        assert_eq!(kubectl.run_with_input(apply, &text).expect("applied"), expected);
     }
 
-    prints(
+    assert_prints(
         &kubectl,
         &["get", "configmap,service", "-l", "app=web"],
         expect![[r#"
@@ -69,7 +69,7 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
         configmap/settings 1 AGE
     "#]],
     );
-    prints(
+    assert_prints(
         &kubectl,
         &["get", "service", "web", "-o", "wide"],
         expect![[r#"
@@ -77,7 +77,7 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
         web ClusterIP CLUSTER-IP <none> 80/TCP AGE app=web
     "#]],
     );
-    prints(
+    assert_prints(
         &kubectl,
         &["get", "namespaces", "-o", "name"],
         expect![[r#"
@@ -87,14 +87,14 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
         namespace/kube-system
     "#]],
     );
-    prints(
+    assert_prints(
         &kubectl,
         &["get", "cm", "settings", "-o", "jsonpath={.data.color}{\"\\n\"}"],
         expect![[r#"
         green
     "#]],
     );
-    prints(
+    assert_prints(
         &kubectl,
         &["get", "cm", "-A", "-l", "app=web", "--show-labels"],
         expect![[r#"
@@ -110,9 +110,9 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
     let mut watch = kubectl.command(&["get", "cm", "-w", "--output-watch-events", "-l", "app=web"]);
     let mut watch = watch.stdin(Stdio::null()).spawn().expect("kubectl starts");
     let mut lines = BufReader::new(watch.stdout.take().expect("piped")).lines();
-    let mut line = || stable(&lines.next().expect("a line").expect("text")).trim_end().to_owned();
+    let mut line = || normalize(&lines.next().expect("a line").expect("text")).trim_end().to_owned();
     assert_eq!((line(), line()), ("EVENT NAME DATA AGE".into(), "ADDED settings 1 AGE".into()));
-    for (args, wanted) in [
+    for (args, expected) in [
         (&["label", "cm", "settings", "tier=front"][..], "configmap/settings labeled\n"),
         (&["annotate", "cm", "settings", "note=a b"], "configmap/settings annotated\n"),
         (
@@ -125,11 +125,11 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
         ),
         (&["delete", "cm", "settings"], "configmap \"settings\" deleted\n"),
     ] {
-        assert_eq!(kubectl.run(args).expect("kubectl"), wanted, "{args:?}");
+        assert_eq!(kubectl.run(args).expect("kubectl"), expected, "{args:?}");
     }
-    let seen: Vec<String> = (0..5).map(|_| line()).collect();
+    let events: Vec<String> = (0..5).map(|_| line()).collect();
     assert_eq!(
-        seen,
+        events,
         [
             "MODIFIED settings 1 AGE",
             "MODIFIED settings 1 AGE",
@@ -140,7 +140,7 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
     );
     watch.kill().and_then(|()| watch.wait()).expect("it is gone");
     assert_eq!(
-        kubectl.refusal(&["get", "cm", "settings"]),
+        kubectl.expect_failure(&["get", "cm", "settings"]),
         "Error from server (NotFound): configmaps \"settings\" not found"
     );
 }
@@ -149,7 +149,7 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
 fn what_there_is_and_who_may_what_can_be_asked() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
-    prints(
+    assert_prints(
         &kubectl,
         &["api-versions"],
         expect![[r#"
@@ -182,7 +182,7 @@ fn what_there_is_and_who_may_what_can_be_asked() {
     let rows = xebec_api::resource_table::all();
     let measured = xebec_api::resource_table::measured();
     assert_eq!(resources.lines().count(), rows.len() + measured.len(), "{resources}");
-    prints(
+    assert_prints(
         &kubectl,
         &["api-resources", "--api-group=apps"],
         expect![[r#"
@@ -198,21 +198,21 @@ fn what_there_is_and_who_may_what_can_be_asked() {
     assert_eq!(version["serverVersion"]["minor"], "35");
     assert_eq!(kubectl.run(&["get", "--raw", "/readyz"]).expect("ready"), "ok");
 
-    let token = token(&kubectl);
-    let own = |path: &str| {
+    let token = default_account_token(&kubectl);
+    let get_with_token = |path: &str| {
         let url = format!("https://{}{path}", masters.client_address("m1"));
         curl(&masters, &[&url, "-H", &format!("Authorization: Bearer {token}")])
     };
-    let (code, body) = own("/api/v1/namespaces/default/pods");
+    let (code, body) = get_with_token("/api/v1/namespaces/default/pods");
     assert_eq!((code.as_str(), body["reason"].as_str()), ("403", Some("Forbidden")));
-    assert_eq!(own("/apis").0, "200");
+    assert_eq!(get_with_token("/apis").0, "200");
 }
 
 #[test]
 fn verbs_of_typed_clients_work() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
-    for (args, wanted) in [
+    for (args, expected) in [
         (&["create", "namespace", "shop"][..], "namespace/shop created"),
         (&["create", "configmap", "c", "--from-literal=a=b"], "configmap/c created"),
         (&["create", "secret", "generic", "s", "--from-literal=a=b"], "secret/s created"),
@@ -235,41 +235,41 @@ fn verbs_of_typed_clients_work() {
         (&["scale", "deployment/web", "--replicas=3"], "deployment.apps/web scaled"),
         (&["set", "image", "deployment/web", "i=j"], "deployment.apps/web image updated"),
     ] {
-        assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), wanted, "{args:?}");
+        assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), expected, "{args:?}");
     }
 }
 
 #[test]
-fn a_drain_that_is_tried_out_evicts_nobody() {
+fn dry_run_drain_evicts_no_pod() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
     let objects = r#"{"apiVersion": "v1", "kind": "List", "items": [
         {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n9"}},
         {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "lone"},
          "spec": {"nodeName": "n9", "containers": [{"name": "a", "image": "b"}]}}]}"#;
-    kubectl.with_input(&["create", "-f", "-"], objects).expect("made");
+    kubectl.run_with_input(&["create", "-f", "-"], objects).expect("made");
     let before = kubectl.json(&["get", "pod", "lone"]).expect("a pod");
-    let told = kubectl.run(&["drain", "n9", "--dry-run=server", "--force"]).expect("tried out");
-    assert_eq!(told.lines().last(), Some("node/n9 drained (server dry run)"), "{told}");
+    let stdout = kubectl.run(&["drain", "n9", "--dry-run=server", "--force"]).expect("tried out");
+    assert_eq!(stdout.lines().last(), Some("node/n9 drained (server dry run)"), "{stdout}");
     let after = kubectl.json(&["get", "pod", "lone"]).expect("it is left alone");
     assert_eq!(after["metadata"]["uid"], before["metadata"]["uid"]);
     assert_eq!(after["metadata"].get("deletionTimestamp"), None);
 }
 
 /// A token of the ServiceAccount `default`.
-fn token(kubectl: &Kubectl) -> String {
+fn default_account_token(kubectl: &Kubectl) -> String {
     kubectl.run(&["create", "token", "default"]).expect("a token").trim().to_owned()
 }
 
 /// The code and the body that curl gets over HTTP/1.1.
 fn curl(masters: &Masters, args: &[&str]) -> (String, Value) {
-    let ca = masters.dir_of("m1").join("data/pki/ca.crt");
+    let ca = masters.master_dir("m1").join("data/pki/ca.crt");
     let mut command = std::process::Command::new("curl");
     command.args(["--http1.1", "--silent", "--show-error", "--write-out", "\n%{http_code} %{http_version}"]);
     let output = command.arg("--cacert").arg(ca).args(args).output().expect("curl");
-    let told = String::from_utf8(output.stdout).expect("text");
+    let stdout = String::from_utf8(output.stdout).expect("text");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let (body, end) = told.rsplit_once('\n').expect("the code comes last");
+    let (body, end) = stdout.rsplit_once('\n').expect("the code comes last");
     let (code, version) = end.split_once(' ').expect("a code and a version");
     assert_eq!(version, "1.1");
     (code.to_owned(), serde_json::from_str(body).unwrap_or_default())

@@ -30,7 +30,7 @@ spec:
 ";
 
 /// As [`WEB`], without a port, a variable and a label, with a changed image and one more container.
-const CHANGED: &str = "
+const WEB_CHANGED: &str = "
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
@@ -66,20 +66,20 @@ fn kubectl_knows_the_schema() {
 }
 
 fn apply(kubectl: &Kubectl) {
-    let misspelt = WEB.replace("replicas:", "replcas:").replace("image: side:1", "imag: side:1");
-    let refused = kubectl.output(&["apply", "-f", "-"], &misspelt).expect("kubectl runs");
-    let refused = String::from_utf8_lossy(&refused.stderr);
-    let wanted = r#"Deployment in version "v1" cannot be handled as a Deployment: strict decoding error: unknown field "spec.replcas", unknown field "spec.template.spec.containers[1].imag""#;
-    assert!(refused.contains("Error from server (BadRequest)") && refused.contains(wanted), "{refused}");
+    let misspelled = WEB.replace("replicas:", "replcas:").replace("image: side:1", "imag: side:1");
+    let error = kubectl.output(&["apply", "-f", "-"], &misspelled).expect("kubectl runs");
+    let error = String::from_utf8_lossy(&error.stderr);
+    let expected = r#"Deployment in version "v1" cannot be handled as a Deployment: strict decoding error: unknown field "spec.replcas", unknown field "spec.template.spec.containers[1].imag""#;
+    assert!(error.contains("Error from server (BadRequest)") && error.contains(expected), "{error}");
     assert!(kubectl.run(&["get", "deployment", "web"]).is_err(), "nothing was made");
 
-    assert_eq!(applied(kubectl, WEB), "deployment.apps/web created\n");
-    assert_eq!(applied(kubectl, WEB), "deployment.apps/web unchanged\n");
+    assert_eq!(apply_manifest(kubectl, WEB), "deployment.apps/web created\n");
+    assert_eq!(apply_manifest(kubectl, WEB), "deployment.apps/web unchanged\n");
     // What others set stays through an apply: three ways meet.
     kubectl.run(&["scale", "deployment/web", "--replicas=5"]).expect("scaled");
     kubectl.run(&["annotate", "deployment/web", "by=hand"]).expect("annotated");
 
-    let diff = kubectl.output(&["diff", "-f", "-"], CHANGED).expect("kubectl runs");
+    let diff = kubectl.output(&["diff", "-f", "-"], WEB_CHANGED).expect("kubectl runs");
     assert_eq!(diff.status.code(), Some(1), "{}", String::from_utf8_lossy(&diff.stderr));
     let diff = String::from_utf8(diff.stdout).expect("text");
     for line in [
@@ -91,8 +91,8 @@ fn apply(kubectl: &Kubectl) {
         assert!(diff.contains(line), "{line} is not in\n{diff}");
     }
 
-    assert_eq!(applied(kubectl, CHANGED), "deployment.apps/web configured\n");
-    assert_eq!(applied(kubectl, CHANGED), "deployment.apps/web unchanged\n");
+    assert_eq!(apply_manifest(kubectl, WEB_CHANGED), "deployment.apps/web configured\n");
+    assert_eq!(apply_manifest(kubectl, WEB_CHANGED), "deployment.apps/web unchanged\n");
     let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
     assert_eq!(web["spec"]["replicas"], 2);
     assert_eq!(web["metadata"]["annotations"]["by"], "hand");
@@ -102,8 +102,8 @@ fn apply(kubectl: &Kubectl) {
     assert_eq!(containers[0]["env"], json!([{"name": "B", "value": "2"}]));
 }
 
-fn applied(kubectl: &Kubectl, manifest: &str) -> String {
-    kubectl.with_input(&["apply", "-f", "-"], manifest).expect("applied")
+fn apply_manifest(kubectl: &Kubectl, manifest: &str) -> String {
+    kubectl.run_with_input(&["apply", "-f", "-"], manifest).expect("applied")
 }
 
 fn names(items: &Value) -> Vec<&str> {
@@ -122,45 +122,45 @@ fn patches(kubectl: &Kubectl) {
     assert_eq!(names(&containers[0]["env"]), ["C", "B"]);
 
     let nameless = r#"{"spec": {"template": {"spec": {"containers": [{"image": "x"}]}}}}"#;
-    let refused = kubectl.refusal(&["patch", "deployment", "web", "-p", nameless]);
-    let wanted = "spec.template.spec.containers[0]: name: Required value";
-    assert!(refused.contains(wanted), "{refused}");
+    let error = kubectl.expect_failure(&["patch", "deployment", "web", "-p", nameless]);
+    let expected = "spec.template.spec.containers[0]: name: Required value";
+    assert!(error.contains(expected), "{error}");
 }
 
 fn whole_objects(kubectl: &Kubectl) {
-    let replaced = kubectl.with_input(&["replace", "-f", "-"], WEB).expect("replaced");
+    let replaced = kubectl.run_with_input(&["replace", "-f", "-"], WEB).expect("replaced");
     assert_eq!(replaced, "deployment.apps/web replaced\n");
     let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
     assert_eq!(names(&web["spec"]["template"]["spec"]["containers"]), ["web", "side"]);
-    let created = kubectl.with_input(&["create", "-f", "-"], &WEB.replace("name: web,", "name: other,"));
+    let created = kubectl.run_with_input(&["create", "-f", "-"], &WEB.replace("name: web,", "name: other,"));
     assert_eq!(created.expect("created"), "deployment.apps/other created\n");
 }
 
 fn explain(kubectl: &Kubectl) {
     let port = kubectl.run(&["explain", "pod.spec.containers.ports"]).expect("explained");
-    for wanted in [
+    for expected in [
         "KIND:       Pod\nVERSION:    v1\n\nFIELD: ports <[]ContainerPort>\n",
         "    A port that a container listens on.\n",
         "  containerPort\t<integer> -required-\n    Its number within the pod.\n",
         "  protocol\t<string>\n  enum: SCTP, TCP, UDP\n    TCP unless said otherwise.\n",
     ] {
-        assert!(port.contains(wanted), "{wanted} is not in\n{port}");
+        assert!(port.contains(expected), "{expected} is not in\n{port}");
     }
     let containers = kubectl.run(&["explain", "pod.spec.containers"]).expect("explained");
     assert!(containers.contains("  name\t<string> -required-\n"), "{containers}");
     let policy = kubectl.run(&["explain", "deployment.spec.template.spec.restartPolicy"]).expect("explained");
     assert!(policy.contains("ENUM:\n    Always\n    Never\n    OnFailure\n"), "{policy}");
     for kind in ["ingresses.spec.rules.http.paths", "crd.spec.versions", "networkpolicies.spec", "hpa.spec"] {
-        let told = kubectl.run(&["explain", kind]).expect("explained");
-        assert!(told.contains("FIELDS:"), "{told}");
+        let stdout = kubectl.run(&["explain", kind]).expect("explained");
+        assert!(stdout.contains("FIELDS:"), "{stdout}");
     }
-    let unknown = kubectl.refusal(&["explain", "pod.spec.contianers"]);
+    let unknown = kubectl.expect_failure(&["explain", "pod.spec.contianers"]);
     assert!(unknown.contains(r#"field "contianers" does not exist"#), "{unknown}");
 }
 
 /// What kubectl sends in protobuf.
 fn typed_clients(kubectl: &Kubectl) {
-    for (args, wanted) in [
+    for (args, expected) in [
         ("namespace shop", "namespace/shop"),
         ("configmap colours --from-literal=sky=blue", "configmap/colours"),
         ("secret generic password --from-literal=word=xyzzy", "secret/password"),
@@ -176,16 +176,16 @@ fn typed_clients(kubectl: &Kubectl) {
         ("quota small --hard=pods=3,cpu=1500m", "resourcequota/small"),
     ] {
         let args: Vec<&str> = ["create"].into_iter().chain(args.split(' ')).collect();
-        assert_eq!(kubectl.run(&args).expect("created"), format!("{wanted} created\n"));
+        assert_eq!(kubectl.run(&args).expect("created"), format!("{expected} created\n"));
     }
-    let got = |kind: &str, name: &str| kubectl.json(&["get", kind, name]).expect("it is there");
-    assert_eq!(got("secret", "password")["data"], json!({"word": "eHl6enk="}));
-    let front = got("deployment", "front");
+    let get = |kind: &str, name: &str| kubectl.json(&["get", kind, name]).expect("it is there");
+    assert_eq!(get("secret", "password")["data"], json!({"word": "eHl6enk="}));
+    let front = get("deployment", "front");
     let container = &front["spec"]["template"]["spec"]["containers"][0];
     assert_eq!((&front["spec"]["replicas"], &container["image"]), (&json!(2), &json!("front:1")));
     assert_eq!(container["ports"][0]["containerPort"], 80);
-    assert_eq!(got("service", "front")["spec"]["ports"][0]["targetPort"], 8080);
-    assert_eq!(got("quota", "small")["spec"]["hard"], json!({"cpu": "1500m", "pods": "3"}));
+    assert_eq!(get("service", "front")["spec"]["ports"][0]["targetPort"], 8080);
+    assert_eq!(get("quota", "small")["spec"]["hard"], json!({"cpu": "1500m", "pods": "3"}));
     assert_eq!(kubectl.run(&["auth", "can-i", "list", "pods"]).expect("an answer"), "yes\n");
     let token = kubectl.run(&["create", "token", "robot"]).expect("a token");
     assert_eq!(token.trim().split('.').count(), 3, "{token}");

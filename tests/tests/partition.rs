@@ -25,8 +25,8 @@ fn one_leader_commits_and_every_acknowledged_write_stays() {
     acknowledged.extend(each_master_is_killed_while_somebody_writes(&mut masters));
     for name in masters.names() {
         masters.eventually(&format!("every write by {name}"), || {
-            let there = config_maps(&masters.xctl_of(&name))?;
-            ensure!(there == acknowledged, "missing {:?}, or more", acknowledged.difference(&there));
+            let stored = config_maps(&masters.xctl_for(&name))?;
+            ensure!(stored == acknowledged, "missing {:?}, or more", acknowledged.difference(&stored));
             Ok(())
         });
         assert!(!masters.log(&name).contains("panicked"), "{}", masters.log(&name));
@@ -35,16 +35,16 @@ fn one_leader_commits_and_every_acknowledged_write_stays() {
 
 /// Gives the names of what was acknowledged.
 fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<String> {
-    let leader = masters.leader_by(&masters.xctl()).expect("a leader");
+    let leader = masters.leader_seen_by(&masters.xctl()).expect("a leader");
     let number = leader.trim_start_matches('m').parse().expect("m1, m2 or m3");
     let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
-    let (majority, parted) = (masters.xctl_of(&other), masters.xctl_of(&leader));
+    let (majority, isolated) = (masters.xctl_for(&other), masters.xctl_for(&leader));
     apply_web(masters);
-    eventually("the first pod", Duration::from_secs(10), || one_set_with(&majority, 1));
+    eventually("the first pod", Duration::from_secs(10), || check_one_replica_set(&majority, 1));
 
-    masters.hosts().part(number);
+    masters.hosts().isolate(number);
     let next = eventually("another leader", Duration::from_secs(10), || {
-        let next = masters.leader_by(&majority)?;
+        let next = masters.leader_seen_by(&majority)?;
         ensure!(next != leader, "{leader} still leads");
         majority.run(&["create", "configmap", "after-the-cut"])?;
         Ok(next)
@@ -52,31 +52,31 @@ fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<Strin
     assert_ne!(next, leader);
     for write in 0..3 {
         let name = format!("refused-{write}");
-        let asked = Instant::now();
-        let told = parted.refusal(&["create", "configmap", &name, "--request-timeout", "3s"]);
-        assert!(asked.elapsed() < Duration::from_secs(5), "it says so in time: {:?}", asked.elapsed());
+        let start = Instant::now();
+        let error = isolated.expect_failure(&["create", "configmap", &name, "--request-timeout", "3s"]);
+        assert!(start.elapsed() < Duration::from_secs(5), "it says so in time: {:?}", start.elapsed());
         // It takes a moment until it knows that nobody hears it; then it says so.
-        let clear = told.contains(NO_MAJORITY) || (write == 0 && told.contains("not known whether"));
-        assert!(clear, "{told}");
+        let is_explained = error.contains(NO_MAJORITY) || (write == 0 && error.contains("not known whether"));
+        assert!(is_explained, "{error}");
         majority.run(&["create", "configmap", &format!("kept-{write}")]).expect("the majority takes writes");
     }
-    let told = parted.refusal(&["get", "configmaps", "--request-timeout", "3s"]);
-    assert!(told.contains(NO_MAJORITY), "nothing stale: {told}");
-    let claimed = masters.leader_by(&parted);
+    let error = isolated.expect_failure(&["get", "configmaps", "--request-timeout", "3s"]);
+    assert!(error.contains(NO_MAJORITY), "nothing stale: {error}");
+    let claimed = masters.leader_seen_by(&isolated);
     assert!(!matches!(&claimed, Ok(name) if *name == leader), "it claims to lead: {claimed:?}");
     majority.run(&["scale", "deployment/web", "--replicas", "3"]).expect("scales");
-    eventually("two more pods", Duration::from_secs(10), || one_set_with(&majority, 3));
+    eventually("two more pods", Duration::from_secs(10), || check_one_replica_set(&majority, 3));
 
     masters.hosts().heal();
     masters.eventually("the deposed leader follows", || {
-        let leads = masters.leader_by(&parted)?;
-        let everywhere = masters.leader_by(&majority)?;
-        ensure!(leads == everywhere, "{leads} and {everywhere}");
-        config_maps(&parted).map(drop)
+        let seen_by_isolated = masters.leader_seen_by(&isolated)?;
+        let seen_by_majority = masters.leader_seen_by(&majority)?;
+        ensure!(seen_by_isolated == seen_by_majority, "{seen_by_isolated} and {seen_by_majority}");
+        config_maps(&isolated).map(drop)
     });
     for name in masters.names() {
         eventually("one ReplicaSet with three pods", Duration::from_secs(5), || {
-            one_set_with(&masters.xctl_of(&name), 3)
+            check_one_replica_set(&masters.xctl_for(&name), 3)
         });
     }
     ["after-the-cut", "kept-0", "kept-1", "kept-2"].map(str::to_owned).into()
@@ -104,7 +104,8 @@ fn each_master_is_killed_while_somebody_writes(masters: &mut Masters) -> BTreeSe
                 Ok(())
             });
             masters.start(&name);
-            masters.eventually(&format!("{name} is back"), || config_maps(&masters.xctl_of(&name)).map(drop));
+            masters
+                .eventually(&format!("{name} is back"), || config_maps(&masters.xctl_for(&name)).map(drop));
         }
     });
     acknowledged.into_inner().expect("no writer panics")
@@ -116,8 +117,8 @@ fn write_until(stop: &AtomicBool, xctl: &Xctl, acknowledged: &Mutex<BTreeSet<Str
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         let name = format!("write-{number}");
-        let made = xctl.run(&["create", "configmap", &name, "--request-timeout", "10s"]);
-        match made {
+        let created = xctl.run(&["create", "configmap", &name, "--request-timeout", "10s"]);
+        match created {
             Ok(_) => drop(acknowledged.lock().expect("nobody panics").insert(name)),
             Err(error) if format!("{error:#}").contains("already exists") => {
                 acknowledged.lock().expect("nobody panics").insert(name);
@@ -145,7 +146,7 @@ fn config_maps(xctl: &Xctl) -> anyhow::Result<BTreeSet<String>> {
 }
 
 /// Whether the Deployment has exactly one ReplicaSet, and that exactly these pods.
-fn one_set_with(xctl: &Xctl, pods: usize) -> anyhow::Result<()> {
+fn check_one_replica_set(xctl: &Xctl, pods: usize) -> anyhow::Result<()> {
     let list = xctl.run(&["get", "replicasets,pods", "-o", "name"])?;
     let count = |kind: &str| list.lines().filter(|line| line.starts_with(kind)).count();
     ensure!((count("replicaset.apps/"), count("pod/")) == (1, pods), "there is {list}");

@@ -11,11 +11,11 @@ use serde_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
-const SOON: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// For what takes several looks of an agent, which are ten seconds apart.
 const SOME_LOOKS: Duration = Duration::from_secs(90);
 
-const POD: &str = r#"
+const MANIFEST: &str = r#"
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: paint, namespace: default}
@@ -60,76 +60,77 @@ spec:
 #[test]
 fn a_pod_keeps_its_volumes_and_its_names_over_restarts() {
     let Some(demo) = Demo::up() else { return };
-    apply(&demo, POD);
-    eventually("the pod is ready", SOON, || is_ready(&demo));
-    names_and_variables_are_there(&demo);
-    contents_follow_the_api(&demo);
-    memory_is_shared_and_bounded(&demo);
-    memory_outlives_the_agent_and_a_restart(&demo);
+    apply(&demo, MANIFEST);
+    eventually("the pod is ready", TIMEOUT, || check_pod_ready(&demo));
+    pod_sees_its_hosts_resolver_environment_and_token(&demo);
+    volume_contents_follow_the_api(&demo);
+    memory_volume_is_shared_and_bounded(&demo);
+    memory_volume_survives_agent_and_container_restarts(&demo);
     what_happened_is_told(&demo);
     demo.xctl(&["delete", "pod", "box"]).expect("deletes");
     demo.down();
 }
 
-fn names_and_variables_are_there(demo: &Demo) {
-    assert!(run(demo, "one", "cat /etc/hosts").expect("runs").ends_with("192.0.2.7\tdb.test\n"));
+fn pod_sees_its_hosts_resolver_environment_and_token(demo: &Demo) {
+    assert!(exec_shell(demo, "one", "cat /etc/hosts").expect("runs").ends_with("192.0.2.7\tdb.test\n"));
     assert_eq!(
-        run(demo, "one", "cat /etc/resolv.conf").expect("runs"),
+        exec_shell(demo, "one", "cat /etc/resolv.conf").expect("runs"),
         "search a.test\nnameserver 192.0.2.53\n"
     );
-    assert_eq!(run(demo, "one", "echo $MEMORY").expect("runs"), "32\n");
-    assert_eq!(run(demo, "one", "cat /all/deep/color").expect("runs"), "red");
-    let token = run(demo, "one", "cat /all/token").expect("runs");
+    assert_eq!(exec_shell(demo, "one", "echo $MEMORY").expect("runs"), "32\n");
+    assert_eq!(exec_shell(demo, "one", "cat /all/deep/color").expect("runs"), "red");
+    let token = exec_shell(demo, "one", "cat /all/token").expect("runs");
     assert_eq!(token.split('.').count(), 3, "a JSON web token: {token}");
 }
 
-fn contents_follow_the_api(demo: &Demo) {
-    apply(demo, &POD.split("---").next().expect("the ConfigMap").replace("red", "blue"));
+fn volume_contents_follow_the_api(demo: &Demo) {
+    apply(demo, &MANIFEST.split("---").next().expect("the ConfigMap").replace("red", "blue"));
     demo.xctl(&["label", "pod", "box", "tier=test"]).expect("labels");
-    eventually("the new color", SOON, || {
-        let found = run(demo, "one", "cat /paint/color /all/deep/color")?;
+    eventually("the new color", TIMEOUT, || {
+        let found = exec_shell(demo, "one", "cat /paint/color /all/deep/color")?;
         ensure!(found == "blueblue", "{found}");
         Ok(())
     });
-    eventually("the new label", SOON, || {
-        let found = run(demo, "one", "cat /all/labels")?;
+    eventually("the new label", TIMEOUT, || {
+        let found = exec_shell(demo, "one", "cat /all/labels")?;
         ensure!(found == "app=\"box\"\ntier=\"test\"", "{found}");
         Ok(())
     });
-    assert_eq!(run(demo, "one", "cat /fixed").expect("runs"), "red", "a subPath is not followed");
-    assert!(run(demo, "one", "echo x > /paint/color").is_err(), "nobody writes to what the API fills");
+    assert_eq!(exec_shell(demo, "one", "cat /fixed").expect("runs"), "red", "a subPath is not followed");
+    assert!(exec_shell(demo, "one", "echo x > /paint/color").is_err(), "nobody writes to what the API fills");
 }
 
-fn memory_is_shared_and_bounded(demo: &Demo) {
-    run(demo, "one", "echo kept > /cache/file").expect("writes");
-    assert_eq!(run(demo, "two", "cat /cache/file").expect("reads"), "kept\n");
-    run(demo, "two", "dd if=/dev/zero of=/cache/large bs=1k count=128").expect_err("64 KiB are its limit");
-    run(demo, "two", "rm /cache/large").expect("removes");
+fn memory_volume_is_shared_and_bounded(demo: &Demo) {
+    exec_shell(demo, "one", "echo kept > /cache/file").expect("writes");
+    assert_eq!(exec_shell(demo, "two", "cat /cache/file").expect("reads"), "kept\n");
+    exec_shell(demo, "two", "dd if=/dev/zero of=/cache/large bs=1k count=128")
+        .expect_err("64 KiB are its limit");
+    exec_shell(demo, "two", "rm /cache/large").expect("removes");
 }
 
-fn memory_outlives_the_agent_and_a_restart(demo: &Demo) {
+fn memory_volume_survives_agent_and_container_restarts(demo: &Demo) {
     let pod = demo.xctl_json(&["get", "pod", "box"]).expect("the pod");
     demo.kill_component(pod["spec"]["nodeName"].as_str().expect("a node"));
-    demo.bring_up();
-    assert_eq!(restarts(&demo.xctl_json(&["get", "pod", "box"]).expect("the pod")), [0, 0]);
-    eventually("the exec by the new agent", SOON, || run(demo, "one", "touch /die"));
-    eventually("a restart by the liveness probe", SOON, || {
-        let found = restarts(&demo.xctl_json(&["get", "pod", "box"])?);
+    demo.run_up_script();
+    assert_eq!(restart_counts(&demo.xctl_json(&["get", "pod", "box"]).expect("the pod")), [0, 0]);
+    eventually("the exec by the new agent", TIMEOUT, || exec_shell(demo, "one", "touch /die"));
+    eventually("a restart by the liveness probe", TIMEOUT, || {
+        let found = restart_counts(&demo.xctl_json(&["get", "pod", "box"])?);
         ensure!(found == [1, 0], "{found:?}");
-        is_ready(demo)
+        check_pod_ready(demo)
     });
-    assert_eq!(run(demo, "one", "cat /cache/file /fixed").expect("reads"), "kept\nblue");
+    assert_eq!(exec_shell(demo, "one", "cat /cache/file /fixed").expect("reads"), "kept\nblue");
 }
 
 fn what_happened_is_told(demo: &Demo) {
-    eventually("the events", SOON, || {
+    eventually("the events", TIMEOUT, || {
         let events = demo.xctl_json(&["get", "events"])?;
         let reasons: Vec<&str> = items(&events)
             .filter(|event| event["involvedObject"]["name"] == "box")
             .filter_map(|event| event["reason"].as_str())
             .collect();
-        for wanted in ["Scheduled", "Pulled", "Created", "Started", "Unhealthy", "Killing"] {
-            ensure!(reasons.contains(&wanted), "no {wanted} in {reasons:?}");
+        for expected in ["Scheduled", "Pulled", "Created", "Started", "Unhealthy", "Killing"] {
+            ensure!(reasons.contains(&expected), "no {expected} in {reasons:?}");
         }
         Ok(())
     });
@@ -143,18 +144,18 @@ fn apply(demo: &Demo, manifest: &str) {
 }
 
 /// A shell's output in a container; an error where it fails.
-fn run(demo: &Demo, container: &str, command: &str) -> Result<String> {
+fn exec_shell(demo: &Demo, container: &str, command: &str) -> Result<String> {
     demo.xctl(&["exec", "box", "-c", container, "--", "/bin/sh", "-c", command])
 }
 
-fn is_ready(demo: &Demo) -> Result<()> {
+fn check_pod_ready(demo: &Demo) -> Result<()> {
     let pod = demo.xctl_json(&["get", "pod", "box"])?;
     let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
     ensure!(conditions.any(|c| c["type"] == "Ready" && c["status"] == "True"), "{:#}", pod["status"]);
     Ok(())
 }
 
-fn restarts(pod: &Value) -> Vec<u64> {
+fn restart_counts(pod: &Value) -> Vec<u64> {
     let statuses = pod["status"]["containerStatuses"].as_array().into_iter().flatten();
     statuses.filter_map(|status| status["restartCount"].as_u64()).collect()
 }
@@ -198,7 +199,7 @@ fn a_node_that_is_short_of_memory_ends_its_greediest_pod_and_another_node_takes_
     let Some(demo) = Demo::up() else { return };
     demo.xctl(&["cordon", "n1"]).expect("cordons");
     apply(&demo, HOG);
-    eventually("the hog on n2", SOON, || ready_hog(&demo, "n2"));
+    eventually("the hog on n2", TIMEOUT, || ready_hog(&demo, "n2"));
     demo.xctl(&["uncordon", "n1"]).expect("uncordons");
     starve(&demo, "n2");
 
@@ -210,13 +211,13 @@ fn a_node_that_is_short_of_memory_ends_its_greediest_pod_and_another_node_takes_
     });
     the_eviction_is_told(&demo, &evicted);
     eventually("the hog on n1", SOME_LOOKS, || ready_hog(&demo, "n1"));
-    eventually("the pressure", SOON, || is_under_pressure(&demo, "True", true));
+    eventually("the pressure", TIMEOUT, || is_under_pressure(&demo, "True", true));
     what_comes_late_is_refused(&demo);
     what_the_node_needs_stays(&demo);
 
     demo.kill_component("n2");
-    demo.bring_up();
-    eventually("the end of the pressure", SOON, || is_under_pressure(&demo, "False", false));
+    demo.run_up_script();
+    eventually("the end of the pressure", TIMEOUT, || is_under_pressure(&demo, "False", false));
     demo.xctl(&["delete", "deployment", "hog"]).expect("deletes");
     demo.down();
 }
@@ -237,13 +238,14 @@ fn the_eviction_is_told(demo: &Demo, pod: &Value) {
     let (status, name) = (&pod["status"], text(&pod["metadata"]["name"]));
     assert_eq!((text(&status["phase"]), text(&status["reason"])), ("Failed", "Evicted"), "{status:#}");
     let message = text(&status["message"]);
-    for wanted in ["Threshold quantity: 1000Gi, available: ", "Container hog was using ", "request is 0, "] {
-        assert!(message.contains(wanted), "no {wanted:?} in {message:?}");
+    for expected in ["Threshold quantity: 1000Gi, available: ", "Container hog was using ", "request is 0, "]
+    {
+        assert!(message.contains(expected), "no {expected:?} in {message:?}");
     }
     let mut conditions = status["conditions"].as_array().into_iter().flatten();
     let target = conditions.find(|condition| condition["type"] == "DisruptionTarget").expect("it is said");
     assert_eq!((text(&target["status"]), text(&target["reason"])), ("True", "TerminationByKubelet"));
-    eventually("the event", SOON, || {
+    eventually("the event", TIMEOUT, || {
         let events = demo.xctl_json(&["get", "events"])?;
         let mut about = items(&events).filter(|event| event["involvedObject"]["name"] == name);
         ensure!(about.any(|event| event["reason"] == "Evicted" && event["type"] == "Warning"), "{events:#}");
@@ -261,8 +263,8 @@ fn is_under_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> 
         node["status"]["conditions"]
     );
     let mut taints = node["spec"]["taints"].as_array().into_iter().flatten();
-    let wanted = ("node.kubernetes.io/memory-pressure", "NoSchedule");
-    let found = taints.any(|taint| (text(&taint["key"]), text(&taint["effect"])) == wanted);
+    let expected = ("node.kubernetes.io/memory-pressure", "NoSchedule");
+    let found = taints.any(|taint| (text(&taint["key"]), text(&taint["effect"])) == expected);
     ensure!(found == is_tainted, "{:#}", node["spec"]);
     Ok(())
 }
@@ -270,13 +272,13 @@ fn is_under_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> 
 /// A pod that names the node needs no scheduler, and asks for nothing.
 fn what_comes_late_is_refused(demo: &Demo) {
     apply(demo, LATE);
-    let status = eventually("the refusal", SOON, || {
+    let status = eventually("the refusal", TIMEOUT, || {
         let pod = demo.xctl_json(&["get", "pod", "late"])?;
         ensure!(pod["status"]["phase"] == "Failed", "{:#}", pod["status"]);
         Ok(pod["status"].clone())
     });
-    let wanted = "Pod was rejected: The node had condition: [MemoryPressure]. ";
-    assert_eq!((text(&status["reason"]), text(&status["message"])), ("Evicted", wanted));
+    let expected = "Pod was rejected: The node had condition: [MemoryPressure]. ";
+    assert_eq!((text(&status["reason"]), text(&status["message"])), ("Evicted", expected));
     demo.xctl(&["delete", "pod", "late"]).expect("deletes");
 }
 
@@ -296,11 +298,11 @@ fn hogs(demo: &Demo) -> Result<Vec<Value>> {
 
 fn ready_hog(demo: &Demo, node: &str) -> Result<()> {
     let hogs = hogs(demo)?;
-    let is_ready = |pod: &Value| {
+    let check_pod_ready = |pod: &Value| {
         let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
         conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
     };
-    let found = hogs.iter().any(|pod| pod["spec"]["nodeName"] == node && is_ready(pod));
+    let found = hogs.iter().any(|pod| pod["spec"]["nodeName"] == node && check_pod_ready(pod));
     ensure!(found, "{hogs:#?}");
     Ok(())
 }

@@ -35,13 +35,13 @@ const NOT_SENT: &[&str] = &[
 #[test]
 fn protobuf_and_json_are_the_same_object() {
     let mut compared = BTreeSet::new();
-    for file in fs::read_dir(twins()).expect("the folder of twins") {
+    for file in fs::read_dir(fixture_dir()).expect("the folder of twins") {
         let path = file.expect("a file").path();
         if path.extension().is_none_or(|extension| extension != "pb") {
             continue;
         }
-        let mut wanted: Value = read_json(&path.with_extension("json"));
-        let (version, kind) = (text(&wanted, "apiVersion"), text(&wanted, "kind"));
+        let mut expected: Value = read_json(&path.with_extension("json"));
+        let (version, kind) = (text(&expected, "apiVersion"), text(&expected, "kind"));
         let name = format!("{version} {kind}");
         if facts::of_kind(&version, &kind).is_none() && kind != "DeleteOptions" {
             let unstable = version.is_empty() || version.contains("alpha") || version.contains("beta");
@@ -51,20 +51,20 @@ fn protobuf_and_json_are_the_same_object() {
         let body = fs::read(&path).expect("a body");
         let decoded = protobuf::decode(&body).unwrap_or_else(|error| panic!("{name}: {error}"));
         let mut decoded = Value::Object(decoded);
-        [&mut decoded, &mut wanted].into_iter().for_each(strip_nulls);
-        assert_eq!(decoded, wanted, "{name}");
+        [&mut decoded, &mut expected].into_iter().for_each(strip_nulls);
+        assert_eq!(decoded, expected, "{name}");
         compared.insert(name);
     }
     assert!(compared.len() >= 71, "only {} kinds: {compared:?}", compared.len());
 }
 
 /// The folder with a file of each kind in each encoding.
-fn twins() -> PathBuf {
+fn fixture_dir() -> PathBuf {
     let mut go = Command::new("go");
     go.args(["mod", "download", "-json", MODULE]).current_dir(std::env::temp_dir());
     let output = go.output().expect("go (packages: golang-go)");
-    let told: Value = serde_json::from_slice(&output.stdout).expect("what go says");
-    let folder = told["Dir"].as_str().unwrap_or_else(|| panic!("go mod download {MODULE}: {told}"));
+    let download: Value = serde_json::from_slice(&output.stdout).expect("what go says");
+    let folder = download["Dir"].as_str().unwrap_or_else(|| panic!("go mod download {MODULE}: {download}"));
     Path::new(folder).join("testdata/HEAD")
 }
 

@@ -14,11 +14,11 @@ fn the_readmes_commands_work_in_their_order() {
     };
     assert_eq!(boot, "scripts/up.sh\n");
 
-    let shown = demo.run_as_reader(look_around).expect("each command works");
+    let stdout = demo.run_documented_commands(look_around).expect("each command works");
     for expected in ["kube-dns-", "leader", "hello", "Guestbook", "Deployment guestbook is well"] {
-        assert!(shown.contains(expected), "{expected:?} is missing in:\n{shown}");
+        assert!(stdout.contains(expected), "{expected:?} is missing in:\n{stdout}");
     }
-    let shown = demo.run_as_reader(cut_power).expect("each command works");
-    assert!(shown.contains("all hosts are gone"), "{shown}");
+    let stdout = demo.run_documented_commands(cut_power).expect("each command works");
+    assert!(stdout.contains("all hosts are gone"), "{stdout}");
     demo.down();
 }

@@ -8,14 +8,14 @@ use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::Value;
+use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::{Masters, voters, write_private};
-use xebec_tests::outcome::refusal;
 use xebec_tests::programs;
 
 /// What is done to a data folder.
-type Harm = fn(&Path);
+type Damage = fn(&Path);
 
-const ALL: [&str; 3] = ["m1", "m2", "m3"];
+const MASTER_NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
 #[test]
 fn a_master_that_lost_its_data_says_how_it_rejoins_and_rejoins_so() {
@@ -25,7 +25,7 @@ fn a_master_that_lost_its_data_says_how_it_rejoins_and_rejoins_so() {
     with_an_empty_folder_and_a_token(&mut masters);
     the_one_that_made_the_cluster(&mut masters);
     one_that_runs_while_it_is_taken_out(&mut masters);
-    for name in ALL {
+    for name in MASTER_NAMES {
         assert_eq!(cluster_id(&masters, name), cluster, "{name}");
         let written = [
             "empty-log",
@@ -36,98 +36,109 @@ fn a_master_that_lost_its_data_says_how_it_rejoins_and_rejoins_so() {
             "a-follower-is-out",
             "the-leader-is-out",
         ];
-        masters.eventually(&format!("{name} has every write"), || has(&masters, name, &written));
+        masters
+            .eventually(&format!("{name} has every write"), || check_has_markers(&masters, name, &written));
         assert!(!masters.log(name).contains("panicked"), "{}", masters.log(name));
         assert!(!masters.log(name).contains("did not stop in time"), "{}", masters.log(name));
     }
 }
 
 fn with_a_log_or_an_identity_that_is_not_whole(masters: &mut Masters) {
-    let harms: [(&str, Harm); 3] = [
+    let harms: [(&str, Damage); 3] = [
         ("empty-log", empty_the_log),
         ("damaged-log", damage_the_log),
         ("damaged-identity", damage_the_identity),
     ];
-    for (what, harm) in harms {
-        let data = masters.dir_of("m2").join("data");
+    for (marker, damage) in harms {
+        let data = masters.master_dir("m2").join("data");
         let before = raft_id(masters, "m2");
         masters.kill("m2");
-        harm(&data);
-        let told = refused(masters, "m2");
-        assert!(told.contains(&data.display().to_string()), "{what}: {told}");
-        assert!(told.contains("to rejoin: take the old member out"), "{what}: {told}");
-        write(masters, what);
-        only_lost_masters_are_taken_out(masters);
-        assert_eq!(commands(&told), ["xctl cluster remove-master m2", "xctl token create --master"]);
-        follow(masters, "m2", &told);
-        fs::rename(&data, data.with_file_name(format!("aside-{what}"))).expect("moved aside");
-        starts_again(masters, "m2", &[what]);
+        damage(&data);
+        let message = startup_error(masters, "m2");
+        assert!(message.contains(&data.display().to_string()), "{marker}: {message}");
+        assert!(message.contains("to rejoin: take the old member out"), "{marker}: {message}");
+        write_marker(masters, marker);
+        assert_unsafe_removals_are_refused(masters);
+        assert_eq!(
+            suggested_commands(&message),
+            ["xctl cluster remove-master m2", "xctl token create --master"]
+        );
+        run_suggested_commands(masters, "m2", &message);
+        fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
+        start_and_wait_for_rejoin(masters, "m2", &[marker]);
         assert_ne!(raft_id(masters, "m2"), before, "an id never comes back");
     }
 }
 
 /// While m2 is away.
-fn only_lost_masters_are_taken_out(masters: &Masters) {
-    let told = masters.xctl().refusal(&["cluster", "remove-master", "m3"]);
-    assert!(told.contains("no majority") && told.contains("no answer from m2"), "{told}");
-    let told = masters.xctl().refusal(&["cluster", "remove-master", "m9"]);
-    assert_eq!(told, "error: there is no master \"m9\": the masters are m1, m2, m3");
+fn assert_unsafe_removals_are_refused(masters: &Masters) {
+    let message = masters.xctl().expect_failure(&["cluster", "remove-master", "m3"]);
+    assert!(message.contains("no majority") && message.contains("no answer from m2"), "{message}");
+    let message = masters.xctl().expect_failure(&["cluster", "remove-master", "m9"]);
+    assert_eq!(message, "error: there is no master \"m9\": the masters are m1, m2, m3");
 }
 
 /// The token that it has joined by is still good, but the name is taken.
 fn with_an_empty_folder_and_a_token(masters: &mut Masters) {
     masters.kill("m2");
-    fs::remove_dir_all(masters.dir_of("m2").join("data")).expect("emptied");
-    let told = refused(masters, "m2");
-    assert!(told.contains("a master named \"m2\" is a member already: take it out first"), "{told}");
-    write(masters, "empty-folder");
-    assert_eq!(commands(&told), ["xctl cluster remove-master m2"]);
-    follow(masters, "m2", &told);
-    starts_again(masters, "m2", &["empty-folder"]);
+    fs::remove_dir_all(masters.master_dir("m2").join("data")).expect("emptied");
+    let message = startup_error(masters, "m2");
+    assert!(message.contains("a master named \"m2\" is a member already: take it out first"), "{message}");
+    write_marker(masters, "empty-folder");
+    assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2"]);
+    run_suggested_commands(masters, "m2", &message);
+    start_and_wait_for_rejoin(masters, "m2", &["empty-folder"]);
 }
 
 /// It has `bootstrap = true`, and makes no second cluster.
 fn the_one_that_made_the_cluster(masters: &mut Masters) {
     masters.kill("m1");
-    fs::remove_dir_all(masters.dir_of("m1").join("data")).expect("emptied");
-    let told = refused(masters, "m1");
-    assert!(told.contains("a cluster was made before (its admin_kubeconfig is there, "), "{told}");
-    let (kubeconfig, away) = (masters.kubeconfig(), masters.dir().join("away.kubeconfig"));
-    fs::rename(&kubeconfig, &away).expect("away");
-    let without = refused(masters, "m1");
-    fs::rename(&away, &kubeconfig).expect("back");
-    assert!(without.contains("a cluster was made before (a master answers at "), "{without}");
-    write(masters, "m1-is-lost");
-    for told in [&told, &without] {
-        assert_eq!(commands(told), ["xctl cluster remove-master m1", "xctl token create --master"]);
+    fs::remove_dir_all(masters.master_dir("m1").join("data")).expect("emptied");
+    let message = startup_error(masters, "m1");
+    assert!(message.contains("a cluster was made before (its admin_kubeconfig is there, "), "{message}");
+    let (kubeconfig, moved) = (masters.kubeconfig(), masters.dir().join("away.kubeconfig"));
+    fs::rename(&kubeconfig, &moved).expect("away");
+    let without_kubeconfig = startup_error(masters, "m1");
+    fs::rename(&moved, &kubeconfig).expect("back");
+    assert!(
+        without_kubeconfig.contains("a cluster was made before (a master answers at "),
+        "{without_kubeconfig}"
+    );
+    write_marker(masters, "m1-is-lost");
+    for message in [&message, &without_kubeconfig] {
+        assert_eq!(
+            suggested_commands(message),
+            ["xctl cluster remove-master m1", "xctl token create --master"]
+        );
     }
-    follow(masters, "m1", &told);
-    starts_again(masters, "m1", &["m1-is-lost"]);
+    run_suggested_commands(masters, "m1", &message);
+    start_and_wait_for_rejoin(masters, "m1", &["m1-is-lost"]);
     masters.kill("m1");
-    starts_again(masters, "m1", &[]);
+    start_and_wait_for_rejoin(masters, "m1", &[]);
 }
 
 /// It hears of it from those whom it asks for a vote, or knows it where it leads itself.
 fn one_that_runs_while_it_is_taken_out(masters: &mut Masters) {
-    for (what, leads) in [("a-follower-is-out", false), ("the-leader-is-out", true)] {
-        let leader = masters.eventually("a leader", || masters.leader_by(&masters.xctl()));
-        let name = ALL.into_iter().find(|name| (*name == leader) == leads).expect("one of three");
+    for (marker, is_leader) in [("a-follower-is-out", false), ("the-leader-is-out", true)] {
+        let leader = masters.eventually("a leader", || masters.leader_seen_by(&masters.xctl()));
+        let name =
+            MASTER_NAMES.into_iter().find(|name| (*name == leader) == is_leader).expect("one of three");
         masters.xctl().run(&["cluster", "remove-master", name]).expect("taken out");
-        assert_eq!(masters.ended(name).code(), Some(1));
-        let told = last_error(masters, name);
-        let data = masters.dir_of(name).join("data");
-        let begins = format!(
+        assert_eq!(masters.wait_for_exit(name).code(), Some(1));
+        let message = last_error(masters, name);
+        let data = masters.master_dir(name).join("data");
+        let prefix = format!(
             "error: master {name} was taken out of the cluster, and takes no part any more; to join anew: move {} \
              aside, make a master token",
             data.display()
         );
-        assert!(told.starts_with(&begins), "{told}");
-        assert_eq!(refused(masters, name), told, "it keeps it in mind");
-        write(masters, what);
-        assert_eq!(commands(&told), ["xctl token create --master"]);
-        follow(masters, name, &told);
-        fs::rename(&data, data.with_file_name(format!("aside-{what}"))).expect("moved aside");
-        starts_again(masters, name, &[what]);
+        assert!(message.starts_with(&prefix), "{message}");
+        assert_eq!(startup_error(masters, name), message, "it keeps it in mind");
+        write_marker(masters, marker);
+        assert_eq!(suggested_commands(&message), ["xctl token create --master"]);
+        run_suggested_commands(masters, name, &message);
+        fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
+        start_and_wait_for_rejoin(masters, name, &[marker]);
     }
 }
 
@@ -141,8 +152,8 @@ fn damage_the_log(data: &Path) {
     let path = data.join("log/db");
     let mut bytes = fs::read(&path).expect("the log's file");
     let used = bytes.iter().rposition(|byte| *byte != 0).expect("something is written");
-    for place in 0..16 {
-        let from = used * place / 16;
+    for index in 0..16 {
+        let from = used * index / 16;
         bytes.iter_mut().skip(from).take(8).for_each(|byte| *byte ^= 0xff);
     }
     fs::write(path, bytes).expect("damaged");
@@ -153,11 +164,11 @@ fn damage_the_identity(data: &Path) {
 }
 
 /// The error that a master ends with which must not take part.
-fn refused(masters: &Masters, name: &str) -> String {
-    let config = masters.dir_of(name).join("master.toml");
-    let told = refusal(Command::new(programs::xebec()).args(["master", "--config"]).arg(config));
-    let error = told.lines().find(|line| line.starts_with("error: "));
-    error.unwrap_or_else(|| panic!("it does not say why: {told}")).to_owned()
+fn startup_error(masters: &Masters, name: &str) -> String {
+    let config = masters.master_dir(name).join("master.toml");
+    let message = expect_failure(Command::new(programs::xebec()).args(["master", "--config"]).arg(config));
+    let error = message.lines().find(|line| line.starts_with("error: "));
+    error.unwrap_or_else(|| panic!("it does not say why: {message}")).to_owned()
 }
 
 /// The error that a master has ended with by itself.
@@ -168,35 +179,35 @@ fn last_error(masters: &Masters, name: &str) -> String {
 }
 
 /// The commands that an error prints.
-fn commands(told: &str) -> Vec<&str> {
-    told.split('`').filter(|part| part.starts_with("xctl ")).collect()
+fn suggested_commands(message: &str) -> Vec<&str> {
+    message.split('`').filter(|part| part.starts_with("xctl ")).collect()
 }
 
 /// Runs them word for word, and puts a token where the master's configuration has it.
-fn follow(masters: &Masters, name: &str, told: &str) {
-    for command in commands(told) {
+fn run_suggested_commands(masters: &Masters, name: &str, message: &str) {
+    for command in suggested_commands(message) {
         let words: Vec<&str> = command.split(' ').skip(1).collect();
         let answer = masters.xctl().run(&words).expect("what a refusal prints can be run");
         if answer.starts_with("xbc1") {
-            write_private(&masters.dir_of(name).join("token"), &answer);
+            write_private(&masters.master_dir(name).join("token"), &answer);
         }
     }
 }
 
 /// Starts it, and waits until it has a vote and what was written.
-fn starts_again(masters: &mut Masters, name: &str, written: &[&str]) {
+fn start_and_wait_for_rejoin(masters: &mut Masters, name: &str, written: &[&str]) {
     masters.start(name);
     masters.eventually(&format!("{name} is a voter again"), || {
-        let status = masters.xctl_of(name).json(&["cluster", "status"])?;
-        ensure!(voters(&status) == ALL, "the voters are {:?}", voters(&status));
-        has(masters, name, written)
+        let status = masters.xctl_for(name).json(&["cluster", "status"])?;
+        ensure!(voters(&status) == MASTER_NAMES, "the voters are {:?}", voters(&status));
+        check_has_markers(masters, name, written)
     });
 }
 
 /// Makes a ConfigMap, whoever leads by then.
-fn write(masters: &Masters, what: &str) {
-    masters.eventually(&format!("{what} is written"), || {
-        match masters.xctl().run(&["create", "configmap", what]) {
+fn write_marker(masters: &Masters, marker: &str) {
+    masters.eventually(&format!("{marker} is written"), || {
+        match masters.xctl().run(&["create", "configmap", marker]) {
             Err(error) if !format!("{error:#}").contains("already exists") => Err(error),
             _ => Ok(()),
         }
@@ -204,20 +215,20 @@ fn write(masters: &Masters, what: &str) {
 }
 
 /// Whether a master shows these ConfigMaps.
-fn has(masters: &Masters, name: &str, written: &[&str]) -> anyhow::Result<()> {
-    let list = masters.xctl_of(name).run(&["get", "configmaps", "-o", "name"])?;
-    for what in written {
-        ensure!(list.lines().any(|line| line == format!("configmap/{what}")), "{what} is not in {list}");
+fn check_has_markers(masters: &Masters, name: &str, written: &[&str]) -> anyhow::Result<()> {
+    let list = masters.xctl_for(name).run(&["get", "configmaps", "-o", "name"])?;
+    for marker in written {
+        ensure!(list.lines().any(|line| line == format!("configmap/{marker}")), "{marker} is not in {list}");
     }
     Ok(())
 }
 
 fn cluster_id(masters: &Masters, name: &str) -> Value {
-    masters.xctl_of(name).json(&["cluster", "status"]).expect("a status")["clusterId"].clone()
+    masters.xctl_for(name).json(&["cluster", "status"]).expect("a status")["clusterId"].clone()
 }
 
 fn raft_id(masters: &Masters, name: &str) -> Value {
-    let status = masters.xctl_of(name).json(&["cluster", "status"]).expect("a status");
-    let all = status["masters"].as_array().expect("masters");
-    all.iter().find(|master| master["name"] == name).expect("a member")["raftId"].clone()
+    let status = masters.xctl_for(name).json(&["cluster", "status"]).expect("a status");
+    let members = status["masters"].as_array().expect("masters");
+    members.iter().find(|master| master["name"] == name).expect("a member")["raftId"].clone()
 }

@@ -12,26 +12,26 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_tests::child_process::expect_failure;
 use xebec_tests::grpcurl;
 use xebec_tests::masters::{Masters, write_private};
-use xebec_tests::outcome::refusal;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
 
 #[test]
-fn a_joiner_without_the_right_token_is_refused() {
+fn join_without_a_valid_token_is_refused() {
     let (masters, other) = (Masters::one(), Masters::one());
     let token = |masters: &Masters, args: &[&str]| {
-        let made = masters.xctl().run(&[&["token", "create"], args].concat()).expect("a token");
-        made.trim().to_owned()
+        let created = masters.xctl().run(&[&["token", "create"], args].concat()).expect("a token");
+        created.trim().to_owned()
     };
     let expired = [token(&masters, &["--ttl", "1s"]), token(&masters, &["--master", "--ttl", "1s"])];
     let node = token(&masters, &[]);
     let master = token(&masters, &["--master"]);
     let foreign = token(&other, &["--master"]);
-    let made = Instant::now();
-    let before = members(&masters);
+    let created = Instant::now();
+    let before = membership(&masters);
     let cases = [
         ("a wrong secret", "node", with_another_secret(&node)),
         ("a wrong secret", "master", with_another_secret(&master)),
@@ -45,12 +45,12 @@ fn a_joiner_without_the_right_token_is_refused() {
         ("expired", "master", expired[1].clone()),
     ];
     eventually("the expiry of two tokens", Duration::from_secs(3), || {
-        ensure!(made.elapsed() > Duration::from_secs(1), "they are good for one second");
+        ensure!(created.elapsed() > Duration::from_secs(1), "they are good for one second");
         Ok(())
     });
-    let told: Vec<String> = cases
+    let stderr: Vec<String> = cases
         .iter()
-        .map(|(what, role, token)| format!("{what}, {role}: {}", join(&masters, role, token)))
+        .map(|(case, role, token)| format!("{case}, {role}: {}", join_error(&masters, role, token)))
         .collect();
     expect![[r#"
         a wrong secret, node: error: join: MASTER: the token is not known here: make a new one with `xctl token create`
@@ -63,7 +63,7 @@ fn a_joiner_without_the_right_token_is_refused() {
         no token, master: error: join: DIR/token: a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it
         expired, node: error: join: MASTER: the token has expired: make a new one with `xctl token create`
         expired, master: error: join: MASTER: the token has expired: make a new one with `xctl token create`
-    "#]].assert_eq(&told.concat());
+    "#]].assert_eq(&stderr.concat());
     expect![[r#"
         refused a joining node: the token is not known here: make a new one with `xctl token create` from=Some(CLIENT node="x1"
         refused a joining master: the token is not known here: make a new one with `xctl token create` from=Some(CLIENT name="x1"
@@ -73,55 +73,55 @@ fn a_joiner_without_the_right_token_is_refused() {
         refused a joining node: the token has expired: make a new one with `xctl token create` from=Some(CLIENT node="x1"
         refused a joining master: the token has expired: make a new one with `xctl token create` from=Some(CLIENT name="x1"
     "#]].assert_eq(&refusals_in_the_log(&masters));
-    assert_eq!(members(&masters), before, "nobody came in, and nothing was written");
+    assert_eq!(membership(&masters), before, "nobody came in, and nothing was written");
 }
 
 /// A token whose last digits are others.
 fn with_another_secret(token: &str) -> String {
-    let (kept, last) = token.split_at(token.len() - 4);
-    format!("{kept}{}", if last == "0000" { "1111" } else { "0000" })
+    let (prefix, last) = token.split_at(token.len() - 4);
+    format!("{prefix}{}", if last == "0000" { "1111" } else { "0000" })
 }
 
 /// What a component says that tries to join with this token.
-fn join(masters: &Masters, role: &str, token: &str) -> String {
+fn join_error(masters: &Masters, role: &str, token: &str) -> String {
     let dir = tempfile::tempdir().expect("a folder");
     let (config, file) = (dir.path().join("config.toml"), dir.path().join("token"));
     write_private(&file, token);
     let address = masters.client_address("m1");
-    let own = match role {
+    let role_config = match role {
         "master" => format!(
             "client_address = \"127.0.0.1:16443\"\npeer_address = \"127.0.0.1:16444\"\njoin = [{address:?}]\n"
         ),
         _ => format!("address = \"127.0.0.1\"\nmasters = [{address:?}]\n"),
     };
     let data = dir.path().join("data");
-    fs::write(&config, format!("name = \"x1\"\ndata_dir = {data:?}\ntoken_file = {file:?}\n{own}"))
+    fs::write(&config, format!("name = \"x1\"\ndata_dir = {data:?}\ntoken_file = {file:?}\n{role_config}"))
         .expect("a configuration");
-    let told = refusal(Command::new(programs::xebec()).args([role, "--config"]).arg(&config));
-    told.replace(&dir.path().display().to_string(), "DIR").replace(&address, "MASTER")
+    let stderr = expect_failure(Command::new(programs::xebec()).args([role, "--config"]).arg(&config));
+    stderr.replace(&dir.path().display().to_string(), "DIR").replace(&address, "MASTER")
 }
 
 /// What the cluster knows that a joiner would change.
-fn members(masters: &Masters) -> (Value, Value, Value) {
+fn membership(masters: &Masters) -> (Value, Value, Value) {
     let status = masters.xctl().json(&["cluster", "status"]).expect("a status");
-    let read = |what: &str| masters.xctl().json(&["get", what]).expect("a list")["items"].clone();
+    let read = |case: &str| masters.xctl().json(&["get", case]).expect("a list")["items"].clone();
     (status["masters"][0]["name"].clone(), read("nodes"), read("certificatesigningrequests"))
 }
 
 #[test]
-fn a_client_that_the_cluster_does_not_know_is_refused() {
+fn unauthenticated_client_is_refused() {
     let (masters, other) = (Masters::one(), Masters::one());
     let strangers = [
-        ("another CA's certificate", other.admin()["users"][0]["user"].clone()),
+        ("another CA's certificate", other.admin_config()["users"][0]["user"].clone()),
         ("no certificate", json!({})),
         ("no token of ours", json!({"token": "rubbish"})),
-        ("another cluster's token", json!({"token": token_of_a_service_account(&other)})),
+        ("another cluster's token", json!({"token": unprivileged_token(&other)})),
     ];
-    let told: Vec<String> = strangers
+    let stderr: Vec<String> = strangers
         .into_iter()
-        .map(|(what, user)| {
-            let told = acting_as(&masters, user).refusal(&["create", "configmap", "stranger"]);
-            format!("{what}: {}\n", told.replace(&masters.client_address("m1"), "MASTER"))
+        .map(|(case, user)| {
+            let stderr = xctl_as(&masters, user).expect_failure(&["create", "configmap", "stranger"]);
+            format!("{case}: {}\n", stderr.replace(&masters.client_address("m1"), "MASTER"))
         })
         .collect();
     expect![[r#"
@@ -129,7 +129,7 @@ fn a_client_that_the_cluster_does_not_know_is_refused() {
         no certificate: error: Unauthorized: no credentials: present a client certificate of this cluster's CA, or a bearer token; use a kubeconfig of this cluster, with a certificate or token that is still valid
         no token of ours: error: Unauthorized: the bearer token was refused: it is no JWT; use a kubeconfig of this cluster, with a certificate or token that is still valid
         another cluster's token: error: Unauthorized: the bearer token was refused: it was not signed by this cluster; use a kubeconfig of this cluster, with a certificate or token that is still valid
-    "#]].assert_eq(&told.concat());
+    "#]].assert_eq(&stderr.concat());
     let log = refusals_in_the_log(&masters);
     for line in [
         "refused: the TLS handshake failed from=CLIENT error=invalid peer certificate: UnknownIssuer\n",
@@ -139,14 +139,14 @@ fn a_client_that_the_cluster_does_not_know_is_refused() {
     ] {
         assert!(log.contains(line), "{line}is not in:\n{log}");
     }
-    not_made(&masters, "stranger");
+    assert_config_map_absent(&masters, "stranger");
 }
 
 #[test]
-fn a_user_without_the_right_is_refused_in_kubernetes_words() {
+fn unauthorized_user_gets_the_kubernetes_error() {
     let masters = Masters::one();
-    let poor = acting_as(&masters, json!({"token": token_of_a_service_account(&masters)}));
-    let told: Vec<String> = [
+    let unprivileged = xctl_as(&masters, json!({"token": unprivileged_token(&masters)}));
+    let stderr: Vec<String> = [
         &["get", "pods"][..],
         &["get", "secrets", "-A"],
         &["create", "configmap", "mine"],
@@ -154,7 +154,7 @@ fn a_user_without_the_right_is_refused_in_kubernetes_words() {
         &["token", "create", "--master"],
     ]
     .into_iter()
-    .map(|args| format!("{}\n", poor.refusal(args)))
+    .map(|args| format!("{}\n", unprivileged.expect_failure(args)))
     .collect();
     expect![[r#"
         error: pods is forbidden: User "system:serviceaccount:default:poor" cannot list resource "pods" in API group "" in the namespace "default"; ask who administers the cluster for a role binding, or use --kubeconfig of another user
@@ -162,7 +162,7 @@ fn a_user_without_the_right_is_refused_in_kubernetes_words() {
         error: configmaps is forbidden: User "system:serviceaccount:default:poor" cannot create resource "configmaps" in API group "" in the namespace "default"; ask who administers the cluster for a role binding, or use --kubeconfig of another user
         error: namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot delete resource "namespaces" in API group "" in the namespace "default"; ask who administers the cluster for a role binding, or use --kubeconfig of another user
         error: User "system:serviceaccount:default:poor" may not make join tokens: only members of system:masters may; ask who administers the cluster for a role binding, or use --kubeconfig of another user
-    "#]].assert_eq(&told.concat());
+    "#]].assert_eq(&stderr.concat());
     expect![[r#"
         refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" pods is forbidden: User "system:serviceaccount:default:poor" cannot list resource "pods" in API group "" in the namespace "default"
         refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" secrets is forbidden: User "system:serviceaccount:default:poor" cannot list resource "secrets" in API group "" at the cluster scope
@@ -171,32 +171,32 @@ fn a_user_without_the_right_is_refused_in_kubernetes_words() {
         refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot delete resource "namespaces" in API group "" in the namespace "default"
         refused: User "system:serviceaccount:default:poor" may not make join tokens: only members of system:masters may
     "#]].assert_eq(&refusals_in_the_log(&masters));
-    not_made(&masters, "mine");
+    assert_config_map_absent(&masters, "mine");
 }
 
 #[test]
-fn only_masters_are_let_in_on_the_peers_port() {
+fn peer_port_admits_only_masters() {
     let masters = Masters::one();
-    write_admins_files(&masters);
-    let pki = masters.dir_of("m1").join("data/pki");
+    write_admin_credentials(&masters);
+    let pki = masters.master_dir("m1").join("data/pki");
     let term = || masters.xctl().json(&["cluster", "status"]).expect("a status")["term"].clone();
     let before = term();
 
-    let admin = masters.admin()["users"][0]["user"].clone();
+    let admin = masters.admin_config()["users"][0]["user"].clone();
     for (user, alert) in [(json!({}), "CertificateRequired"), (admin, "AccessDenied")] {
-        let mut stranger = masters.admin();
+        let mut stranger = masters.admin_config();
         stranger["clusters"][0]["cluster"]["server"] =
             format!("https://{}", masters.peer_address("m1")).into();
         stranger["clusters"][0]["cluster"]["extensions"] = json!([]);
         stranger["users"][0]["user"] = user;
         let path = masters.dir().join("stranger.kubeconfig");
         write_private(&path, &stranger.to_string());
-        let told = Xctl::new(&path).refusal(&["get", "pods"]);
-        assert!(told.contains(&format!("received fatal alert: {alert}")), "{told}");
+        let stderr = Xctl::new(&path).expect_failure(&["get", "pods"]);
+        assert!(stderr.contains(&format!("received fatal alert: {alert}")), "{stderr}");
     }
     // The rule lets masters through: what this one says is wrong for another reason.
-    let told = ask_a_peer(&masters, "Raft/Vote", &pki.join("peer.crt"), &pki.join("peer.key"));
-    assert!(told.contains("Message: envelope: missing"), "{told}");
+    let stderr = peer_call_error(&masters, "Raft/Vote", &pki.join("peer.crt"), &pki.join("peer.key"));
+    assert!(stderr.contains("Message: envelope: missing"), "{stderr}");
 
     let log = refusals_in_the_log(&masters);
     for line in [
@@ -210,35 +210,36 @@ fn only_masters_are_let_in_on_the_peers_port() {
 }
 
 #[test]
-fn the_admins_next_kubeconfig_is_written_on_a_masters_host() {
+fn running_master_issues_a_new_admin_kubeconfig() {
     let mut masters = Masters::one();
-    let (config, next) = (masters.dir_of("m1").join("master.toml"), masters.dir().join("next.kubeconfig"));
-    let written = || {
+    let (config, next) =
+        (masters.master_dir("m1").join("master.toml"), masters.dir().join("next.kubeconfig"));
+    let kubeconfig_command = || {
         let mut command = Command::new(programs::xebec());
         command.args(["kubeconfig", "--config"]).arg(&config).arg("--output").arg(&next);
         command
     };
-    let output = written().output().expect("xebec");
+    let output = kubeconfig_command().output().expect("xebec");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(String::from_utf8_lossy(&output.stdout), format!("{}\n", next.display()));
-    assert_eq!(mode(&next), 0o600);
+    assert_eq!(permission_bits(&next), 0o600);
     let text = fs::read_to_string(&next).expect("written");
-    let made: Value = serde_json::from_str(&text).expect("JSON");
-    let (old, new) = (masters.admin(), made);
+    let created: Value = serde_json::from_str(&text).expect("JSON");
+    let (old, new) = (masters.admin_config(), created);
     assert_eq!(new["clusters"], old["clusters"]);
     assert_ne!(new["users"][0]["user"]["client-key-data"], old["users"][0]["user"]["client-key-data"]);
     for xctl in [masters.xctl(), Xctl::new(&next)] {
         xctl.run(&["token", "create", "--master"]).expect("both are the admin's");
     }
     masters.kill("m1");
-    let told = refusal(&mut written());
-    assert!(told.contains("error: the master m1 issued no certificate at peer_address = "), "{told}");
-    assert!(told.contains(": it must run, on this host"), "{told}");
+    let stderr = expect_failure(&mut kubeconfig_command());
+    assert!(stderr.contains("error: the master m1 issued no certificate at peer_address = "), "{stderr}");
+    assert!(stderr.contains(": it must run, on this host"), "{stderr}");
     assert_eq!(fs::read_to_string(&next).expect("still there"), text);
 }
 
 /// What grpcurl says of an empty request that must fail, to one of the masters' own services.
-fn ask_a_peer(masters: &Masters, method: &str, certificate: &Path, key: &Path) -> String {
+fn peer_call_error(masters: &Masters, method: &str, certificate: &Path, key: &Path) -> String {
     let protos = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proto");
     let output = Command::new(grpcurl::folder().join("grpcurl"))
         .arg("-import-path")
@@ -255,13 +256,13 @@ fn ask_a_peer(masters: &Masters, method: &str, certificate: &Path, key: &Path) -
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-fn not_made(masters: &Masters, name: &str) {
-    let told = masters.xctl().refusal(&["get", "configmap", name]);
-    assert!(told.contains("not found"), "{told}");
+fn assert_config_map_absent(masters: &Masters, name: &str) {
+    let stderr = masters.xctl().expect_failure(&["get", "configmap", name]);
+    assert!(stderr.contains("not found"), "{stderr}");
 }
 
 /// A token of an account that nobody gave any right.
-fn token_of_a_service_account(masters: &Masters) -> String {
+fn unprivileged_token(masters: &Masters) -> String {
     let manifest = masters.dir().join("account.yaml");
     fs::write(&manifest, "{apiVersion: v1, kind: ServiceAccount, metadata: {name: poor}}")
         .expect("a manifest");
@@ -270,7 +271,7 @@ fn token_of_a_service_account(masters: &Masters) -> String {
         "target": {"resource": "serviceaccounts", "namespace": "default", "name": "poor", "subresource": "token"},
         "object": {"struct": {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}}},
     });
-    write_admins_files(masters);
+    write_admin_credentials(masters);
     let output = Command::new(grpcurl::folder().join("grpcurl"))
         .args(["-cacert", "ca.crt", "-cert", "admin.crt", "-key", "admin.key", "-d", &request.to_string()])
         .args([&masters.client_address("m1"), "xebec.v1.Resources/Create"])
@@ -283,11 +284,11 @@ fn token_of_a_service_account(masters: &Masters) -> String {
 }
 
 /// The CA's certificate and what the admin shows, as `ca.crt`, `admin.crt` and `admin.key`.
-fn write_admins_files(masters: &Masters) {
+fn write_admin_credentials(masters: &Masters) {
     let files = [
-        ("ca.crt", masters.admin()["clusters"][0]["cluster"]["certificate-authority-data"].clone()),
-        ("admin.crt", masters.admin()["users"][0]["user"]["client-certificate-data"].clone()),
-        ("admin.key", masters.admin()["users"][0]["user"]["client-key-data"].clone()),
+        ("ca.crt", masters.admin_config()["clusters"][0]["cluster"]["certificate-authority-data"].clone()),
+        ("admin.crt", masters.admin_config()["users"][0]["user"]["client-certificate-data"].clone()),
+        ("admin.key", masters.admin_config()["users"][0]["user"]["client-key-data"].clone()),
     ];
     for (name, encoded) in files {
         use base64::Engine as _;
@@ -298,8 +299,8 @@ fn write_admins_files(masters: &Masters) {
 }
 
 /// The client as somebody else, who trusts the right CA.
-fn acting_as(masters: &Masters, user: Value) -> Xctl {
-    let mut config = masters.admin();
+fn xctl_as(masters: &Masters, user: Value) -> Xctl {
+    let mut config = masters.admin_config();
     config["users"][0]["user"] = user;
     let path = masters.dir().join("somebody.kubeconfig");
     write_private(&path, &config.to_string());
@@ -311,7 +312,7 @@ fn refusals_in_the_log(masters: &Masters) -> String {
     let log = masters.log("m1");
     let mut lines = Vec::new();
     for line in log.lines().filter_map(|line| line.split_once("refused")) {
-        let words: Vec<String> = line.1.split(' ').map(without_ports).collect();
+        let words: Vec<String> = line.1.split(' ').map(redact_word).collect();
         let line = format!("refused{}\n", words.join(" "));
         if !lines.contains(&line) {
             lines.push(line);
@@ -320,7 +321,7 @@ fn refusals_in_the_log(masters: &Masters) -> String {
     lines.concat()
 }
 
-fn without_ports(word: &str) -> String {
+fn redact_word(word: &str) -> String {
     match word.split_once("127.0.0.1:") {
         Some((before, _)) => format!("{before}CLIENT"),
         None if word.starts_with("audit_id=") => "audit_id=ID".to_owned(),
@@ -329,28 +330,29 @@ fn without_ports(word: &str) -> String {
 }
 
 #[test]
-fn what_holds_secrets_is_its_owners_alone() {
+fn data_files_are_private() {
     let masters = Masters::three();
     let mut files = vec![masters.kubeconfig()];
     for name in masters.names() {
-        private_folders(&masters.dir_of(&name).join("data"), &mut files);
+        collect_files_of_private_dirs(&masters.master_dir(&name).join("data"), &mut files);
     }
     assert!(files.len() > 3 * 8, "keys and databases: {files:?}");
-    let open = files.iter().filter(|path| mode(path) != 0o600);
-    let open: Vec<String> = open.map(|path| format!("{:o} {}", mode(path), path.display())).collect();
+    let open = files.iter().filter(|path| permission_bits(path) != 0o600);
+    let open: Vec<String> =
+        open.map(|path| format!("{:o} {}", permission_bits(path), path.display())).collect();
     assert!(open.is_empty(), "for others to read: {open:#?}");
 }
 
 /// The files below a folder, every folder of which is private.
-fn private_folders(dir: &Path, files: &mut Vec<std::path::PathBuf>) {
-    assert_eq!(mode(dir), 0o700, "{}", dir.display());
+fn collect_files_of_private_dirs(dir: &Path, files: &mut Vec<std::path::PathBuf>) {
+    assert_eq!(permission_bits(dir), 0o700, "{}", dir.display());
     for entry in fs::read_dir(dir).expect("a folder") {
         let path = entry.expect("an entry").path();
-        if path.is_dir() { private_folders(&path, files) } else { files.push(path) }
+        if path.is_dir() { collect_files_of_private_dirs(&path, files) } else { files.push(path) }
     }
 }
 
-fn mode(path: &Path) -> u32 {
+fn permission_bits(path: &Path) -> u32 {
     fs::metadata(path).expect("it is there").permissions().mode() & 0o777
 }
 

@@ -15,11 +15,11 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use xebec_tests::demo::Demo;
-use xebec_tests::processes::processes_of;
+use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
-const NODES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
-const SOON: Duration = Duration::from_secs(30);
+const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Two Deployments of the same label: each gives the named port `page` another number.
 const PAGES: &str = r#"
@@ -96,53 +96,55 @@ endpoints: [{addresses: [10.99.0.1]}]
 #[test]
 fn services_lead_to_what_serves_and_lose_nothing() {
     let Some(demo) = Demo::up() else { return };
-    let echo = Echo::start();
+    let echo = UdpEchoServer::start();
     apply(&demo, &PAGES.replace("ECHO", &echo.port.to_string()));
-    named_ports_and_several_ports(&demo);
-    one_client_meets_one_pod();
+    named_and_multiple_ports_reach_every_pod(&demo);
+    session_affinity_pins_a_client_to_one_pod();
     headless_slices_have_hostnames(&demo);
-    datagrams_reach_endpoints_of_ones_own(&demo);
-    nobody_meets_a_pod_that_is_not_ready(&demo);
-    a_pod_is_killed_under_load(&demo);
-    a_rolling_update_loses_no_request(&demo);
+    udp_reaches_manually_managed_endpoints(&demo);
+    unready_pod_gets_no_traffic(&demo);
+    killed_pod_fails_requests_only_briefly(&demo);
+    rolling_update_loses_no_request(&demo);
     demo.xctl(&["delete", "pod", "low", "high"]).expect("deletes");
     demo.xctl(&["delete", "service", "pages", "sticky", "inner", "echo"]).expect("deletes");
     drop(echo);
     demo.down();
 }
 
-fn named_ports_and_several_ports(demo: &Demo) {
+fn named_and_multiple_ports_reach_every_pod(demo: &Demo) {
     let both = BTreeSet::from(["high".to_owned(), "low".to_owned()]);
     for port in [31080, 31081] {
-        eventually("both pods behind both ports of both nodes", SOON, || {
-            for node in NODES {
-                let met: BTreeSet<String> = (0..24).map(|_| page(node, port)).collect::<Result<_>>()?;
-                ensure!(met == both, "{node}:{port} leads to {met:?}");
+        eventually("both pods behind both ports of both nodes", TIMEOUT, || {
+            for node in NODE_ADDRESSES {
+                let reached: BTreeSet<String> =
+                    (0..24).map(|_| serving_hostname(node, port)).collect::<Result<_>>()?;
+                ensure!(reached == both, "{node}:{port} leads to {reached:?}");
             }
             Ok(())
         });
     }
-    let slices = slices_of(demo, "pages").expect("slices");
+    let slices = endpoint_slices(demo, "pages").expect("slices");
     let mut numbers: Vec<u64> =
         slices.iter().filter_map(|slice| slice["ports"][0]["port"].as_u64()).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, [8080, 8088], "one slice for each number of the named port");
 }
 
-fn one_client_meets_one_pod() {
-    for node in NODES {
+fn session_affinity_pins_a_client_to_one_pod() {
+    for node in NODE_ADDRESSES {
         // The proxies learn of each Service by itself.
-        let first = eventually("the sticky Service", SOON, || page(node, 31082));
-        let met: BTreeSet<String> = (0..30).map(|_| page(node, 31082).expect("answers")).collect();
-        assert_eq!(met, BTreeSet::from([first]));
+        let first = eventually("the sticky Service", TIMEOUT, || serving_hostname(node, 31082));
+        let reached: BTreeSet<String> =
+            (0..30).map(|_| serving_hostname(node, 31082).expect("answers")).collect();
+        assert_eq!(reached, BTreeSet::from([first]));
     }
 }
 
 fn headless_slices_have_hostnames(demo: &Demo) {
     let service = demo.xctl_json(&["get", "service", "inner"]).expect("the Service");
     assert_eq!(service["spec"]["clusterIP"], "None");
-    let slices = eventually("both hostnames", SOON, || {
-        let slices = slices_of(demo, "inner")?;
+    let slices = eventually("both hostnames", TIMEOUT, || {
+        let slices = endpoint_slices(demo, "inner")?;
         let endpoints = slices.iter().flat_map(|slice| slice["endpoints"].as_array().into_iter().flatten());
         let hostnames: BTreeSet<&str> =
             endpoints.filter_map(|endpoint| endpoint["hostname"].as_str()).collect();
@@ -155,30 +157,32 @@ fn headless_slices_have_hostnames(demo: &Demo) {
 }
 
 /// A Service without a selector has the endpoints that its user gave it, and speaks UDP.
-fn datagrams_reach_endpoints_of_ones_own(demo: &Demo) {
-    for node in NODES {
-        eventually("an echo", SOON, || echoes(&format!("{node}:31007")));
+fn udp_reaches_manually_managed_endpoints(demo: &Demo) {
+    for node in NODE_ADDRESSES {
+        eventually("an echo", TIMEOUT, || check_udp_echo(&format!("{node}:31007")));
     }
     let address = demo.xctl_json(&["get", "service", "echo"]).expect("the Service");
     assert_eq!(address["spec"]["ports"][0]["protocol"], "UDP");
-    assert_eq!(slices_of(demo, "echo").expect("slices").len(), 1, "nobody adds to them");
+    assert_eq!(endpoint_slices(demo, "echo").expect("slices").len(), 1, "nobody adds to them");
 }
 
-fn nobody_meets_a_pod_that_is_not_ready(demo: &Demo) {
+fn unready_pod_gets_no_traffic(demo: &Demo) {
     demo.xctl(&["exec", "low", "--", "rm", "/tmp/ready"]).expect("runs");
-    eventually("the one pod that is ready, alone", SOON, || {
-        for node in NODES {
-            let met: BTreeSet<String> = (0..12).map(|_| page(node, 31080)).collect::<Result<_>>()?;
-            ensure!(met == BTreeSet::from(["high".to_owned()]), "{met:?}");
+    eventually("the one pod that is ready, alone", TIMEOUT, || {
+        for node in NODE_ADDRESSES {
+            let reached: BTreeSet<String> =
+                (0..12).map(|_| serving_hostname(node, 31080)).collect::<Result<_>>()?;
+            ensure!(reached == BTreeSet::from(["high".to_owned()]), "{reached:?}");
         }
         Ok(())
     });
-    eventually("unready addresses that are published as ready", SOON, || {
-        let slices = slices_of(demo, "inner")?;
+    eventually("unready addresses that are published as ready", TIMEOUT, || {
+        let slices = endpoint_slices(demo, "inner")?;
         let endpoints = slices.iter().flat_map(|slice| slice["endpoints"].as_array().into_iter().flatten());
         let condition = |endpoint: &Value, name: &str| endpoint["conditions"][name].as_bool();
-        let mut ready: Vec<(bool, bool)> =
-            endpoints.filter_map(|it| Some((condition(it, "ready")?, condition(it, "serving")?))).collect();
+        let mut ready: Vec<(bool, bool)> = endpoints
+            .filter_map(|endpoint| Some((condition(endpoint, "ready")?, condition(endpoint, "serving")?)))
+            .collect();
         ready.sort_unstable();
         ensure!(ready == [(true, false), (true, true)], "{ready:?}");
         Ok(())
@@ -187,30 +191,30 @@ fn nobody_meets_a_pod_that_is_not_ready(demo: &Demo) {
 
 /// A pod's process is killed while both nodes are asked: a request fails that the pod had, and
 /// none once its end is known.
-fn a_pod_is_killed_under_load(demo: &Demo) {
-    let victim = *processes_of(b"/guestbook\0").first().expect("a guestbook runs");
+fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
+    let victim = *pids_with_command_line(b"/guestbook\0").first().expect("a guestbook runs");
     let (done, start) = (AtomicBool::new(false), Instant::now());
-    let ask = |node: &'static str| {
+    let send_requests = |node: &'static str| {
         let (mut failed, mut answered) = (Vec::new(), 0_u32);
         while !done.load(Ordering::Relaxed) {
             match request(node, 30080, "/entries") {
-                Ok(answer) if answer.starts_with("HTTP/1.1 200") => answered += 1,
+                Ok(response) if response.starts_with("HTTP/1.1 200") => answered += 1,
                 _ => failed.push(start.elapsed()),
             }
         }
         (failed, answered)
     };
     thread::scope(|scope| {
-        let clients = NODES.map(|node| scope.spawn(move || ask(node)));
+        let clients = NODE_ADDRESSES.map(|node| scope.spawn(move || send_requests(node)));
         kill(Pid::from_raw(victim), Signal::SIGKILL).expect("a live process can be killed");
         let killed = start.elapsed();
-        eventually("its successor", SOON, || {
+        eventually("its successor", TIMEOUT, || {
             ensure!(
-                processes_of(b"/guestbook\0").iter().filter(|pid| **pid != victim).count() == 2,
+                pids_with_command_line(b"/guestbook\0").iter().filter(|pid| **pid != victim).count() == 2,
                 "not yet"
             );
-            let set = demo.xctl_json(&["get", "deployment", "guestbook"])?;
-            ensure!(set["status"]["readyReplicas"] == 2, "{:#}", set["status"]);
+            let deployment = demo.xctl_json(&["get", "deployment", "guestbook"])?;
+            ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
             Ok(())
         });
         done.store(true, Ordering::Relaxed);
@@ -224,29 +228,32 @@ fn a_pod_is_killed_under_load(demo: &Demo) {
 }
 
 /// Requests by new connections and by kept ones, on both nodes, while all pods are replaced.
-fn a_rolling_update_loses_no_request(demo: &Demo) {
+fn rolling_update_loses_no_request(demo: &Demo) {
     let (done, answered) = (AtomicBool::new(false), AtomicU32::new(0));
-    let ask = |node: &'static str, kept: bool| {
+    let send_requests = |node: &'static str, keep_alive: bool| {
         let mut stream = None;
         while !done.load(Ordering::Relaxed) {
-            let answer =
-                if kept { kept_request(node, &mut stream) } else { request(node, 30080, "/entries") };
-            let answer = answer.with_context(|| format!("through {node}, kept: {kept}"))?;
-            ensure!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+            let response = if keep_alive {
+                keep_alive_request(node, &mut stream)
+            } else {
+                request(node, 30080, "/entries")
+            };
+            let response = response.with_context(|| format!("through {node}, kept: {keep_alive}"))?;
+            ensure!(response.starts_with("HTTP/1.1 200"), "{response}");
             answered.fetch_add(1, Ordering::Relaxed);
         }
         Ok(())
     };
     thread::scope(|scope| {
-        let clients: Vec<_> = NODES
+        let clients: Vec<_> = NODE_ADDRESSES
             .into_iter()
             .flat_map(|node| [(node, false), (node, false), (node, true)])
-            .map(|(node, kept)| scope.spawn(move || ask(node, kept)))
+            .map(|(node, keep_alive)| scope.spawn(move || send_requests(node, keep_alive)))
             .collect();
         for _ in 0..2 {
             demo.xctl(&["rollout", "restart", "deployment/guestbook"]).expect("restarts");
             demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"]).expect("rolls out");
-            eventually("the old pods are gone", SOON, || {
+            eventually("the old pods are gone", TIMEOUT, || {
                 let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
                 let count = pods["items"].as_array().map_or(0, Vec::len);
                 ensure!(count == 2, "{count} pods");
@@ -268,17 +275,17 @@ fn apply(demo: &Demo, manifest: &str) {
     demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
 }
 
-fn slices_of(demo: &Demo, service: &str) -> Result<Vec<Value>> {
+fn endpoint_slices(demo: &Demo, service: &str) -> Result<Vec<Value>> {
     let label = format!("kubernetes.io/service-name={service}");
     let list = demo.xctl_json(&["get", "endpointslices", "-l", &label])?;
     list["items"].as_array().cloned().context("a list")
 }
 
 /// The host name that a page consists of.
-fn page(node: &str, port: u16) -> Result<String> {
-    let answer = request(node, port, "/")?;
-    ensure!(answer.contains(" 200 "), "{answer}");
-    Ok(answer.lines().last().unwrap_or_default().to_owned())
+fn serving_hostname(node: &str, port: u16) -> Result<String> {
+    let response = request(node, port, "/")?;
+    ensure!(response.contains(" 200 "), "{response}");
+    Ok(response.lines().last().unwrap_or_default().to_owned())
 }
 
 fn connect(node: &str, port: u16) -> Result<TcpStream> {
@@ -292,41 +299,41 @@ fn connect(node: &str, port: u16) -> Result<TcpStream> {
 fn request(node: &str, port: u16, path: &str) -> Result<String> {
     let mut stream = connect(node, port)?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    Ok(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    Ok(response)
 }
 
 /// One request on a connection that is kept until the server closes it, as every client of
 /// HTTP does it: a request on a connection that was closed before is asked again on a new one.
-fn kept_request(node: &str, kept: &mut Option<TcpStream>) -> Result<String> {
-    let (mut stream, used) = match kept.take() {
+fn keep_alive_request(node: &str, keep_alive: &mut Option<TcpStream>) -> Result<String> {
+    let (mut stream, is_reused) = match keep_alive.take() {
         Some(stream) => (stream, true),
         None => (connect(node, 30080)?, false),
     };
-    let asked = stream.write_all(b"GET /entries HTTP/1.1\r\nHost: test\r\n\r\n");
-    let mut answer = Vec::new();
-    match asked.map_err(Into::into).and_then(|()| read_answer(&mut stream, &mut answer)) {
-        Ok(answer) => {
-            if !answer.to_ascii_lowercase().contains("connection: close") {
-                *kept = Some(stream);
+    let sent = stream.write_all(b"GET /entries HTTP/1.1\r\nHost: test\r\n\r\n");
+    let mut response = Vec::new();
+    match sent.map_err(Into::into).and_then(|()| read_response(&mut stream, &mut response)) {
+        Ok(response) => {
+            if !response.to_ascii_lowercase().contains("connection: close") {
+                *keep_alive = Some(stream);
             }
-            Ok(answer)
+            Ok(response)
         }
         // Closed before it could know of the request: nothing came back.
-        Err(_) if used && answer.is_empty() => request(node, 30080, "/entries"),
+        Err(_) if is_reused && response.is_empty() => request(node, 30080, "/entries"),
         Err(error) => Err(error),
     }
 }
 
 /// Reads a head and as much as its Content-Length says.
-fn read_answer(stream: &mut TcpStream, answer: &mut Vec<u8>) -> Result<String> {
-    let mut byte = [0; 4096];
+fn read_response(stream: &mut TcpStream, response: &mut Vec<u8>) -> Result<String> {
+    let mut buffer = [0; 4096];
     loop {
-        let read = stream.read(&mut byte)?;
+        let read = stream.read(&mut buffer)?;
         ensure!(read > 0, "the connection was closed");
-        answer.extend(&byte[..read]);
-        let text = String::from_utf8_lossy(answer);
+        response.extend(&buffer[..read]);
+        let text = String::from_utf8_lossy(response);
         let Some((head, body)) = text.split_once("\r\n\r\n") else { continue };
         let length = head.lines().find_map(|line| {
             let (name, value) = line.split_once(':')?;
@@ -338,28 +345,28 @@ fn read_answer(stream: &mut TcpStream, answer: &mut Vec<u8>) -> Result<String> {
     }
 }
 
-fn echoes(address: &str) -> Result<()> {
+fn check_udp_echo(address: &str) -> Result<()> {
     let socket = UdpSocket::bind("0.0.0.0:0")?;
     socket.set_read_timeout(Some(Duration::from_millis(500)))?;
     socket.connect(address)?;
     for size in [1, 512, 1400] {
-        let question = vec![b'x'; size];
-        socket.send(&question)?;
-        let mut answer = [0; 2048];
-        let length = socket.recv(&mut answer)?;
-        ensure!(answer[..length] == question[..], "{length} bytes for {size}");
+        let datagram = vec![b'x'; size];
+        socket.send(&datagram)?;
+        let mut response = [0; 2048];
+        let length = socket.recv(&mut response)?;
+        ensure!(response[..length] == datagram[..], "{length} bytes for {size}");
     }
     Ok(())
 }
 
 /// Says every datagram again, on the machine that the nodes are guests of.
-struct Echo {
+struct UdpEchoServer {
     port: u16,
     stop: std::sync::Arc<AtomicBool>,
     thread: Option<thread::JoinHandle<()>>,
 }
 
-impl Echo {
+impl UdpEchoServer {
     fn start() -> Self {
         let socket = UdpSocket::bind("10.99.0.1:0").expect("the bridge's address");
         let port = socket.local_addr().expect("bound").port();
@@ -367,10 +374,10 @@ impl Echo {
         let stop = std::sync::Arc::new(AtomicBool::new(false));
         let stopping = std::sync::Arc::clone(&stop);
         let thread = thread::spawn(move || {
-            let mut question = [0; 2048];
+            let mut datagram = [0; 2048];
             while !stopping.load(Ordering::Relaxed) {
-                if let Ok((length, from)) = socket.recv_from(&mut question) {
-                    let _ = socket.send_to(&question[..length], from);
+                if let Ok((length, from)) = socket.recv_from(&mut datagram) {
+                    let _ = socket.send_to(&datagram[..length], from);
                 }
             }
         });
@@ -378,7 +385,7 @@ impl Echo {
     }
 }
 
-impl Drop for Echo {
+impl Drop for UdpEchoServer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         drop(self.thread.take().map(thread::JoinHandle::join));

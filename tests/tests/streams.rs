@@ -13,14 +13,14 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use xebec_tests::demo::Demo;
-use xebec_tests::forward::Forward;
+use xebec_tests::port_forward::PortForward;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
 
-const SOON: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// What goes through a port-forward and through an exec, and must come out the same.
-const MANY_BYTES: usize = 100 << 20;
+const LARGE_FILE_BYTES: usize = 100 << 20;
 
 const PODS: &str = r#"
 apiVersion: v1
@@ -58,24 +58,24 @@ fn streams_reach_pods_through_every_master_and_end_with_either_side() {
     fs::write(&file, PODS).expect("the demo's folder is there");
     demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
     for pod in ["box", "short"] {
-        eventually("the pod runs", SOON, || runs(&demo, pod));
+        eventually("the pod runs", TIMEOUT, || check_running(&demo, pod));
     }
-    for xctl in masters(&demo) {
-        commands_end_with_their_own_code(&xctl);
-        services_are_forwarded(&demo, &xctl);
+    for xctl in client_per_master(&demo) {
+        assert_exec_results(&xctl);
+        assert_port_forwarding(&demo, &xctl);
     }
-    a_terminal_has_its_size(&demo);
-    a_client_that_goes_takes_its_command_along(&demo);
-    many_bytes_arrive_unharmed(&demo);
-    who_attaches_is_heard(&demo);
-    a_followed_log_ends_with_its_pod(&demo);
+    exec_passes_the_terminal_size_and_restores_the_terminal(&demo);
+    killing_the_client_ends_its_command(&demo);
+    large_transfers_arrive_intact(&demo);
+    attach_connects_stdin_and_stdout(&demo);
+    followed_log_ends_with_its_pod(&demo);
     files_are_copied_both_ways(&demo);
-    a_pod_is_run_and_followed(&demo);
+    run_attaches_and_returns_the_exit_code(&demo);
     demo.xctl(&["delete", "pod", "box", "short"]).expect("deletes");
     demo.down();
 }
 
-fn runs(demo: &Demo, pod: &str) -> Result<()> {
+fn check_running(demo: &Demo, pod: &str) -> Result<()> {
     let pod = demo.xctl_json(&["get", "pod", pod])?;
     let statuses = pod["status"]["containerStatuses"].as_array().context("no statuses yet")?;
     ensure!(statuses.iter().all(|status| status["state"]["running"].is_object()), "{statuses:?}");
@@ -83,7 +83,7 @@ fn runs(demo: &Demo, pod: &str) -> Result<()> {
 }
 
 /// The client of each master alone.
-fn masters(demo: &Demo) -> Vec<Xctl> {
+fn client_per_master(demo: &Demo) -> Vec<Xctl> {
     let text = fs::read_to_string(demo.kubeconfig()).expect("a kubeconfig");
     let mut config: Value = serde_json::from_str(&text).expect("it is JSON");
     let cluster = config["clusters"][0]["cluster"].take();
@@ -101,28 +101,28 @@ fn masters(demo: &Demo) -> Vec<Xctl> {
     servers.into_iter().enumerate().map(client).collect()
 }
 
-fn commands_end_with_their_own_code(xctl: &Xctl) {
+fn assert_exec_results(xctl: &Xctl) {
     let exec = |words: &[&str]| {
         xctl.output(&[&["exec", "box", "-c", "server", "--"], words].concat()).expect("xctl")
     };
-    let ended = exec(&["sh", "-c", "echo out; echo err >&2; exit 7"]);
-    let texts = [ended.stdout, ended.stderr].map(|text| String::from_utf8(text).expect("text"));
-    assert_eq!((texts, ended.status.code()), (["out\n".into(), "err\n".into()], Some(7)));
+    let output = exec(&["sh", "-c", "echo out; echo err >&2; exit 7"]);
+    let texts = [output.stdout, output.stderr].map(|text| String::from_utf8(text).expect("text"));
+    assert_eq!((texts, output.status.code()), (["out\n".into(), "err\n".into()], Some(7)));
     let missing = exec(&["/nothere"]);
     assert_eq!(missing.status.code(), Some(127));
     assert_eq!(String::from_utf8_lossy(&missing.stderr), "/nothere: no such file or directory\n");
-    let refused = xctl.refusal(&["exec", "box", "-c", "none", "--", "true"]);
-    assert_eq!(refused, "error: pod box has no container \"none\": it has server, echo");
+    let error = xctl.expect_failure(&["exec", "box", "-c", "none", "--", "true"]);
+    assert_eq!(error, "error: pod box has no container \"none\": it has server, echo");
 }
 
-fn services_are_forwarded(demo: &Demo, xctl: &Xctl) {
-    let forward = open(xctl, &["service/guestbook", ":http"]);
+fn assert_port_forwarding(demo: &Demo, xctl: &Xctl) {
+    let forward = port_forward(xctl, &["service/guestbook", ":http"]);
     let forward = forward.unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
     let url = format!("http://127.0.0.1:{}/entries", forward.port());
-    eventually("the guestbook's answer", SOON, || curl(&[&url]));
-    let redis = open(xctl, &["deployment/redis", ":6379"]).expect("forwards");
+    eventually("the guestbook's answer", TIMEOUT, || curl(&[&url]));
+    let redis = port_forward(xctl, &["deployment/redis", ":6379"]).expect("forwards");
     let mut stream = TcpStream::connect(("127.0.0.1", redis.port())).expect("connects");
-    stream.set_read_timeout(Some(SOON)).expect("a limit");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
     stream.write_all(b"PING\r\n").expect("written");
     let mut answer = [0; 5];
     stream.read_exact(&mut answer).expect("an answer");
@@ -130,9 +130,9 @@ fn services_are_forwarded(demo: &Demo, xctl: &Xctl) {
     assert!([*b"+PONG", *b"-NOAU"].contains(&answer), "{:?}", String::from_utf8_lossy(&answer));
 }
 
-fn a_terminal_has_its_size(demo: &Demo) {
+fn exec_passes_the_terminal_size_and_restores_the_terminal(demo: &Demo) {
     // The link that up.sh makes beside the binary.
-    let xctl = programs::folder().join("xctl");
+    let xctl = programs::profile_dir().join("xctl");
     let xctl = format!("{} --kubeconfig {}", xctl.display(), demo.kubeconfig().display());
     let exec = format!("{xctl} exec -it box -c server -- sh -c 'test -t 0 && stty size; exit 5'");
     let script = format!("stty rows 33 cols 101; {exec}; echo code=$?; stty -a");
@@ -143,52 +143,52 @@ fn a_terminal_has_its_size(demo: &Demo) {
     assert!(after.contains(" icanon") && after.contains(" echo"), "the terminal is as it was: {after}");
 }
 
-fn a_client_that_goes_takes_its_command_along(demo: &Demo) {
+fn killing_the_client_ends_its_command(demo: &Demo) {
     let mut client =
         xctl(demo, &["exec", "-i", "box", "-c", "server", "--", "/bin/sh", "-c", "/bin/sleep 4321; true"])
             .stdin(Stdio::piped())
             .spawn()
             .expect("xctl starts");
-    let is_there = || processes().iter().any(|line| line == "/bin/sleep 4321");
-    eventually("the command", SOON, || {
-        ensure!(is_there(), "not there yet");
+    let is_running = || command_lines().iter().any(|line| line == "/bin/sleep 4321");
+    eventually("the command", TIMEOUT, || {
+        ensure!(is_running(), "not there yet");
         Ok(())
     });
     client.kill().expect("it runs");
     client.wait().expect("it is gone");
-    eventually("nothing is left of it", SOON, || {
-        ensure!(!is_there(), "{:?}", processes());
+    eventually("nothing is left of it", TIMEOUT, || {
+        ensure!(!is_running(), "{:?}", command_lines());
         Ok(())
     });
 }
 
-fn many_bytes_arrive_unharmed(demo: &Demo) {
+fn large_transfers_arrive_intact(demo: &Demo) {
     let exec = |words: &[&str]| demo.xctl(&[&["exec", "box", "-c", "server", "--"], words].concat());
-    let sum = eventually("the file", SOON, || {
+    let sum = eventually("the file", TIMEOUT, || {
         let sum = exec(&["cat", "/www/sum"])?;
         ensure!(sum.ends_with("  -\n"), "{sum:?}");
         Ok(sum)
     });
-    let forward = open(&Xctl::new(&demo.kubeconfig()), &["box", ":web"]).expect("forwards");
-    let got = demo.dir().join("many");
+    let forward = port_forward(&Xctl::new(&demo.kubeconfig()), &["box", ":web"]).expect("forwards");
+    let download = demo.dir().join("many");
     let url = format!("http://127.0.0.1:{}/many", forward.port());
-    curl(&["-o", &got.display().to_string(), &url])
+    curl(&["-o", &download.display().to_string(), &url])
         .unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
-    assert_eq!(fs::metadata(&got).expect("got").len(), MANY_BYTES as u64);
+    assert_eq!(fs::metadata(&download).expect("got").len(), LARGE_FILE_BYTES as u64);
     let mut client = xctl(demo, &["exec", "-i", "box", "-c", "server", "--", "md5sum"]);
-    let sent = client.stdin(File::open(&got).expect("got")).output().expect("xctl");
+    let sent = client.stdin(File::open(&download).expect("got")).output().expect("xctl");
     assert_eq!(String::from_utf8_lossy(&sent.stdout), sum, "there and back");
-    fs::remove_file(got).expect("ours");
+    fs::remove_file(download).expect("ours");
 }
 
-fn who_attaches_is_heard(demo: &Demo) {
+fn attach_connects_stdin_and_stdout(demo: &Demo) {
     let mut client = xctl(demo, &["attach", "-i", "box", "-c", "echo"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .expect("xctl starts");
     client.stdin.as_mut().expect("ours").write_all(b"me\n").expect("written");
-    eventually("the container heard it", SOON, || {
+    eventually("the container heard it", TIMEOUT, || {
         let log = demo.xctl(&["logs", "box", "-c", "echo"])?;
         ensure!(log == "heard me\n", "{log:?}");
         Ok(())
@@ -199,9 +199,9 @@ fn who_attaches_is_heard(demo: &Demo) {
     assert_eq!(String::from_utf8_lossy(&output.stdout), "heard me\n");
 }
 
-fn a_followed_log_ends_with_its_pod(demo: &Demo) {
+fn followed_log_ends_with_its_pod(demo: &Demo) {
     let follow = xctl(demo, &["logs", "-f", "short"]).stdout(Stdio::piped()).spawn().expect("xctl starts");
-    let attached = xctl(demo, &["attach", "-i", "short"]).stdin(pipe_of("last\n")).output().expect("xctl");
+    let attached = xctl(demo, &["attach", "-i", "short"]).stdin(stdin_with("last\n")).output().expect("xctl");
     assert_eq!(String::from_utf8_lossy(&attached.stdout), "last\n");
     let output = follow.wait_with_output().expect("it ends by itself");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "first\nlast\n");
@@ -216,13 +216,13 @@ fn files_are_copied_both_ways(demo: &Demo) {
     fs::write(from.join("deep/run"), "#!/bin/sh\necho ran\n").expect("written");
     fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755)).expect("ours");
     let cp = |from: &str, to: &str| demo.xctl(&["cp", "-c", "server", from, to]);
-    let (here, there) = (from.display().to_string(), back.display().to_string());
-    cp(&here, "default/box:/tmp/copy").expect("copies there");
+    let (source, destination) = (from.display().to_string(), back.display().to_string());
+    cp(&source, "default/box:/tmp/copy").expect("copies there");
     // What is there already takes it in.
-    cp(&here, "box:/tmp/copy").expect("copies there");
+    cp(&source, "box:/tmp/copy").expect("copies there");
     let ran = demo.xctl(&["exec", "box", "-c", "server", "--", "/tmp/copy/site/deep/run"]);
     assert_eq!(ran.expect("it may be run"), "ran\n");
-    cp("box:/tmp/copy", &there).expect("copies back");
+    cp("box:/tmp/copy", &destination).expect("copies back");
     for copy in [back.join("many"), back.join("site/many")] {
         assert!(fs::read(&copy).expect("it is there") == bytes, "{}", copy.display());
     }
@@ -230,55 +230,56 @@ fn files_are_copied_both_ways(demo: &Demo) {
     assert_eq!(mode & 0o777, 0o755);
     cp("box:/tmp/copy/deep/run", &demo.dir().join("one").display().to_string()).expect("copies one file");
     assert_eq!(fs::read_to_string(demo.dir().join("one")).expect("it is there"), "#!/bin/sh\necho ran\n");
-    let refused =
-        |from: &str, to: &str| Xctl::new(&demo.kubeconfig()).refusal(&["cp", "-c", "server", from, to]);
-    let missing = refused("box:/tmp/none", &there);
+    let cp_error = |from: &str, to: &str| {
+        Xctl::new(&demo.kubeconfig()).expect_failure(&["cp", "-c", "server", from, to])
+    };
+    let missing = cp_error("box:/tmp/none", &destination);
     assert!(missing.starts_with("error: tar in pod box ended with 1: tar: /tmp/none: "), "{missing}");
-    let nowhere = refused(&here, "box:/none/where/to");
+    let missing_destination = cp_error(&source, "box:/none/where/to");
     assert!(
-        nowhere.starts_with("error: tar in pod box ended with 1: tar: can't change directory"),
-        "{nowhere}"
+        missing_destination.starts_with("error: tar in pod box ended with 1: tar: can't change directory"),
+        "{missing_destination}"
     );
-    let gone = refused("./none", "box:/tmp");
-    assert!(gone.starts_with("error: cannot copy ./none"), "{gone}");
+    let missing_source = cp_error("./none", "box:/tmp");
+    assert!(missing_source.starts_with("error: cannot copy ./none"), "{missing_source}");
     for folder in [from, back] {
         fs::remove_dir_all(folder).expect("ours");
     }
 }
 
-fn a_pod_is_run_and_followed(demo: &Demo) {
+fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
     let run = |name: &str, line: &str| {
         let args =
             ["run", name, "-i", "--rm", "--restart", "Never", "--image", "xebec.local/busybox:1", "--"];
         let mut client = xctl(demo, &[&args[..], &["-c", line]].concat());
-        let ended = client.stdin(pipe_of("by hand\n")).output().expect("xctl");
-        let texts = [ended.stdout, ended.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-        (texts, ended.status.code())
+        let output = client.stdin(stdin_with("by hand\n")).output().expect("xctl");
+        let texts = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+        (texts, output.status.code())
     };
     let deleted = |name: &str| format!("pod \"{name}\" deleted from default namespace\n");
-    let wanted = (["got by hand\n".to_owned(), deleted("once")], Some(0));
-    assert_eq!(run("once", "read line; echo got $line"), wanted);
-    let wanted = (["got by hand\n".to_owned(), deleted("twice")], Some(3));
-    assert_eq!(run("twice", "read line; echo got $line; exit 3"), wanted);
+    let expected = (["got by hand\n".to_owned(), deleted("once")], Some(0));
+    assert_eq!(run("once", "read line; echo got $line"), expected);
+    let expected = (["got by hand\n".to_owned(), deleted("twice")], Some(3));
+    assert_eq!(run("twice", "read line; echo got $line; exit 3"), expected);
 }
 
 fn xctl(demo: &Demo, words: &[&str]) -> Command {
     Xctl::new(&demo.kubeconfig()).command(words)
 }
 
-fn open(xctl: &Xctl, words: &[&str]) -> Result<Forward> {
-    Forward::open(xctl.command(&[&["port-forward"], words].concat()))
+fn port_forward(xctl: &Xctl, words: &[&str]) -> Result<PortForward> {
+    PortForward::open(xctl.command(&[&["port-forward"], words].concat()))
 }
 
 /// A stream that holds this and then ends.
-fn pipe_of(text: &str) -> Stdio {
+fn stdin_with(text: &str) -> Stdio {
     let (reader, mut writer) = std::io::pipe().expect("a pipe");
     writer.write_all(text.as_bytes()).expect("it has room");
     reader.into()
 }
 
 /// The command lines of this machine, hosts and pods included.
-fn processes() -> Vec<String> {
+fn command_lines() -> Vec<String> {
     let all = fs::read_dir("/proc").expect("proc").filter_map(Result::ok);
     let lines = all.filter_map(|entry| fs::read(entry.path().join("cmdline")).ok());
     lines.map(|line| String::from_utf8_lossy(&line).trim_end_matches('\0').replace('\0', " ")).collect()

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::{Client, Event, WatchParams};
 
-use crate::operation::Version;
+use crate::operation::ObjectVersion;
 
 /// It stops behind the creation of the ConfigMap of this name.
 pub(crate) const END_MARKER: &str = "the-end";
@@ -34,7 +34,7 @@ pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revis
             }
         };
         for _ in 0..EVENTS_PER_MASTER {
-            let (event, at) = match stream.next().await {
+            let (event, event_revision) = match stream.next().await {
                 Ok(Some(change)) => change,
                 Ok(None) => break,
                 Err(error) => {
@@ -42,10 +42,13 @@ pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revis
                     break;
                 }
             };
-            let at: u64 = at.parse().expect("a revision");
+            let event_revision: u64 = event_revision.parse().expect("a revision");
             let is_bookmark = event == Event::Bookmark;
-            assert!(at > revision || (is_bookmark && at == revision), "{event:?} at {at}, behind {revision}");
-            revision = at;
+            assert!(
+                event_revision > revision || (is_bookmark && event_revision == revision),
+                "{event:?} at {event_revision}, behind {revision}"
+            );
+            revision = event_revision;
             let Some((name, value)) = read_change(event) else { continue };
             if name == END_MARKER {
                 return changes;
@@ -62,12 +65,12 @@ fn assert_not_expired(error: &ApiError, revision: u64) {
 
 /// `None` for a bookmark.
 fn read_change(event: Event) -> Option<(String, Option<u64>)> {
-    let (object, is_there) = match event {
+    let (object, exists) = match event {
         Event::Added(object) | Event::Modified(object) => (object, true),
         Event::Deleted(object) => (object, false),
         Event::Bookmark => return None,
     };
     let name = object.name().to_owned();
-    let version = Version::read(&object.into_value());
-    Some((name, version.filter(|_| is_there).map(|version| version.value)))
+    let version = ObjectVersion::read(&object.into_value());
+    Some((name, version.filter(|_| exists).map(|version| version.value)))
 }

@@ -19,39 +19,42 @@ impl Fault {
     pub(crate) const ALL: [Self; 3] = [Self::LeaderKilled, Self::LeaderFrozen, Self::FollowerFrozen];
 
     /// Returns once it is over, and every master takes part again.
-    pub(crate) fn strike(self, masters: &mut Masters, round: &HistoryRound) {
-        let leader = masters.eventually("a leader", || masters.leader_by(&masters.xctl()));
+    pub(crate) fn inject(self, masters: &mut Masters, round: &HistoryRound) {
+        let leader = masters.eventually("a leader", || masters.leader_seen_by(&masters.xctl()));
         let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
         match self {
             Self::LeaderKilled => {
                 masters.kill(&leader);
-                elect_another(masters, &leader, &other);
-                round.go_on(masters);
+                wait_for_new_leader(masters, &leader, &other);
+                round.wait_for_progress(masters);
                 masters.start(&leader);
             }
             Self::LeaderFrozen => {
                 masters.freeze(&leader);
-                elect_another(masters, &leader, &other);
-                round.go_on(masters);
+                wait_for_new_leader(masters, &leader, &other);
+                round.wait_for_progress(masters);
                 masters.thaw(&leader);
             }
             Self::FollowerFrozen => {
                 masters.freeze(&other);
-                round.go_on(masters);
+                round.wait_for_progress(masters);
                 masters.thaw(&other);
             }
         }
         masters.eventually("every master answers", || {
-            masters.names().iter().try_for_each(|name| masters.leader_by(&masters.xctl_of(name)).map(drop))
+            masters
+                .names()
+                .iter()
+                .try_for_each(|name| masters.leader_seen_by(&masters.xctl_for(name)).map(drop))
         });
     }
 }
 
 /// Waits until the others have a leader of their own.
-fn elect_another(masters: &Masters, old: &str, other: &str) {
-    let xctl = masters.xctl_of(other);
+fn wait_for_new_leader(masters: &Masters, old: &str, other: &str) {
+    let xctl = masters.xctl_for(other);
     masters.eventually("another leader", || {
-        let leader = masters.leader_by(&xctl)?;
+        let leader = masters.leader_seen_by(&xctl)?;
         ensure!(leader != old, "{old} still leads");
         Ok(())
     });

@@ -17,47 +17,49 @@ use crate::object_request::{ObjectRequest, Verb, config_map};
 /// Apart from the ConfigMaps of the histories.
 const NAMESPACE: &str = "kube-public";
 /// The label that tells which request an object is from.
-const REQUEST: &str = "request";
+const REQUEST_LABEL: &str = "request";
 
 /// A client that creates one object after the other.
-pub(crate) struct GeneratedNames {
-    ends: Arc<AtomicBool>,
+pub(crate) struct GenerateNameClient {
+    stop: Arc<AtomicBool>,
     /// The name in each answer, `None` where the outcome is unknown.
     client: JoinHandle<Vec<Option<String>>>,
 }
 
-impl GeneratedNames {
+impl GenerateNameClient {
     pub(crate) fn start(runtime: &Runtime, masters: Vec<MasterConnection>) -> Self {
-        let ends = Arc::new(AtomicBool::new(false));
-        Self { client: runtime.spawn(create_until(ends.clone(), masters)), ends }
+        let stop = Arc::new(AtomicBool::new(false));
+        Self { client: runtime.spawn(create_until(stop.clone(), masters)), stop }
     }
 
     /// Ends the client and looks at what there is.
     pub(crate) fn check(self, runtime: &Runtime, masters: &Masters) {
-        self.ends.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         let answers = runtime.block_on(self.client).expect("no panic");
-        let list =
-            masters.xctl().json(&["get", "configmaps", "-n", NAMESPACE, "-l", REQUEST]).expect("a list");
-        let mut made: HashMap<usize, Vec<&str>> = HashMap::new();
+        let list = masters
+            .xctl()
+            .json(&["get", "configmaps", "-n", NAMESPACE, "-l", REQUEST_LABEL])
+            .expect("a list");
+        let mut created: HashMap<usize, Vec<&str>> = HashMap::new();
         for object in list["items"].as_array().expect("a list") {
             let text = |value: &'_ Value| value.as_str().expect("a text").to_owned();
-            let request = text(&object["metadata"]["labels"][REQUEST]).parse().expect("a number");
-            made.entry(request).or_default().push(object["metadata"]["name"].as_str().expect("a name"));
+            let request = text(&object["metadata"]["labels"][REQUEST_LABEL]).parse().expect("a number");
+            created.entry(request).or_default().push(object["metadata"]["name"].as_str().expect("a name"));
         }
         for (request, answer) in answers.iter().enumerate() {
-            let made = made.remove(&request).unwrap_or_default();
-            let fits = answer.as_ref().map_or(made.len() <= 1, |name| made == [name]);
-            assert!(fits, "create {request} was answered with {answer:?} and made {made:?}");
+            let created = created.remove(&request).unwrap_or_default();
+            let is_consistent = answer.as_ref().map_or(created.len() <= 1, |name| created == [name]);
+            assert!(is_consistent, "create {request} was answered with {answer:?} and made {created:?}");
         }
     }
 }
 
-async fn create_until(ends: Arc<AtomicBool>, masters: Vec<MasterConnection>) -> Vec<Option<String>> {
+async fn create_until(stop: Arc<AtomicBool>, masters: Vec<MasterConnection>) -> Vec<Option<String>> {
     let (mut answers, mut master) = (Vec::new(), 0);
-    while !ends.load(Ordering::Relaxed) {
+    while !stop.load(Ordering::Relaxed) {
         let object = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
-            "metadata": {"generateName": "made-", "labels": {REQUEST: answers.len().to_string()}},
+            "metadata": {"generateName": "made-", "labels": {REQUEST_LABEL: answers.len().to_string()}},
         });
         let target = Target { namespace: NAMESPACE.to_owned(), ..config_map("") };
         let answer =

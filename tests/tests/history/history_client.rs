@@ -9,20 +9,20 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
 use crate::master_connection::{MasterConnection, Protocol};
-use crate::operation::{Action, Answer, Call, Operation, Version};
+use crate::operation::{ObjectVersion, Operation, OperationCall, OperationKind, OperationResult};
 
 /// Few values, so that most writes bring back one that was there before.
-const VALUES: u64 = 4;
+const DISTINCT_VALUES: u64 = 4;
 
 /// What the clients of one history share.
 pub(crate) struct SharedHistory {
     pub(crate) masters: Vec<MasterConnection>,
     /// The ConfigMaps.
     pub(crate) names: Vec<String>,
-    pub(crate) began: Instant,
+    pub(crate) started_at: Instant,
     /// How many operations have an answer.
     pub(crate) answered: AtomicUsize,
-    pub(crate) ends: AtomicBool,
+    pub(crate) stop: AtomicBool,
 }
 
 pub(crate) struct HistoryClient {
@@ -32,7 +32,7 @@ pub(crate) struct HistoryClient {
     /// Its master, until that one fails it.
     master: usize,
     /// What it saw last of each ConfigMap, `None` where there was none. What it has to read first is not in here.
-    seen: HashMap<String, Option<Version>>,
+    seen: HashMap<String, Option<ObjectVersion>>,
     operations: Vec<Operation>,
 }
 
@@ -45,49 +45,50 @@ impl HistoryClient {
 
     /// Gives every operation that was sent, once the history ends.
     pub(crate) async fn run(mut self) -> Vec<Operation> {
-        while !self.shared.ends.load(Ordering::Relaxed) {
-            let call = self.draw_call();
+        while !self.shared.stop.load(Ordering::Relaxed) {
+            let call = self.random_call();
             self.send(call).await;
         }
         self.operations
     }
 
-    fn draw_call(&mut self) -> Call {
+    fn random_call(&mut self) -> OperationCall {
         let name = &self.shared.names[self.random.random_range(0..self.shared.names.len())];
         let seen = self.seen.get(name).copied();
         let (action, value) = match (self.random.random_range(0..100), seen) {
-            (0..15, _) => (Action::Get, 0),
-            (15..22, _) => (Action::DryRun, 0),
-            (22..40, _) => (Action::Patch, self.random.random_range(0..VALUES)),
-            (40..47, _) => (Action::Delete, 0),
+            (0..15, _) => (OperationKind::Get, 0),
+            (15..22, _) => (OperationKind::DryRun, 0),
+            (22..40, _) => (OperationKind::Patch, self.random.random_range(0..DISTINCT_VALUES)),
+            (40..47, _) => (OperationKind::Delete, 0),
             // Clients that saw the same revision write the same bytes, as replicas that count do.
-            (_, Some(Some(seen))) => (Action::Put, (seen.value + 1) % VALUES),
-            (_, Some(None)) => (Action::Create, self.random.random_range(0..VALUES)),
-            (_, None) => (Action::Get, 0),
+            (_, Some(Some(seen))) => (OperationKind::Put, (seen.value + 1) % DISTINCT_VALUES),
+            (_, Some(None)) => (OperationKind::Create, self.random.random_range(0..DISTINCT_VALUES)),
+            (_, None) => (OperationKind::Get, 0),
         };
-        let at_revision = seen.flatten().filter(|_| action == Action::Put).map_or(0, |seen| seen.revision);
-        Call { name: name.clone(), action, value, at_revision }
+        let at_revision =
+            seen.flatten().filter(|_| action == OperationKind::Put).map_or(0, |seen| seen.revision);
+        OperationCall { name: name.clone(), action, value, at_revision }
     }
 
-    async fn send(&mut self, call: Call) {
+    async fn send(&mut self, call: OperationCall) {
         let protocol = if self.random.random() { Protocol::Rest } else { Protocol::Grpc };
         let (request, call_ns) = (call.request(), self.now_ns());
-        let answer = Answer::read(self.shared.masters[self.master].send(protocol, &request).await);
+        let answer = OperationResult::read(self.shared.masters[self.master].send(protocol, &request).await);
         let return_ns = self.now_ns();
-        if matches!(answer, None | Some(Answer::Unknown)) || self.random.random_ratio(1, 20) {
+        if matches!(answer, None | Some(OperationResult::Unknown)) || self.random.random_ratio(1, 20) {
             self.master = self.random.random_range(0..self.shared.masters.len());
         }
         let Some(answer) = answer else { return };
-        self.learn(&call, answer);
+        self.record_version(&call, answer);
         self.operations.push(Operation { client: self.number, call, answer, call_ns, return_ns });
         self.shared.answered.fetch_add(1, Ordering::Relaxed);
     }
 
-    fn learn(&mut self, call: &Call, answer: Answer) {
+    fn record_version(&mut self, call: &OperationCall, answer: OperationResult) {
         let seen = match answer {
-            Answer::Done(version) if call.action != Action::Delete => Some(version),
-            Answer::Done(_) | Answer::Missing => None,
-            Answer::Exists | Answer::Conflict | Answer::Unknown => {
+            OperationResult::Done(version) if call.action != OperationKind::Delete => Some(version),
+            OperationResult::Done(_) | OperationResult::Missing => None,
+            OperationResult::Exists | OperationResult::Conflict | OperationResult::Unknown => {
                 self.seen.remove(&call.name);
                 return;
             }
@@ -96,6 +97,6 @@ impl HistoryClient {
     }
 
     fn now_ns(&self) -> u64 {
-        u64::try_from(self.shared.began.elapsed().as_nanos()).expect("less than 500 years")
+        u64::try_from(self.shared.started_at.elapsed().as_nanos()).expect("less than 500 years")
     }
 }

@@ -17,7 +17,7 @@ use crate::operation::Operation;
 const CLIENTS: usize = 6;
 const CONFIG_MAPS: usize = 2;
 /// Operations before a fault, under it, and after it.
-const STRETCH: usize = 150;
+const OPERATIONS_PER_PHASE: usize = 150;
 
 pub(crate) struct HistoryRound {
     shared: Arc<SharedHistory>,
@@ -30,9 +30,9 @@ impl HistoryRound {
         let shared = Arc::new(SharedHistory {
             masters: masters.to_vec(),
             names: (0..CONFIG_MAPS).map(|map| format!("round-{number}-{map}")).collect(),
-            began: Instant::now(),
+            started_at: Instant::now(),
             answered: AtomicUsize::new(0),
-            ends: AtomicBool::new(false),
+            stop: AtomicBool::new(false),
         });
         let clients = (0..CLIENTS).map(|client| {
             let client_seed = seed ^ (number << 8) ^ (client as u64);
@@ -42,18 +42,18 @@ impl HistoryRound {
     }
 
     /// Waits until the clients have had some more answers.
-    pub(crate) fn go_on(&self, masters: &Masters) {
+    pub(crate) fn wait_for_progress(&self, masters: &Masters) {
         let answered = || self.shared.answered.load(Ordering::Relaxed);
         let before = answered();
         masters.eventually("answers", || {
-            ensure!(answered() >= before + STRETCH, "{} answers", answered() - before);
+            ensure!(answered() >= before + OPERATIONS_PER_PHASE, "{} answers", answered() - before);
             Ok(())
         });
     }
 
     /// Ends the clients and gives what they did.
     pub(crate) fn end(self, runtime: &Runtime) -> Vec<Operation> {
-        self.shared.ends.store(true, Ordering::Relaxed);
+        self.shared.stop.store(true, Ordering::Relaxed);
         let operations = self.clients.into_iter().map(|client| runtime.block_on(client).expect("no panic"));
         operations.flatten().collect()
     }

@@ -24,11 +24,11 @@ use xebec_tests::masters::Masters;
 
 use change_watcher::{Changes, END_MARKER, follow_changes};
 use fault::Fault;
-use generated_names::GeneratedNames;
+use generated_names::GenerateNameClient;
 use history_round::HistoryRound;
-use linearizability::HistoryJudge;
+use linearizability::LinearizabilityChecker;
 use master_connection::{MasterConnection, client};
-use operation::{Action, Answer, Operation};
+use operation::{Operation, OperationKind, OperationResult};
 
 /// Each fault three times.
 const ROUNDS: u64 = 9;
@@ -36,35 +36,36 @@ const SEED: u64 = 20_261_218;
 /// The ConfigMap behind which the watchers begin.
 const START_MARKER: &str = "the-start";
 /// How long a watcher may take to see the last change.
-const WATCHERS_PATIENCE: Duration = Duration::from_secs(20);
+const WATCHER_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[test]
-fn histories_are_linearizable_and_watched_in_order_whatever_befalls_the_masters() {
-    let (rounds, seed) = (number("XEBEC_HISTORY_ROUNDS", ROUNDS), number("XEBEC_HISTORY_SEED", SEED));
+fn histories_are_linearizable_and_watched_in_order_under_faults() {
+    let (rounds, seed) =
+        (number_from_env("XEBEC_HISTORY_ROUNDS", ROUNDS), number_from_env("XEBEC_HISTORY_SEED", SEED));
     let mut masters = Masters::three();
-    let judge = HistoryJudge::new();
+    let checker = LinearizabilityChecker::new();
     let runtime = Runtime::new().expect("a runtime");
     let connections = runtime.block_on(connect(&masters));
     let watchers = start_watchers(&runtime, &masters);
-    let generated_names = GeneratedNames::start(&runtime, connections.clone());
+    let generated_names = GenerateNameClient::start(&runtime, connections.clone());
     let mut history = Vec::new();
     for round in 0..rounds {
         let fault = Fault::ALL[usize::try_from(round).expect("few rounds") % Fault::ALL.len()];
         let clients = HistoryRound::start(&runtime, &connections, round, seed);
-        clients.go_on(&masters);
-        fault.strike(&mut masters, &clients);
-        clients.go_on(&masters);
+        clients.wait_for_progress(&masters);
+        fault.inject(&mut masters, &clients);
+        clients.wait_for_progress(&masters);
         let operations = clients.end(&runtime);
-        let verdict = judge.judge(&operations);
-        verdict.unwrap_or_else(|why| panic!("seed {seed}, round {round}, {fault:?}: {why}"));
+        let verdict = checker.check(&operations);
+        verdict.unwrap_or_else(|reason| panic!("seed {seed}, round {round}, {fault:?}: {reason}"));
         history.extend(operations);
     }
     generated_names.check(&runtime, &masters);
     masters.xctl().run(&["create", "configmap", END_MARKER]).expect("made");
-    check_watched(&history, &end_watchers(&runtime, watchers));
+    assert_all_writes_were_watched(&history, &join_watchers(&runtime, watchers));
 }
 
-fn number(variable: &str, default: u64) -> u64 {
+fn number_from_env(variable: &str, default: u64) -> u64 {
     std::env::var(variable)
         .map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{variable}={text}")))
 }
@@ -89,8 +90,8 @@ fn start_watchers(runtime: &Runtime, masters: &Masters) -> Vec<JoinHandle<Change
 }
 
 /// What they saw: all the same.
-fn end_watchers(runtime: &Runtime, watchers: Vec<JoinHandle<Changes>>) -> Changes {
-    let end = |watcher| runtime.block_on(async { timeout(WATCHERS_PATIENCE, watcher).await });
+fn join_watchers(runtime: &Runtime, watchers: Vec<JoinHandle<Changes>>) -> Changes {
+    let end = |watcher| runtime.block_on(async { timeout(WATCHER_TIMEOUT, watcher).await });
     let seen = watchers.into_iter().map(|watcher| end(watcher).expect("the last change").expect("no panic"));
     let seen: Vec<Changes> = seen.collect();
     assert!(seen.iter().all(|changes| *changes == seen[0]), "the watchers saw different changes");
@@ -98,17 +99,17 @@ fn end_watchers(runtime: &Runtime, watchers: Vec<JoinHandle<Changes>>) -> Change
 }
 
 /// Every version in an answer was an event, and so was every acknowledged deletion.
-fn check_watched(history: &[Operation], changes: &Changes) {
+fn assert_all_writes_were_watched(history: &[Operation], changes: &Changes) {
     for operation in history {
-        let Answer::Done(version) = operation.answer else { continue };
-        let wanted = Some((operation.call.name.clone(), Some(version.value)));
+        let OperationResult::Done(version) = operation.answer else { continue };
+        let expected = Some((operation.call.name.clone(), Some(version.value)));
         assert!(
-            version.revision == 0 || changes.get(&version.revision).cloned() == wanted,
+            version.revision == 0 || changes.get(&version.revision).cloned() == expected,
             "no event: {operation:?}"
         );
     }
     let is_deletion = |operation: &&Operation| {
-        operation.call.action == Action::Delete && matches!(operation.answer, Answer::Done(_))
+        operation.call.action == OperationKind::Delete && matches!(operation.answer, OperationResult::Done(_))
     };
     let deleted = history.iter().filter(is_deletion).count();
     let events = changes.values().filter(|(_, value)| value.is_none()).count();

@@ -20,7 +20,7 @@ use xebec_tests::masters::Masters;
 use crate::object_request::{FIELD_MANAGER, ObjectRequest, Verb};
 
 /// After this time the outcome of a request is unknown. An election takes a part of it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
@@ -35,7 +35,7 @@ pub(crate) enum RequestError {
     /// The master decided so.
     Refused(ApiError),
     /// The request changed nothing, and will not.
-    NotDone(String),
+    NotExecuted(String),
     /// The request may have changed something, or may do so later.
     Unknown(String),
 }
@@ -60,29 +60,41 @@ impl MasterConnection {
                 Protocol::Grpc => self.send_by_grpc(request).await,
             }
         };
-        timeout(PATIENCE, answer)
+        timeout(TIMEOUT, answer)
             .await
             .unwrap_or_else(|_| Err(RequestError::Unknown("no answer in time".into())))
     }
 
     /// Both protocols go over one HTTP/2 connection; the master tells them apart by the content type.
     async fn send_by_rest(&self, request: &ObjectRequest) -> Result<Value, RequestError> {
-        let response = self.0.clone().oneshot(rest_request(request)).await.map_err(|error| broken(&error))?;
+        let response = self
+            .0
+            .clone()
+            .oneshot(rest_request(request))
+            .await
+            .map_err(|error| classify_transport_error(&error))?;
         let succeeded = response.status().is_success();
-        let body = response.into_body().collect().await.map_err(|error| broken(&error))?.to_bytes();
+        let body = response
+            .into_body()
+            .collect()
+            .await
+            .map_err(|error| classify_transport_error(&error))?
+            .to_bytes();
         if succeeded {
             return Ok(serde_json::from_slice(&body).expect("an object"));
         }
         let error = ApiError::from_status_json(&body);
-        Err(refused(error.unwrap_or_else(|| panic!("no Status: {}", String::from_utf8_lossy(&body)))))
+        Err(classify_api_error(
+            error.unwrap_or_else(|| panic!("no Status: {}", String::from_utf8_lossy(&body))),
+        ))
     }
 
     async fn send_by_grpc(&self, request: &ObjectRequest) -> Result<Value, RequestError> {
         let answer = call(ResourcesClient::new(self.0.clone()), request).await.map_err(|status| {
             match (status.metadata().get_bin(STATUS_TRAILER), status.source()) {
-                (None, Some(source)) => broken(source),
+                (None, Some(source)) => classify_transport_error(source),
                 (None, None) => RequestError::Unknown(status.to_string()),
-                (Some(_), _) => refused(from_status(&status)),
+                (Some(_), _) => classify_api_error(from_status(&status)),
             }
         })?;
         Ok(xebec_rpc::object::decode_value(answer.object).expect("an object"))
@@ -102,19 +114,19 @@ pub(crate) fn client(masters: &Masters, name: &str) -> Client {
     Client::new(vec![server], &credentials).expect("usable credentials").with_settings(settings)
 }
 
-fn refused(error: ApiError) -> RequestError {
+fn classify_api_error(error: ApiError) -> RequestError {
     match error.reason {
         Reason::Timeout => RequestError::Unknown(error.message),
-        Reason::ServiceUnavailable | Reason::TooManyRequests => RequestError::NotDone(error.message),
+        Reason::ServiceUnavailable | Reason::TooManyRequests => RequestError::NotExecuted(error.message),
         _ => RequestError::Refused(error),
     }
 }
 
 /// What is known when the connection broke, or never came to be.
-fn broken(error: &(dyn Error + 'static)) -> RequestError {
+fn classify_transport_error(error: &(dyn Error + 'static)) -> RequestError {
     let mut causes = std::iter::successors(Some(error), |&error| error.source());
     if causes.any(|error| error.is::<ConnectError>()) {
-        return RequestError::NotDone(error.to_string());
+        return RequestError::NotExecuted(error.to_string());
     }
     RequestError::Unknown(error.to_string())
 }

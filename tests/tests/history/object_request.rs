@@ -55,10 +55,10 @@ pub(crate) fn config_map(name: &str) -> Target {
 
 /// A ConfigMap that holds one value.
 pub(crate) fn config_map_with(name: &str, value: u64) -> Value {
-    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": value_of(value)})
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data_with_value(value)})
 }
 
 /// The data of a ConfigMap that holds one value.
-pub(crate) fn value_of(value: u64) -> Value {
+pub(crate) fn data_with_value(value: u64) -> Value {
     json!({"value": value.to_string()})
 }

@@ -8,18 +8,18 @@ use xebec_tests::masters::Masters;
 
 use crate::connect;
 use crate::master_connection::{MasterConnection, Protocol};
-use crate::object_request::{ObjectRequest, Verb, config_map, config_map_with, value_of};
+use crate::object_request::{ObjectRequest, Verb, config_map, config_map_with, data_with_value};
 
 /// Attempts for each case. About one in fifty met a master that lagged.
 const ATTEMPTS: u64 = 60;
 /// Attempts for each case with a master that stood still meanwhile.
 const FROZEN_ATTEMPTS: u64 = 5;
 /// What each object holds before and after an attempt.
-const KEPT: u64 = 3;
+const BASELINE: u64 = 3;
 
 /// How a write is taken back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Undo {
+enum UndoMethod {
     Patch,
     Put,
     Scale,
@@ -29,60 +29,65 @@ enum Undo {
     DryRun,
 }
 
-const CASES: [(Undo, Protocol); 10] = [
-    (Undo::Patch, Protocol::Rest),
-    (Undo::Patch, Protocol::Grpc),
-    (Undo::Put, Protocol::Rest),
-    (Undo::Put, Protocol::Grpc),
-    (Undo::Scale, Protocol::Rest),
-    (Undo::Scale, Protocol::Grpc),
-    (Undo::Delete, Protocol::Rest),
-    (Undo::Delete, Protocol::Grpc),
-    (Undo::DryRun, Protocol::Rest),
-    (Undo::DryRun, Protocol::Grpc),
+const CASES: [(UndoMethod, Protocol); 10] = [
+    (UndoMethod::Patch, Protocol::Rest),
+    (UndoMethod::Patch, Protocol::Grpc),
+    (UndoMethod::Put, Protocol::Rest),
+    (UndoMethod::Put, Protocol::Grpc),
+    (UndoMethod::Scale, Protocol::Rest),
+    (UndoMethod::Scale, Protocol::Grpc),
+    (UndoMethod::Delete, Protocol::Rest),
+    (UndoMethod::Delete, Protocol::Grpc),
+    (UndoMethod::DryRun, Protocol::Rest),
+    (UndoMethod::DryRun, Protocol::Grpc),
 ];
 
 #[test]
-fn a_master_that_lags_takes_no_write_for_done() {
+fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
     let runtime = Runtime::new().expect("a runtime");
     let connections = runtime.block_on(connect(&masters));
     let cases =
         CASES.map(|(undo, protocol)| runtime.spawn(run_attempts(undo, protocol, connections.clone())));
-    check_nothing_is_lost(cases.into_iter().map(|case| runtime.block_on(case).expect("no panic")));
+    assert_no_lost_writes(cases.into_iter().map(|case| runtime.block_on(case).expect("no panic")));
 }
 
 #[test]
-fn a_master_that_stood_still_takes_no_write_for_done() {
+fn thawed_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
     let runtime = Runtime::new().expect("a runtime");
-    let leader = masters.eventually("a leader", || masters.leader_by(&masters.xctl()));
+    let leader = masters.eventually("a leader", || masters.leader_seen_by(&masters.xctl()));
     let frozen = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
-    let [there, here] =
+    let [to_leader, to_frozen] =
         [&leader, &frozen].map(|name| runtime.block_on(MasterConnection::open(&masters, name)));
-    check_nothing_is_lost(CASES.into_iter().map(|(undo, protocol)| {
-        let case = runtime.block_on(StaleCase::prepare(undo, protocol, &there));
+    assert_no_lost_writes(CASES.into_iter().map(|(undo, protocol)| {
+        let case = runtime.block_on(StaleCase::prepare(undo, protocol, &to_leader));
         (0..FROZEN_ATTEMPTS).try_for_each(|attempt| {
             masters.freeze(&frozen);
-            runtime.block_on(case.write(attempt, &there));
+            runtime.block_on(case.write(attempt, &to_leader));
             masters.thaw(&frozen);
-            runtime.block_on(case.take_back(attempt, &here, &there))
+            runtime.block_on(case.revert(attempt, &to_frozen, &to_leader))
         })
     }));
 }
 
 /// Spreads the attempts over the masters, until one fails.
-async fn run_attempts(undo: Undo, protocol: Protocol, masters: Vec<MasterConnection>) -> Result<(), String> {
+async fn run_attempts(
+    undo: UndoMethod,
+    protocol: Protocol,
+    masters: Vec<MasterConnection>,
+) -> Result<(), String> {
     let case = StaleCase::prepare(undo, protocol, &masters[0]).await;
     for attempt in 0..ATTEMPTS {
-        let place = |offset: u64| &masters[usize::try_from(attempt + offset).expect("few") % masters.len()];
-        case.write(attempt, place(0)).await;
-        case.take_back(attempt, place(1), place(2)).await?;
+        let master_at =
+            |offset: u64| &masters[usize::try_from(attempt + offset).expect("few") % masters.len()];
+        case.write(attempt, master_at(0)).await;
+        case.revert(attempt, master_at(1), master_at(2)).await?;
     }
     Ok(())
 }
 
-fn check_nothing_is_lost(cases: impl Iterator<Item = Result<(), String>>) {
+fn assert_no_lost_writes(cases: impl Iterator<Item = Result<(), String>>) {
     let lost: Vec<String> = cases.filter_map(Result::err).collect();
     assert!(
         lost.is_empty(),
@@ -95,18 +100,18 @@ fn check_nothing_is_lost(cases: impl Iterator<Item = Result<(), String>>) {
 
 /// One object, and how a write to it is taken back.
 struct StaleCase {
-    undo: Undo,
+    undo: UndoMethod,
     protocol: Protocol,
     target: Target,
 }
 
 impl StaleCase {
-    async fn prepare(undo: Undo, protocol: Protocol, master: &MasterConnection) -> Self {
+    async fn prepare(undo: UndoMethod, protocol: Protocol, master: &MasterConnection) -> Self {
         let name = format!("{undo:?}-{protocol:?}").to_lowercase();
-        let target = if undo == Undo::Scale { stateful_set(&name) } else { config_map(&name) };
+        let target = if undo == UndoMethod::Scale { stateful_set(&name) } else { config_map(&name) };
         let case = Self { undo, protocol, target };
         case.send(master, case.request(Verb::Create, case.object())).await;
-        if undo == Undo::Delete {
+        if undo == UndoMethod::Delete {
             case.send(master, case.request(Verb::Delete, Value::Null)).await;
         }
         case
@@ -114,8 +119,8 @@ impl StaleCase {
 
     /// Changes what the object holds.
     async fn write(&self, attempt: u64, master: &MasterConnection) {
-        if self.undo != Undo::Delete {
-            self.send(master, self.patch(KEPT + 1 + attempt)).await;
+        if self.undo != UndoMethod::Delete {
+            self.send(master, self.patch(BASELINE + 1 + attempt)).await;
             return;
         }
         // Without finalizers the deleted object goes.
@@ -125,31 +130,31 @@ impl StaleCase {
     }
 
     /// Takes the write back. Fails with what another master shows, when that is wrong.
-    async fn take_back(
+    async fn revert(
         &self,
         attempt: u64,
         master: &MasterConnection,
         other: &MasterConnection,
     ) -> Result<(), String> {
         let undo = match self.undo {
-            Undo::Patch | Undo::Scale => self.patch(KEPT),
-            Undo::Put => self.request(Verb::Put, self.object()),
-            Undo::Delete => self.request(Verb::Delete, Value::Null),
-            Undo::DryRun => self.request(Verb::Patch, json!({"data": {"other": "x"}})).into_dry_run(),
+            UndoMethod::Patch | UndoMethod::Scale => self.patch(BASELINE),
+            UndoMethod::Put => self.request(Verb::Put, self.object()),
+            UndoMethod::Delete => self.request(Verb::Delete, Value::Null),
+            UndoMethod::DryRun => self.request(Verb::Patch, json!({"data": {"other": "x"}})).into_dry_run(),
         };
-        let told = self.send(master, undo).await;
-        let shown = self.send(other, self.request(Verb::Get, Value::Null)).await;
-        let fine = match self.undo {
-            Undo::Patch | Undo::Put => shown["data"] == value_of(KEPT),
-            Undo::Scale => shown["spec"]["replicas"] == KEPT,
-            Undo::Delete => shown["metadata"]["deletionTimestamp"].is_string(),
-            Undo::DryRun => told["data"]["value"] == shown["data"]["value"],
+        let response = self.send(master, undo).await;
+        let stored = self.send(other, self.request(Verb::Get, Value::Null)).await;
+        let is_consistent = match self.undo {
+            UndoMethod::Patch | UndoMethod::Put => stored["data"] == data_with_value(BASELINE),
+            UndoMethod::Scale => stored["spec"]["replicas"] == BASELINE,
+            UndoMethod::Delete => stored["metadata"]["deletionTimestamp"].is_string(),
+            UndoMethod::DryRun => response["data"]["value"] == stored["data"]["value"],
         };
         let Self { undo, protocol, .. } = self;
-        if fine {
+        if is_consistent {
             return Ok(());
         }
-        Err(format!("{undo:?} over {protocol:?}, attempt {attempt}: told {told}, but there is {shown}"))
+        Err(format!("{undo:?} over {protocol:?}, attempt {attempt}: told {response}, but there is {stored}"))
     }
 
     async fn send(&self, master: &MasterConnection, request: ObjectRequest) -> Value {
@@ -161,8 +166,8 @@ impl StaleCase {
     }
 
     fn patch(&self, value: u64) -> ObjectRequest {
-        if self.undo != Undo::Scale {
-            return self.request(Verb::Patch, json!({"data": value_of(value)}));
+        if self.undo != UndoMethod::Scale {
+            return self.request(Verb::Patch, json!({"data": data_with_value(value)}));
         }
         let target = Target { subresource: "scale".to_owned(), ..self.target.clone() };
         ObjectRequest::new(Verb::Patch, target, json!({"spec": {"replicas": value}}))
@@ -170,11 +175,11 @@ impl StaleCase {
 
     fn object(&self) -> Value {
         let name = &self.target.name;
-        let mut object = config_map_with(name, KEPT);
+        let mut object = config_map_with(name, BASELINE);
         match self.undo {
-            Undo::Delete => object["metadata"]["finalizers"] = json!(["tests.xebec.dev/held"]),
-            Undo::Scale => return stateful_set_with(name, KEPT),
-            Undo::Patch | Undo::Put | Undo::DryRun => {}
+            UndoMethod::Delete => object["metadata"]["finalizers"] = json!(["tests.xebec.dev/held"]),
+            UndoMethod::Scale => return stateful_set_with(name, BASELINE),
+            UndoMethod::Patch | UndoMethod::Put | UndoMethod::DryRun => {}
         }
         object
     }

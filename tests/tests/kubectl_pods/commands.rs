@@ -11,7 +11,7 @@ use xebec_tests::kubectl::Kubectl;
 use xebec_tests::terminal::Terminal;
 use xebec_tests::waiting::eventually;
 
-use super::SOON;
+use super::TIMEOUT;
 
 const IMAGE: &str = "--image=xebec.local/busybox:1";
 
@@ -25,53 +25,54 @@ pub(super) fn check(demo: &Demo, kubectl: &Kubectl) {
 }
 
 /// What it prints, what it says on stderr, and its exit code.
-fn told(kubectl: &Kubectl, args: &[&str], input: &str) -> (String, String, Option<i32>) {
+fn run_captured(kubectl: &Kubectl, args: &[&str], input: &str) -> (String, String, Option<i32>) {
     let output = kubectl.output(args, input).expect("kubectl starts");
     let [stdout, stderr] =
         [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     (stdout, stderr, output.status.code())
 }
 
-fn texts(stdout: &str, stderr: &str, code: i32) -> (String, String, Option<i32>) {
+fn captured(stdout: &str, stderr: &str, code: i32) -> (String, String, Option<i32>) {
     (stdout.to_owned(), stderr.to_owned(), Some(code))
 }
 
 fn commands_end_with_their_own_code(kubectl: &Kubectl) {
     let exec = |words: &[&str], input: &str| {
-        told(kubectl, &[&["exec", "-i", "box", "-c", "server", "--"], words].concat(), input)
+        run_captured(kubectl, &[&["exec", "-i", "box", "-c", "server", "--"], words].concat(), input)
     };
     assert_eq!(
         exec(&["sh", "-c", "echo out; echo err >&2; exit 7"], ""),
-        texts("out\n", "err\ncommand terminated with exit code 7\n", 7)
+        captured("out\n", "err\ncommand terminated with exit code 7\n", 7)
     );
-    assert_eq!(exec(&["cat"], "to its end\n"), texts("to its end\n", "", 0));
-    let many = "a line of some length\n".repeat(100_000);
-    assert!(exec(&["cat"], &many) == texts(&many, "", 0), "two megabytes, there and back");
+    assert_eq!(exec(&["cat"], "to its end\n"), captured("to its end\n", "", 0));
+    let large_input = "a line of some length\n".repeat(100_000);
+    assert!(exec(&["cat"], &large_input) == captured(&large_input, "", 0), "two megabytes, there and back");
     let defaulted = "Defaulted container \"server\" out of: server, echo\n";
-    assert_eq!(told(kubectl, &["exec", "box", "--", "true"], ""), texts("", defaulted, 0));
+    assert_eq!(run_captured(kubectl, &["exec", "box", "--", "true"], ""), captured("", defaulted, 0));
 }
 
 fn what_cannot_run_is_told(kubectl: &Kubectl) {
-    let refused =
-        |pod: &str, container: &str| kubectl.refusal(&["exec", pod, "-c", container, "--", "/nothere"]);
+    let exec_error = |pod: &str, container: &str| {
+        kubectl.expect_failure(&["exec", pod, "-c", container, "--", "/nothere"])
+    };
     assert_eq!(
-        refused("box", "server"),
+        exec_error("box", "server"),
         "/nothere: no such file or directory\ncommand terminated with exit code 127"
     );
     assert_eq!(
-        refused("box", "none"),
+        exec_error("box", "none"),
         "Error from server (BadRequest): container none is not valid for pod box"
     );
-    assert_eq!(refused("none", "main"), "Error from server (NotFound): pods \"none\" not found");
+    assert_eq!(exec_error("none", "main"), "Error from server (NotFound): pods \"none\" not found");
     assert_eq!(
-        refused("placeless", "main"),
+        exec_error("placeless", "main"),
         "Error from server (BadRequest): pod \"placeless\" has no node yet: see `xctl describe pod placeless` for why"
     );
-    eventually("the reason why a container does not run", SOON, || {
-        let wanted = "Error from server (BadRequest): container not found (\"main\"), which is waiting to start: \
+    eventually("the reason why a container does not run", TIMEOUT, || {
+        let expected = "Error from server (BadRequest): container not found (\"main\"), which is waiting to start: \
                       ErrImageNeverPull";
-        let told = refused("nothing", "main");
-        ensure!(told == wanted, "{told}");
+        let error = exec_error("nothing", "main");
+        ensure!(error == expected, "{error}");
         Ok(())
     });
 }
@@ -79,43 +80,43 @@ fn what_cannot_run_is_told(kubectl: &Kubectl) {
 fn a_terminal_has_its_size_also_a_new_one(kubectl: &Kubectl) {
     let command = kubectl.command(&["exec", "-it", "box", "-c", "server", "--", "sh"]);
     let mut terminal = Terminal::run(&command, 33, 101);
-    terminal.shows("# ");
+    terminal.wait_for_text("# ");
     // kubectl tells the size once the command runs.
-    terminal.types("until stty size | grep -q '33 101'; do :; done; echo first-$(stty size)-\n");
-    terminal.shows("first-33 101-");
+    terminal.type_text("until stty size | grep -q '33 101'; do :; done; echo first-$(stty size)-\n");
+    terminal.wait_for_text("first-33 101-");
     terminal.resize(44, 120);
-    terminal.types("until stty size | grep -q '44 120'; do :; done; echo then-$(stty size)-\n");
-    terminal.shows("then-44 120-");
+    terminal.type_text("until stty size | grep -q '44 120'; do :; done; echo then-$(stty size)-\n");
+    terminal.wait_for_text("then-44 120-");
     // A key of the terminal's, which the shell gets and kubectl does not.
     // It speaks once it is out of the shell's line editor, which takes that key for itself.
-    terminal.types("echo runs-$((6 * 6)); sleep 100000\n");
-    terminal.shows("runs-36");
-    terminal.types("\u{3}");
-    terminal.types("echo after-$((6 * 7))\n");
-    terminal.shows("after-42");
-    terminal.types("exit 5\n");
-    assert_eq!(terminal.ends().code(), Some(5), "{}", terminal.screen());
+    terminal.type_text("echo runs-$((6 * 6)); sleep 100000\n");
+    terminal.wait_for_text("runs-36");
+    terminal.type_text("\u{3}");
+    terminal.type_text("echo after-$((6 * 7))\n");
+    terminal.wait_for_text("after-42");
+    terminal.type_text("exit 5\n");
+    assert_eq!(terminal.wait_for_exit().code(), Some(5), "{}", terminal.screen());
     assert!(terminal.screen().contains("command terminated with exit code 5"), "{}", terminal.screen());
-    assert!(terminal.is_set_as_before());
+    assert!(terminal.has_original_settings());
 }
 
 fn who_attaches_is_heard(kubectl: &Kubectl) {
-    told(kubectl, &["attach", "-i", "box", "-c", "echo"], "kubectl\n");
-    eventually("the container heard it", SOON, || {
+    run_captured(kubectl, &["attach", "-i", "box", "-c", "echo"], "kubectl\n");
+    eventually("the container heard it", TIMEOUT, || {
         let log = kubectl.run(&["logs", "box", "-c", "echo"])?;
         ensure!(log == "heard kubectl\n", "{log:?}");
         Ok(())
     });
     let command = kubectl.command(&["attach", "-it", "prompt"]);
     let mut terminal = Terminal::run(&command, 30, 90);
-    terminal.shows("If you don't see a command prompt, try pressing enter.");
-    terminal.types("until stty size | grep -q '30 90'; do :; done; echo have-$(stty size)-\n");
-    terminal.shows("have-30 90-");
-    terminal.types("exit 3\n");
+    terminal.wait_for_text("If you don't see a command prompt, try pressing enter.");
+    terminal.type_text("until stty size | grep -q '30 90'; do :; done; echo have-$(stty size)-\n");
+    terminal.wait_for_text("have-30 90-");
+    terminal.type_text("exit 3\n");
     // The code is the pod's, and not that of who watched.
-    assert_eq!(terminal.ends().code(), Some(0), "{}", terminal.screen());
+    assert_eq!(terminal.wait_for_exit().code(), Some(0), "{}", terminal.screen());
     let path = "jsonpath={.status.containerStatuses[0].state.terminated.exitCode}";
-    eventually("the container's own code", SOON, || {
+    eventually("the container's own code", TIMEOUT, || {
         let code = kubectl.run(&["get", "pod", "prompt", "-o", path])?;
         ensure!(code == "3", "{code:?}");
         Ok(())
@@ -125,11 +126,11 @@ fn who_attaches_is_heard(kubectl: &Kubectl) {
 fn a_pod_is_run_and_followed(kubectl: &Kubectl) {
     let run = |name: &str, line: &str| {
         let args = ["run", name, "-i", "--rm", "--quiet", "--restart=Never", IMAGE, "--", "-c", line];
-        told(kubectl, &args, "by hand\n")
+        run_captured(kubectl, &args, "by hand\n")
     };
-    assert_eq!(run("once", "read line; echo got $line"), texts("got by hand\n", "", 0));
+    assert_eq!(run("once", "read line; echo got $line"), captured("got by hand\n", "", 0));
     let failed = "pod default/twice terminated (Error)\n";
-    assert_eq!(run("twice", "read line; echo got $line; exit 3"), texts("got by hand\n", failed, 3));
+    assert_eq!(run("twice", "read line; echo got $line; exit 3"), captured("got by hand\n", failed, 3));
 }
 
 fn files_are_copied_both_ways(kubectl: &Kubectl, dir: &Path) {

@@ -7,24 +7,25 @@ use anyhow::ensure;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::waiting::eventually;
 
-use super::SOON;
+use super::TIMEOUT;
 
 pub(super) fn check(kubectl: &Kubectl) {
     let logs = |args: &[&str]| kubectl.run(&[&["logs"], args].concat());
-    eventually("the second run's log", SOON, || {
+    eventually("the second run's log", TIMEOUT, || {
         let log = logs(&["talker", "-c", "main"])?;
         ensure!(log == "run 2\nline 2\n", "{log:?}");
         Ok(())
     });
-    let says = |args: &[&str], wanted: &str| assert_eq!(logs(args).expect("a log"), wanted, "{args:?}");
-    says(&["talker", "-c", "main", "--previous"], "run 1\n");
-    says(&["talker"], "run 2\nline 2\n");
-    says(&["talker", "-c", "side"], "beside\n");
-    says(&["talker", "-c", "main", "--tail=1"], "line 2\n");
-    says(&["talker", "-c", "main", "--tail=0"], "");
-    says(&["talker", "-c", "main", "--limit-bytes=4"], "run ");
-    says(&["talker", "-c", "main", "--since=1h"], "run 2\nline 2\n");
-    says(&["talker", "-c", "main", "--since-time=2999-01-01T00:00:00Z"], "");
+    let assert_prints =
+        |args: &[&str], expected: &str| assert_eq!(logs(args).expect("a log"), expected, "{args:?}");
+    assert_prints(&["talker", "-c", "main", "--previous"], "run 1\n");
+    assert_prints(&["talker"], "run 2\nline 2\n");
+    assert_prints(&["talker", "-c", "side"], "beside\n");
+    assert_prints(&["talker", "-c", "main", "--tail=1"], "line 2\n");
+    assert_prints(&["talker", "-c", "main", "--tail=0"], "");
+    assert_prints(&["talker", "-c", "main", "--limit-bytes=4"], "run ");
+    assert_prints(&["talker", "-c", "main", "--since=1h"], "run 2\nline 2\n");
+    assert_prints(&["talker", "-c", "main", "--since-time=2999-01-01T00:00:00Z"], "");
     for pods in [&["talker"][..], &["-l", "app=talker"]] {
         let log = logs(&[pods, &["--all-containers", "--prefix"]].concat()).expect("a log");
         let main = "[pod/talker/main] run 2\n[pod/talker/main] line 2\n";
@@ -32,7 +33,7 @@ pub(super) fn check(kubectl: &Kubectl) {
         // kubectl keeps the containers in a map, and shows one after the other in any order.
         assert!([format!("{main}{side}"), format!("{side}{main}")].contains(&log), "{pods:?}: {log:?}");
     }
-    says(&["-l", "app=talker", "-c", "main", "--tail=1"], "line 2\n");
+    assert_prints(&["-l", "app=talker", "-c", "main", "--tail=1"], "line 2\n");
     timestamps(kubectl);
     refusals(kubectl);
     a_followed_log_ends_with_its_container(kubectl);
@@ -48,23 +49,23 @@ fn timestamps(kubectl: &Kubectl) {
     // kubectl sends whole seconds.
     let seconds =
         |time: &str| time.split_once('.').map_or(time.to_owned(), |(seconds, _)| seconds.to_owned());
-    let wanted = if seconds(first) == seconds(second) { "run 2\nline 2\n" } else { "line 2\n" };
-    assert_eq!(kubectl.run(&["logs", "talker", "-c", "main", &since]).expect("a log"), wanted);
+    let expected = if seconds(first) == seconds(second) { "run 2\nline 2\n" } else { "line 2\n" };
+    assert_eq!(kubectl.run(&["logs", "talker", "-c", "main", &since]).expect("a log"), expected);
 }
 
 fn refusals(kubectl: &Kubectl) {
-    let refused = |args: &[&str]| kubectl.refusal(&[&["logs"], args].concat());
-    assert_eq!(refused(&["talker", "-c", "none"]), "error: container none is not valid for pod talker");
+    let logs_error = |args: &[&str]| kubectl.expect_failure(&[&["logs"], args].concat());
+    assert_eq!(logs_error(&["talker", "-c", "none"]), "error: container none is not valid for pod talker");
     assert_eq!(
-        refused(&["talker", "-c", "side", "--previous"]),
+        logs_error(&["talker", "-c", "side", "--previous"]),
         "Error from server (BadRequest): previous terminated container \"side\" in pod \"talker\" not found"
     );
     assert_eq!(
-        refused(&["none"]),
+        logs_error(&["none"]),
         "error: error from server (NotFound): pods \"none\" not found in namespace \"default\""
     );
     assert_eq!(
-        refused(&["nothing"]),
+        logs_error(&["nothing"]),
         "Error from server (BadRequest): container \"main\" in pod \"nothing\" is waiting to start: ErrImageNeverPull"
     );
 }
@@ -72,11 +73,11 @@ fn refusals(kubectl: &Kubectl) {
 fn a_followed_log_ends_with_its_container(kubectl: &Kubectl) {
     let follow =
         kubectl.command(&["logs", "-f", "short"]).stdin(Stdio::null()).spawn().expect("kubectl starts");
-    let attached = kubectl.with_input(&["attach", "-i", "-q", "short"], "last\n").expect("attaches");
+    let attached = kubectl.run_with_input(&["attach", "-i", "-q", "short"], "last\n").expect("attaches");
     assert_eq!(attached, "last\n");
     let output = follow.wait_with_output().expect("it ends by itself");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "first\nlast\n");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let over = kubectl.refusal(&["exec", "short", "--", "true"]);
-    assert_eq!(over, "error: cannot exec into a container in a completed pod; current phase is Succeeded");
+    let error = kubectl.expect_failure(&["exec", "short", "--", "true"]);
+    assert_eq!(error, "error: cannot exec into a container in a completed pod; current phase is Succeeded");
 }

@@ -2,10 +2,10 @@
 //! may, rollouts with their history, scaling, waiting, descriptions, events, and a node that
 //! is emptied.
 
+mod auth;
 mod commands;
 mod logs;
-mod ports;
-mod rights;
+mod port_forward;
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::waiting::eventually;
 
-const SOON: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PODS: &str = include_str!("pods.yaml");
 
@@ -24,7 +24,7 @@ const PODS: &str = include_str!("pods.yaml");
 fn pods_are_worked_with_deployments_rolled_out_and_a_node_emptied() {
     let Some(demo) = Demo::up() else { return };
     let kubectl = Kubectl::new(&demo.kubeconfig());
-    rights::check(&kubectl);
+    auth::check(&kubectl);
     streams(&demo, &kubectl);
     rollouts(&kubectl);
     descriptions(&kubectl);
@@ -34,42 +34,50 @@ fn pods_are_worked_with_deployments_rolled_out_and_a_node_emptied() {
 
 /// Leaves no pod that nobody would make again, which a drain would stand before.
 fn streams(demo: &Demo, kubectl: &Kubectl) {
-    kubectl.with_input(&["apply", "-f", "-"], PODS).expect("applies");
+    kubectl.run_with_input(&["apply", "-f", "-"], PODS).expect("applies");
     let ready = ["wait", "--for=condition=Ready", "pod/box", "pod/prompt", "pod/short", "--timeout=60s"];
     kubectl.run(&ready).unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
     commands::check(demo, kubectl);
-    ports::check(demo, kubectl);
+    port_forward::check(demo, kubectl);
     logs::check(kubectl);
-    kubectl.with_input(&["delete", "-f", "-", "--timeout=60s"], PODS).expect("deletes");
+    kubectl.run_with_input(&["delete", "-f", "-", "--timeout=60s"], PODS).expect("deletes");
 }
 
-fn says(kubectl: &Kubectl, args: &[&str], wanted: &str) {
-    assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), wanted, "kubectl {}", args.join(" "));
+fn assert_prints(kubectl: &Kubectl, args: &[&str], expected: &str) {
+    assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), expected, "kubectl {}", args.join(" "));
 }
 
 fn rollouts(kubectl: &Kubectl) {
     let done = "deployment \"website\" successfully rolled out";
-    let status = || {
-        let told = kubectl.run(&["rollout", "status", "deployment/website", "--timeout=60s"]);
-        let told = told.expect("a status");
-        assert_eq!(told.lines().last(), Some(done), "{told}");
+    let wait_for_rollout = || {
+        let stdout = kubectl.run(&["rollout", "status", "deployment/website", "--timeout=60s"]);
+        let stdout = stdout.expect("a status");
+        assert_eq!(stdout.lines().last(), Some(done), "{stdout}");
     };
-    status();
-    says(kubectl, &["scale", "deployment/website", "--replicas=2"], "deployment.apps/website scaled");
-    status();
-    says(
+    wait_for_rollout();
+    assert_prints(
+        kubectl,
+        &["scale", "deployment/website", "--replicas=2"],
+        "deployment.apps/website scaled",
+    );
+    wait_for_rollout();
+    assert_prints(
         kubectl,
         &["wait", "--for=condition=Available", "deployment/website", "--timeout=60s"],
         "deployment.apps/website condition met",
     );
-    says(
+    assert_prints(
         kubectl,
         &["set", "env", "deployment/website", "COLOR=green"],
         "deployment.apps/website env updated",
     );
-    status();
-    says(kubectl, &["rollout", "restart", "deployment/website"], "deployment.apps/website restarted");
-    status();
+    wait_for_rollout();
+    assert_prints(
+        kubectl,
+        &["rollout", "restart", "deployment/website"],
+        "deployment.apps/website restarted",
+    );
+    wait_for_rollout();
     let history = kubectl.run(&["rollout", "history", "deployment/website"]).expect("a history");
     expect![[r#"
         deployment.apps/website 
@@ -80,12 +88,12 @@ fn rollouts(kubectl: &Kubectl) {
 
     "#]]
     .assert_eq(&history);
-    says(
+    assert_prints(
         kubectl,
         &["rollout", "undo", "deployment/website", "--to-revision=1"],
         "deployment.apps/website rolled back",
     );
-    status();
+    wait_for_rollout();
     let env = kubectl.run(&[
         "get",
         "deployment",
@@ -94,19 +102,19 @@ fn rollouts(kubectl: &Kubectl) {
         "jsonpath={.spec.template.spec.containers[0].env}",
     ]);
     assert_eq!(env.expect("no environment"), "");
-    says(kubectl, &["rollout", "pause", "deployment/website"], "deployment.apps/website paused");
-    says(
+    assert_prints(kubectl, &["rollout", "pause", "deployment/website"], "deployment.apps/website paused");
+    assert_prints(
         kubectl,
         &["set", "image", "deployment/website", "httpd=xebec.local/busybox:none"],
         "deployment.apps/website image updated",
     );
-    says(
+    assert_prints(
         kubectl,
         &["set", "image", "deployment/website", "httpd=xebec.local/busybox:1"],
         "deployment.apps/website image updated",
     );
-    says(kubectl, &["rollout", "resume", "deployment/website"], "deployment.apps/website resumed");
-    status();
+    assert_prints(kubectl, &["rollout", "resume", "deployment/website"], "deployment.apps/website resumed");
+    wait_for_rollout();
 }
 
 fn descriptions(kubectl: &Kubectl) {
@@ -115,11 +123,11 @@ fn descriptions(kubectl: &Kubectl) {
     let mut pods = pods["items"].as_array().expect("a list").iter().map(|pod| &pod["metadata"]);
     let pod = pods.find(|pod| pod["deletionTimestamp"].is_null()).expect("a pod that stays");
     let name = pod["name"].as_str().expect("a name");
-    eventually("the pod's description with its events", SOON, || {
-        let told = kubectl.run(&["describe", "pod", name])?;
+    eventually("the pod's description with its events", TIMEOUT, || {
+        let stdout = kubectl.run(&["describe", "pod", name])?;
         for line in ["Status:           Running", "Controlled By:  ReplicaSet/website-", "  Normal  Started "]
         {
-            ensure!(told.contains(line), "{line:?} in {told}");
+            ensure!(stdout.contains(line), "{line:?} in {stdout}");
         }
         Ok(())
     });
@@ -128,8 +136,8 @@ fn descriptions(kubectl: &Kubectl) {
         ("service", "website", "Selector:                 app=website"),
         ("node", "n1", "PodCIDR:                      10.42."),
     ] {
-        let told = kubectl.run(&["describe", kind, name]).expect("a description");
-        assert!(told.contains(line), "{line:?} in {told}");
+        let stdout = kubectl.run(&["describe", kind, name]).expect("a description");
+        assert!(stdout.contains(line), "{line:?} in {stdout}");
     }
     let field = format!("involvedObject.name={name}");
     let events = kubectl.json(&["get", "events", "--field-selector", &field]).expect("events");
@@ -139,20 +147,20 @@ fn descriptions(kubectl: &Kubectl) {
 }
 
 fn drain(kubectl: &Kubectl) {
-    says(kubectl, &["cordon", "n1"], "node/n1 cordoned");
-    let told = kubectl.run(&["get", "node", "n1"]).expect("a node");
-    assert!(told.contains("Ready,SchedulingDisabled"), "{told}");
-    let told =
+    assert_prints(kubectl, &["cordon", "n1"], "node/n1 cordoned");
+    let stdout = kubectl.run(&["get", "node", "n1"]).expect("a node");
+    assert!(stdout.contains("Ready,SchedulingDisabled"), "{stdout}");
+    let stdout =
         kubectl.run(&["drain", "n1", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s"]);
-    let told = told.expect("drained");
-    assert_eq!(told.lines().last(), Some("node/n1 drained"), "{told}");
-    eventually("everything runs on the other node", SOON, || {
+    let stdout = stdout.expect("drained");
+    assert_eq!(stdout.lines().last(), Some("node/n1 drained"), "{stdout}");
+    eventually("everything runs on the other node", TIMEOUT, || {
         let pods = kubectl.json(&["get", "pods", "--field-selector=spec.nodeName=n1"])?;
         ensure!(pods["items"] == Value::Array(Vec::new()), "{pods}");
         Ok(())
     });
-    says(kubectl, &["uncordon", "n1"], "node/n1 uncordoned");
-    says(kubectl, &["delete", "deployment", "website"], "deployment.apps \"website\" deleted");
+    assert_prints(kubectl, &["uncordon", "n1"], "node/n1 uncordoned");
+    assert_prints(kubectl, &["delete", "deployment", "website"], "deployment.apps \"website\" deleted");
     kubectl.run(&["wait", "--for=delete", "pod", "-l", "app=website", "--timeout=60s"]).expect("waits");
     let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("pods");
     assert_eq!(pods["items"], Value::Array(Vec::new()));

@@ -2,10 +2,10 @@
 //! it, rollouts forth and back, configuration in running pods, and secrets that stay so.
 
 mod configuration;
-mod ends;
-mod own_rights;
+mod lifecycle;
 mod rollouts;
 mod secrets;
+mod service_account;
 
 use std::fs;
 use std::time::Duration;
@@ -16,20 +16,20 @@ use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
 /// What a debug binary on a busy machine may take.
-const SOON: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 fn workloads_are_as_people_know_them() {
     let Some(demo) = Demo::up_single() else { return };
-    ends::containers_say_how_they_ended(&demo);
-    ends::sidecars_serve_the_others(&demo);
-    rollouts::a_deployment_goes_forth_and_back(&demo);
-    rollouts::a_paused_deployment_scales_and_nothing_else(&demo);
-    rollouts::a_daemon_set_keeps_its_revisions(&demo);
-    configuration::files_have_their_owners_and_follow_the_api(&demo);
-    configuration::what_is_immutable_stays(&demo);
-    secrets::they_are_never_told(&demo);
-    own_rights::a_pod_calls_the_api_as_its_service_account(&demo);
+    lifecycle::containers_say_how_they_ended(&demo);
+    lifecycle::sidecar_starts_first_and_keeps_running(&demo);
+    rollouts::deployment_rolls_out_and_back(&demo);
+    rollouts::paused_deployment_scales_but_does_not_roll_out(&demo);
+    rollouts::daemon_set_keeps_its_revisions(&demo);
+    configuration::volumes_belong_to_the_fs_group_and_follow_the_api(&demo);
+    configuration::immutable_config_map_cannot_be_changed(&demo);
+    secrets::values_reach_pods_and_appear_nowhere_else(&demo);
+    service_account::pod_calls_the_api_with_its_own_permissions(&demo);
     demo.down();
 }
 
@@ -40,10 +40,10 @@ fn apply(demo: &Demo, manifest: &str) {
 }
 
 /// Waits for an object to be as the test wants it.
-fn until(demo: &Demo, kind: &str, name: &str, is_so: impl Fn(&Value) -> bool) -> Value {
-    eventually(&format!("{kind} {name}"), SOON, || {
+fn wait_for_object(demo: &Demo, kind: &str, name: &str, predicate: impl Fn(&Value) -> bool) -> Value {
+    eventually(&format!("{kind} {name}"), TIMEOUT, || {
         let found = demo.xctl_json(&["get", kind, name])?;
-        ensure!(is_so(&found), "{:#}", found["status"]);
+        ensure!(predicate(&found), "{:#}", found["status"]);
         Ok(found)
     })
 }
@@ -57,20 +57,20 @@ fn is_ready(pod: &Value) -> bool {
 fn events(demo: &Demo, name: &str) -> Result<Vec<String>> {
     let events = demo.xctl_json(&["get", "events"])?;
     let all = events["items"].as_array().into_iter().flatten();
-    let about = all.filter(|event| event["involvedObject"]["name"] == name);
+    let matching = all.filter(|event| event["involvedObject"]["name"] == name);
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    Ok(about.map(|event| format!("{} {}", text(&event["reason"]), text(&event["message"]))).collect())
+    Ok(matching.map(|event| format!("{} {}", text(&event["reason"]), text(&event["message"]))).collect())
 }
 
-fn until_event(demo: &Demo, name: &str, wanted: &str) {
-    eventually(wanted, SOON, || {
+fn wait_for_event(demo: &Demo, name: &str, expected: &str) {
+    eventually(expected, TIMEOUT, || {
         let events = events(demo, name)?;
-        ensure!(events.iter().any(|event| event == wanted), "{events:#?}");
+        ensure!(events.iter().any(|event| event == expected), "{events:#?}");
         Ok(())
     });
 }
 
 /// A shell's output in a pod's container `main`; an error where it fails.
-fn run(demo: &Demo, pod: &str, command: &str) -> Result<String> {
+fn exec_shell(demo: &Demo, pod: &str, command: &str) -> Result<String> {
     demo.xctl(&["exec", pod, "-c", "main", "--", "/bin/sh", "-c", command])
 }

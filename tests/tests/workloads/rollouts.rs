@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
-use super::{SOON, apply, until};
+use super::{TIMEOUT, apply, wait_for_object};
 
 const CAUSE: &str = "kubernetes.io/change-cause";
 const REVISION: &str = "deployment.kubernetes.io/revision";
@@ -43,7 +43,7 @@ fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
 }
 
 /// Everything is of the newest template and available.
-fn is_done(deployment: &Value) -> bool {
+fn is_rolled_out(deployment: &Value) -> bool {
     let (spec, status) = (&deployment["spec"], &deployment["status"]);
     let counts = ["replicas", "updatedReplicas", "availableReplicas"];
     deployment["metadata"]["generation"] == status["observedGeneration"]
@@ -51,7 +51,7 @@ fn is_done(deployment: &Value) -> bool {
 }
 
 /// `REVISION CAUSE VERSION REPLICAS` of each ReplicaSet, by revision.
-fn sets(demo: &Demo) -> Vec<String> {
+fn replica_set_summaries(demo: &Demo) -> Vec<String> {
     let sets = demo.xctl_json(&["get", "replicasets", "-l", "app=web"]).expect("the sets");
     let mut lines: Vec<String> = sets["items"]
         .as_array()
@@ -73,35 +73,41 @@ fn sets(demo: &Demo) -> Vec<String> {
     lines
 }
 
-pub(crate) fn a_deployment_goes_forth_and_back(demo: &Demo) {
+pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
     for version in ["1", "2", "3"] {
         apply(demo, &deployment(version, 2, false));
-        until(demo, "deployment", "web", is_done);
+        wait_for_object(demo, "deployment", "web", is_rolled_out);
     }
-    assert_eq!(sets(demo), ["1 version 1 1 0", "2 version 2 2 0", "3 version 3 3 2"]);
+    assert_eq!(replica_set_summaries(demo), ["1 version 1 1 0", "2 version 2 2 0", "3 version 3 3 2"]);
     demo.xctl(&["rollout", "undo", "deployment/web", "--to-revision=1"]).expect("goes back");
-    until(demo, "deployment", "web", |web| is_done(web) && web["metadata"]["annotations"][REVISION] == "4");
-    let versions: Vec<String> = sets(demo).into_iter().filter(|line| line.ends_with(" 2")).collect();
+    wait_for_object(demo, "deployment", "web", |web| {
+        is_rolled_out(web) && web["metadata"]["annotations"][REVISION] == "4"
+    });
+    let versions: Vec<String> =
+        replica_set_summaries(demo).into_iter().filter(|line| line.ends_with(" 2")).collect();
     assert_eq!(versions.len(), 1, "{versions:?}");
     assert!(versions[0].starts_with("4 ") && versions[0].ends_with(" 1 2"), "{versions:?}");
 
     apply(demo, &deployment("broken", 2, false));
-    let web = until(demo, "deployment", "web", |web| condition(web, "Progressing")["status"] == "False");
+    let web =
+        wait_for_object(demo, "deployment", "web", |web| condition(web, "Progressing")["status"] == "False");
     assert_eq!(condition(&web, "Progressing")["reason"], "ProgressDeadlineExceeded");
     assert_eq!(condition(&web, "Available")["status"], "True", "what was there serves on");
     apply(demo, &deployment("2", 2, false));
-    until(demo, "deployment", "web", is_done);
+    wait_for_object(demo, "deployment", "web", is_rolled_out);
 }
 
-pub(crate) fn a_paused_deployment_scales_and_nothing_else(demo: &Demo) {
+pub(crate) fn paused_deployment_scales_but_does_not_roll_out(demo: &Demo) {
     apply(demo, &deployment("paused", 3, true));
-    let web = until(demo, "deployment", "web", |web| web["status"]["availableReplicas"] == 3);
+    let web = wait_for_object(demo, "deployment", "web", |web| web["status"]["availableReplicas"] == 3);
     assert_eq!(condition(&web, "Progressing")["reason"], "DeploymentPaused");
-    let serving: Vec<String> = sets(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
+    let serving: Vec<String> =
+        replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
     assert!(serving.len() == 1 && serving[0].ends_with(" 2 3"), "{serving:?}");
     apply(demo, &deployment("paused", 3, false));
-    until(demo, "deployment", "web", is_done);
-    let serving: Vec<String> = sets(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
+    wait_for_object(demo, "deployment", "web", is_rolled_out);
+    let serving: Vec<String> =
+        replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
     assert!(serving.len() == 1 && serving[0].ends_with(" paused 3"), "{serving:?}");
     demo.xctl(&["delete", "deployment", "web"]).expect("deletes");
 }
@@ -128,17 +134,17 @@ spec:
     )
 }
 
-pub(crate) fn a_daemon_set_keeps_its_revisions(demo: &Demo) {
+pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
     for version in ["1", "2"] {
         apply(demo, &daemon_set(version));
-        until(demo, "daemonset", "agent", |set| {
+        wait_for_object(demo, "daemonset", "agent", |set| {
             let status = &set["status"];
             set["metadata"]["generation"] == status["observedGeneration"]
                 && status["updatedNumberScheduled"] == 1
                 && status["numberAvailable"] == 1
         });
     }
-    eventually("one pod, of the new template", SOON, || {
+    eventually("one pod, of the new template", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "pods", "-l", "app=agent"])?;
         let pods = pods["items"].as_array().cloned().unwrap_or_default();
         let versions: Vec<&Value> =
@@ -147,15 +153,19 @@ pub(crate) fn a_daemon_set_keeps_its_revisions(demo: &Demo) {
         Ok(())
     });
     let revisions = demo.xctl_json(&["get", "controllerrevisions", "-l", "app=agent"]).expect("revisions");
-    let mut told: Vec<String> = revisions["items"]
+    let mut history: Vec<String> = revisions["items"]
         .as_array()
         .expect("a list")
         .iter()
-        .map(|it| {
-            format!("{} {}", it["revision"], it["metadata"]["annotations"][CAUSE].as_str().unwrap_or("none"))
+        .map(|revision| {
+            format!(
+                "{} {}",
+                revision["revision"],
+                revision["metadata"]["annotations"][CAUSE].as_str().unwrap_or("none")
+            )
         })
         .collect();
-    told.sort();
-    assert_eq!(told, ["1 version 1", "2 version 2"]);
+    history.sort();
+    assert_eq!(history, ["1 version 1", "2 version 2"]);
     demo.xctl(&["delete", "daemonset", "agent"]).expect("deletes");
 }

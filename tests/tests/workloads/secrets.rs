@@ -7,9 +7,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use xebec_tests::demo::Demo;
 
-use super::{apply, is_ready, run, until, until_event};
+use super::{apply, exec_shell, is_ready, wait_for_event, wait_for_object};
 
-const VALUE: &str = "correct-horse-battery-staple";
+const PASSWORD: &str = "correct-horse-battery-staple";
 
 const PODS: &str = r#"
 apiVersion: v1
@@ -53,43 +53,43 @@ spec:
       env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: vault, key: password}}}]
 "#;
 
-pub(crate) fn they_are_never_told(demo: &Demo) {
+pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
     apply(demo, PODS);
-    until(demo, "pod", "keeper", is_ready);
-    let both = run(demo, "keeper", "echo $PASSWORD; cat /vault/password").expect("the pod has it");
-    assert_eq!(both, format!("{VALUE}\n{VALUE}"));
-    until_event(demo, "seeker", "Failed Error: couldn't find key passwort in Secret default/vault");
+    wait_for_object(demo, "pod", "keeper", is_ready);
+    let both = exec_shell(demo, "keeper", "echo $PASSWORD; cat /vault/password").expect("the pod has it");
+    assert_eq!(both, format!("{PASSWORD}\n{PASSWORD}"));
+    wait_for_event(demo, "seeker", "Failed Error: couldn't find key passwort in Secret default/vault");
     // The one whose error could name the value: its command is what stands in it.
-    until(demo, "pod", "misuser", |pod| {
+    wait_for_object(demo, "pod", "misuser", |pod| {
         let state = &pod["status"]["containerStatuses"][0];
         let states = [&state["state"]["terminated"], &state["lastState"]["terminated"]];
-        states.iter().any(|ended| ended["reason"] == "StartError")
+        states.iter().any(|terminated| terminated["reason"] == "StartError")
             || !state["state"]["waiting"]["message"].is_null()
     });
     let broken = demo.dir().join("broken.yaml");
-    let twice =
-        format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: vault}}\ndata: {{password: {VALUE}}}\n");
-    fs::write(&broken, twice).expect("the demo's folder is there");
-    let refused = demo.xctl_output(&["apply", "-f", &broken.display().to_string()]).expect("xctl starts");
-    assert!(!refused.status.success(), "it is no base64");
+    let invalid =
+        format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: vault}}\ndata: {{password: {PASSWORD}}}\n");
+    fs::write(&broken, invalid).expect("the demo's folder is there");
+    let error = demo.xctl_output(&["apply", "-f", &broken.display().to_string()]).expect("xctl starts");
+    assert!(!error.status.success(), "it is no base64");
 
-    let mut told = vec![
-        ("the refusal", String::from_utf8_lossy(&refused.stderr).into_owned()),
+    let mut outputs = vec![
+        ("the refusal", String::from_utf8_lossy(&error.stderr).into_owned()),
         ("the log", fs::read_to_string(demo.dir().join("single/log")).expect("a log")),
     ];
-    for (what, args) in [
+    for (source, args) in [
         ("describe secret", &["describe", "secret", "vault"][..]),
         ("describe pods", &["describe", "pods"]),
         ("get secrets", &["get", "secrets", "-o", "wide"]),
         ("pods", &["get", "pods", "-o", "yaml"]),
         ("events", &["get", "events", "-o", "yaml"]),
     ] {
-        told.push((what, demo.xctl(args).expect(what)));
+        outputs.push((source, demo.xctl(args).expect(source)));
     }
-    let encoded = STANDARD.encode(VALUE);
-    for (what, text) in told {
-        let found = text.lines().find(|line| line.contains(VALUE) || line.contains(&encoded));
-        assert_eq!(found, None, "{what} tells it");
+    let encoded = STANDARD.encode(PASSWORD);
+    for (source, text) in outputs {
+        let found = text.lines().find(|line| line.contains(PASSWORD) || line.contains(&encoded));
+        assert_eq!(found, None, "{source} tells it");
     }
     demo.xctl(&["delete", "pod", "keeper", "seeker", "misuser"]).expect("deletes");
 }

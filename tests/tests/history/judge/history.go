@@ -42,39 +42,39 @@ type operation struct {
 func readHistory(input io.Reader) ([]porcupine.Operation, error) {
 	var history []porcupine.Operation
 	for decoder := json.NewDecoder(input); ; {
-		var read operation
-		if err := decoder.Decode(&read); err == io.EOF {
+		var decoded operation
+		if err := decoder.Decode(&decoded); err == io.EOF {
 			return history, nil
 		} else if err != nil {
 			return nil, fmt.Errorf("operation %d: %w", len(history)+1, err)
 		}
-		if read.Answer.Outcome == "unknown" {
+		if decoded.Answer.Outcome == "unknown" {
 			// It may happen at any time from its call on, or never, which is the same as after all others.
-			read.ReturnNs = math.MaxInt64
+			decoded.ReturnNs = math.MaxInt64
 		}
 		history = append(history, porcupine.Operation{
-			ClientId: read.Client,
-			Input:    read.Request,
-			Call:     read.CallNs,
-			Output:   read.Answer,
-			Return:   read.ReturnNs,
+			ClientId: decoded.Client,
+			Input:    decoded.Request,
+			Call:     decoded.CallNs,
+			Output:   decoded.Answer,
+			Return:   decoded.ReturnNs,
 		})
 	}
 }
 
 // partitionByName parts a history into those of the single objects.
 func partitionByName(history []porcupine.Operation) [][]porcupine.Operation {
-	places := map[string]int{}
+	positions := map[string]int{}
 	var parts [][]porcupine.Operation
 	for _, operation := range history {
 		name := operation.Input.(request).Name
-		place, known := places[name]
+		position, known := positions[name]
 		if !known {
-			place = len(parts)
-			places[name] = place
+			position = len(parts)
+			positions[name] = position
 			parts = append(parts, nil)
 		}
-		parts[place] = append(parts[place], operation)
+		parts[position] = append(parts[position], operation)
 	}
 	return parts
 }

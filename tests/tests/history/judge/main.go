@@ -12,10 +12,10 @@ import (
 )
 
 // patience bounds the search. Histories of some hundred operations take milliseconds.
-const patience = 60 * time.Second
+const searchTimeout = 60 * time.Second
 
 // shown is how many operations before the contradiction are printed.
-const shown = 8
+const contextOperations = 8
 
 func main() {
 	if err := run(os.Args[1]); err != nil {
@@ -24,28 +24,28 @@ func main() {
 	}
 }
 
-func run(page string) error {
+func run(reportPath string) error {
 	history, err := readHistory(os.Stdin)
 	if err != nil {
 		return err
 	}
 	for _, part := range partitionByName(history) {
-		result, info := porcupine.CheckOperationsVerbose(model, part, patience)
+		result, info := porcupine.CheckOperationsVerbose(model, part, searchTimeout)
 		if result == porcupine.Ok {
 			continue
 		}
 		name := part[0].Input.(request).Name
-		if err := porcupine.VisualizePath(model, info, page); err != nil {
+		if err := porcupine.VisualizePath(model, info, reportPath); err != nil {
 			return err
 		}
-		return fmt.Errorf("the history of %s is %s: see %s\n%s", name, verdict(result), page, contradiction(part, info))
+		return fmt.Errorf("the history of %s is %s: see %s\n%s", name, verdict(result), reportPath, contradiction(part, info))
 	}
 	return nil
 }
 
 func verdict(result porcupine.CheckResult) string {
 	if result == porcupine.Unknown {
-		return fmt.Sprintf("not judged within %s", patience)
+		return fmt.Sprintf("not judged within %s", searchTimeout)
 	}
 	return "not linearizable"
 }
@@ -61,23 +61,23 @@ func contradiction(part []porcupine.Operation, info porcupine.LinearizationInfo)
 	}
 	explained := map[int]bool{}
 	text := "explained up to:\n"
-	for place, index := range longest {
+	for position, index := range longest {
 		explained[index] = true
-		if place+shown >= len(longest) {
-			text += line(part[index])
+		if position+contextOperations >= len(longest) {
+			text += formatOperation(part[index])
 		}
 	}
 	text += "but not then:\n"
-	left := shown
+	remaining := contextOperations
 	for index, operation := range part {
-		if !explained[index] && left > 0 {
-			text += line(operation)
-			left--
+		if !explained[index] && remaining > 0 {
+			text += formatOperation(operation)
+			remaining--
 		}
 	}
 	return text
 }
 
-func line(operation porcupine.Operation) string {
+func formatOperation(operation porcupine.Operation) string {
 	return fmt.Sprintf("  client %d: %s\n", operation.ClientId, describe(operation.Input.(request), operation.Output.(answer)))
 }

@@ -10,7 +10,7 @@ type object struct {
 	Revision int64
 	// Guessed says that a write of unknown outcome made this state: its revision is greater than Revision, and
 	// no client has seen it.
-	Guessed bool
+	Unobserved bool
 }
 
 // model is a ConfigMap as Kubernetes promises it.
@@ -36,23 +36,23 @@ func step(before object, request request, answer answer) (bool, object) {
 	case "exists":
 		return before.Exists && request.Verb == "create", before
 	case "conflict":
-		return before.Exists && (request.Verb != "put" || !isAt(before, request.AtRevision)), before
+		return before.Exists && (request.Verb != "put" || !hasRevision(before, request.AtRevision)), before
 	case "done":
-		return finish(before, after, written, request, answer)
+		return checkSuccess(before, after, written, request, answer)
 	}
 	return false, before
 }
 
 // apply gives what the request makes of the object, and whether it changes anything.
 func apply(before object, request request) (object, bool) {
-	changed := object{Exists: true, Value: request.Value, Revision: before.Revision, Guessed: true}
+	changed := object{Exists: true, Value: request.Value, Revision: before.Revision, Unobserved: true}
 	switch request.Verb {
 	case "create":
 		if !before.Exists {
 			return changed, true
 		}
 	case "put":
-		if isAt(before, request.AtRevision) && before.Value != request.Value {
+		if hasRevision(before, request.AtRevision) && before.Value != request.Value {
 			return changed, true
 		}
 	case "patch":
@@ -66,36 +66,36 @@ func apply(before object, request request) (object, bool) {
 }
 
 // finish judges an answer with an object in it: the new one of a write, else the one that was there.
-func finish(before, after object, written bool, request request, answer answer) (bool, object) {
+func checkSuccess(before, after object, written bool, request request, answer answer) (bool, object) {
 	if written && request.Verb != "delete" {
-		after.Revision, after.Guessed = answer.Revision, false
+		after.Revision, after.Unobserved = answer.Revision, false
 		return answer.Value == request.Value && answer.Revision > before.Revision, after
 	}
 	if request.Verb == "delete" && answer.Revision == 0 {
 		return before.Exists, after
 	}
-	seen, fits := see(before, answer)
+	observed, matches := observe(before, answer)
 	switch request.Verb {
 	case "create":
 		return false, before
 	case "put":
-		return fits && isAt(before, request.AtRevision), seen
+		return matches && hasRevision(before, request.AtRevision), observed
 	case "delete":
-		return fits, object{Revision: answer.Revision}
+		return matches, object{Revision: answer.Revision}
 	}
-	return fits, seen
+	return matches, observed
 }
 
 // see compares the object with what an answer shows of it, and learns its revision from that.
-func see(before object, answer answer) (object, bool) {
-	seen := object{Exists: true, Value: answer.Value, Revision: answer.Revision}
-	if before.Guessed {
-		return seen, before.Exists && before.Value == answer.Value && answer.Revision > before.Revision
+func observe(before object, answer answer) (object, bool) {
+	observed := object{Exists: true, Value: answer.Value, Revision: answer.Revision}
+	if before.Unobserved {
+		return observed, before.Exists && before.Value == answer.Value && answer.Revision > before.Revision
 	}
-	return seen, before == seen
+	return observed, before == observed
 }
 
 // isAt says whether the object has this revision. One that was guessed has not been seen by anybody.
-func isAt(object object, revision int64) bool {
-	return object.Exists && !object.Guessed && object.Revision == revision
+func hasRevision(object object, revision int64) bool {
+	return object.Exists && !object.Unobserved && object.Revision == revision
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
-use super::{SOON, apply, is_ready, run, until, until_event};
+use super::{TIMEOUT, apply, exec_shell, is_ready, wait_for_event, wait_for_object};
 
 const PODS: &str = r#"
 apiVersion: v1
@@ -55,36 +55,38 @@ spec:
   containers: [{name: main, image: "xebec.local/busybox:1", command: [/bin/no-such-thing]}]
 "#;
 
-fn container(pod: &Value) -> &Value {
+fn container_status(pod: &Value) -> &Value {
     &pod["status"]["containerStatuses"][0]
 }
 
 pub(crate) fn containers_say_how_they_ended(demo: &Demo) {
     apply(demo, PODS);
-    let greedy = until(demo, "pod", "greedy", |pod| pod["status"]["phase"] == "Failed");
-    let ended = &container(&greedy)["state"]["terminated"];
-    assert_eq!((&ended["reason"], &ended["exitCode"]), (&json!("OOMKilled"), &json!(137)));
+    let greedy = wait_for_object(demo, "pod", "greedy", |pod| pod["status"]["phase"] == "Failed");
+    let terminated = &container_status(&greedy)["state"]["terminated"];
+    assert_eq!((&terminated["reason"], &terminated["exitCode"]), (&json!("OOMKilled"), &json!(137)));
     assert!(demo.xctl(&["get", "pod", "greedy"]).expect("the table").contains(" OOMKilled "));
 
-    let talker = until(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
-    let ended = &container(&talker)["state"]["terminated"];
+    let talker = wait_for_object(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
+    let terminated = &container_status(&talker)["state"]["terminated"];
     assert_eq!(
-        (&ended["reason"], &ended["exitCode"], &ended["message"]),
+        (&terminated["reason"], &terminated["exitCode"], &terminated["message"]),
         (&json!("Error"), &json!(4), &json!("the last line\n"))
     );
 
     a_finished_pod_is_a_record_and_a_log(demo, &talker);
 
-    let late = until(demo, "pod", "late", |pod| pod["status"]["phase"] == "Failed");
+    let late = wait_for_object(demo, "pod", "late", |pod| pod["status"]["phase"] == "Failed");
     assert_eq!(late["status"]["reason"], "DeadlineExceeded");
-    until_event(
+    wait_for_event(
         demo,
         "late",
         "DeadlineExceeded Pod was active on the node longer than the specified deadline",
     );
 
-    let lost = until(demo, "pod", "lost", |pod| container(pod)["lastState"]["terminated"].is_object());
-    assert_eq!(container(&lost)["lastState"]["terminated"]["reason"], "StartError");
+    let lost = wait_for_object(demo, "pod", "lost", |pod| {
+        container_status(pod)["lastState"]["terminated"].is_object()
+    });
+    assert_eq!(container_status(&lost)["lastState"]["terminated"]["reason"], "StartError");
     in_a_crash_loop(demo);
     demo.xctl(&["delete", "pod", "greedy", "talker", "late", "lost", "crash"]).expect("deletes");
 }
@@ -93,25 +95,26 @@ pub(crate) fn containers_say_how_they_ended(demo: &Demo) {
 fn a_finished_pod_is_a_record_and_a_log(demo: &Demo, pod: &Value) {
     let uid = pod["metadata"]["uid"].as_str().expect("a uid");
     let data = demo.dir().join("single/data/node");
-    eventually("the record alone is left", SOON, || {
+    eventually("the record alone is left", TIMEOUT, || {
         let entries = std::fs::read_dir(data.join("run").join(uid))?.flatten();
-        let mut left: Vec<_> = entries.map(|entry| entry.file_name()).collect();
-        left.sort();
-        ensure!(left == ["config.json", "ready", "state.json"], "{left:?}");
+        let mut remaining: Vec<_> = entries.map(|entry| entry.file_name()).collect();
+        remaining.sort();
+        ensure!(remaining == ["config.json", "ready", "state.json"], "{remaining:?}");
         let addresses = std::fs::read_to_string(data.join("addresses.json"))?;
         ensure!(!addresses.contains(uid), "{addresses}");
         ensure!(!data.join("volumes").join(uid).exists(), "it has volumes");
         Ok(())
     });
     assert_eq!(demo.xctl(&["logs", "talker"]).expect("its log stays"), "the last line\n");
-    let status = until(demo, "pod", "talker", |_| true)["status"].clone();
+    let status = wait_for_object(demo, "pod", "talker", |_| true)["status"].clone();
     assert_eq!((&status["phase"], &status["podIP"]), (&json!("Failed"), &pod["status"]["podIP"]));
 }
 
 fn in_a_crash_loop(demo: &Demo) {
-    let crash =
-        until(demo, "pod", "crash", |pod| container(pod)["state"]["waiting"]["reason"] == "CrashLoopBackOff");
-    let status = container(&crash);
+    let crash = wait_for_object(demo, "pod", "crash", |pod| {
+        container_status(pod)["state"]["waiting"]["reason"] == "CrashLoopBackOff"
+    });
+    let status = container_status(&crash);
     let name = format!("crash_default({})", crash["metadata"]["uid"].as_str().expect("a uid"));
     let message = status["state"]["waiting"]["message"].as_str().expect("a message");
     assert!(
@@ -126,7 +129,11 @@ fn in_a_crash_loop(demo: &Demo) {
     );
     assert_eq!(crash["status"]["phase"], "Running");
     assert!(demo.xctl(&["get", "pod", "crash"]).expect("the table").contains(" CrashLoopBackOff "));
-    until_event(demo, "crash", &format!("BackOff Back-off restarting failed container main in pod {name}"));
+    wait_for_event(
+        demo,
+        "crash",
+        &format!("BackOff Back-off restarting failed container main in pod {name}"),
+    );
 }
 
 const SIDECARS: &str = r#"
@@ -154,16 +161,16 @@ spec:
       volumeMounts: [{name: shared, mountPath: /shared}]
 "#;
 
-pub(crate) fn sidecars_serve_the_others(demo: &Demo) {
+pub(crate) fn sidecar_starts_first_and_keeps_running(demo: &Demo) {
     apply(demo, SIDECARS);
-    let pod = until(demo, "pod", "served", is_ready);
+    let pod = wait_for_object(demo, "pod", "served", is_ready);
     let init = &pod["status"]["initContainerStatuses"];
     assert_eq!((&init[0]["started"], &init[0]["ready"]), (&json!(true), &json!(true)));
     assert_eq!(init[1]["state"]["terminated"]["reason"], "Completed");
-    assert_eq!(run(demo, "served", "cat /shared/order").expect("reads"), "helper\nonce\nmain\n");
+    assert_eq!(exec_shell(demo, "served", "cat /shared/order").expect("reads"), "helper\nonce\nmain\n");
     assert!(demo.xctl(&["get", "pod", "served"]).expect("the table").contains(" 2/2 "));
     demo.xctl(&["delete", "pod", "served"]).expect("deletes");
-    eventually("it is gone", SOON, || {
+    eventually("it is gone", TIMEOUT, || {
         ensure!(!demo.xctl(&["get", "pods"])?.contains("served"), "it is there");
         Ok(())
     });

@@ -11,10 +11,11 @@ pub(super) fn check(kubectl: &Kubectl) {
     "]]
     .assert_eq(&kubectl.run(&["auth", "whoami"]).expect("an answer"));
     let eve = ["--as=eve", "--as-group=system:authenticated"];
-    let told = kubectl.run(&[&["auth", "whoami"][..], &eve].concat()).expect("an answer");
-    assert!(told.contains("\nUsername    eve\n"), "{told}");
-    let can = |words: &[&str], more: &[&str]| {
-        let output = kubectl.output(&[&["auth", "can-i"], words, more].concat(), "").expect("kubectl starts");
+    let stdout = kubectl.run(&[&["auth", "whoami"][..], &eve].concat()).expect("an answer");
+    assert!(stdout.contains("\nUsername    eve\n"), "{stdout}");
+    let can = |words: &[&str], extra_args: &[&str]| {
+        let output =
+            kubectl.output(&[&["auth", "can-i"], words, extra_args].concat(), "").expect("kubectl starts");
         (String::from_utf8_lossy(&output.stdout).trim_end().to_owned(), output.status.code())
     };
     let (yes, no) = (("yes".to_owned(), Some(0)), ("no".to_owned(), Some(1)));
@@ -26,8 +27,8 @@ pub(super) fn check(kubectl: &Kubectl) {
         &["get", "/healthz"],
     ] {
         assert_eq!(can(words, &[]), yes, "the admin: {words:?}");
-        let eves = if words.contains(&"/healthz") { &yes } else { &no };
-        assert_eq!(can(words, &eve), *eves, "eve: {words:?}");
+        let expected_for_eve = if words.contains(&"/healthz") { &yes } else { &no };
+        assert_eq!(can(words, &eve), *expected_for_eve, "eve: {words:?}");
     }
     assert_eq!(can(&["create", "pods"], &["--as=eve", "--as-group=system:masters"]), yes);
     let list = kubectl.run(&[&["auth", "can-i", "--list"][..], &eve].concat()).expect("a list");

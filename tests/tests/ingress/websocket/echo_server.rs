@@ -13,57 +13,57 @@ use tokio_tungstenite::tungstenite::http;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 
 /// A text that is answered by a ping.
-pub(crate) const PING_ME: &str = "ping me";
+pub(crate) const REQUEST_PING: &str = "ping me";
 /// A text that is answered by a close frame.
-pub(crate) const LEAVE: &str = "leave";
+pub(crate) const REQUEST_CLOSE: &str = "leave";
 /// The address of the bridge in the namespace of this process.
-const HERE: &str = "10.99.0.1:0";
+const BRIDGE_ADDRESS: &str = "10.99.0.1:0";
 /// What is said and not read waits; it is a few lines.
-const MOST_SAID: usize = 256;
+const MAX_QUEUED_EVENTS: usize = 256;
 
 /// See the module. It ends with its runtime.
-pub(crate) struct Endpoint {
+pub(crate) struct EchoServer {
     pub(crate) address: SocketAddr,
-    said: Receiver<String>,
+    events: Receiver<String>,
 }
 
-impl Endpoint {
+impl EchoServer {
     pub(crate) async fn start() -> Result<Self> {
-        let listener = TcpListener::bind(HERE).await?;
+        let listener = TcpListener::bind(BRIDGE_ADDRESS).await?;
         let address = listener.local_addr()?;
-        let (says, said) = channel(MOST_SAID);
+        let (event_sender, events) = channel(MAX_QUEUED_EVENTS);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 // A connection that breaks is seen by the client.
-                tokio::spawn(serve(stream, says.clone()));
+                tokio::spawn(serve(stream, event_sender.clone()));
             }
         });
-        Ok(Self { address, said })
+        Ok(Self { address, events })
     }
 
     /// What it said last; nothing of before is kept.
-    pub(crate) fn last_said(&mut self) -> String {
+    pub(crate) fn latest_event(&mut self) -> String {
         let mut last = String::new();
-        while let Ok(line) = self.said.try_recv() {
+        while let Ok(line) = self.events.try_recv() {
             last = line;
         }
         last
     }
 
-    pub(crate) async fn next_said(&mut self) -> Result<String> {
-        self.said.recv().await.context("the endpoint is gone")
+    pub(crate) async fn next_event(&mut self) -> Result<String> {
+        self.events.recv().await.context("the endpoint is gone")
     }
 }
 
-async fn serve(stream: TcpStream, says: Sender<String>) -> Result<()> {
-    let admit = |request: &Request, response: Response| admit(request, response, &says);
+async fn serve(stream: TcpStream, event_sender: Sender<String>) -> Result<()> {
+    let admit = |request: &Request, response: Response| admit(request, response, &event_sender);
     let mut socket = accept_hdr_async(stream, admit).await?;
     while let Some(message) = socket.next().await {
         match message? {
-            Message::Text(text) if text.as_str() == PING_ME => {
+            Message::Text(text) if text.as_str() == REQUEST_PING => {
                 socket.send(Message::Ping("from the endpoint".into())).await?;
             }
-            Message::Text(text) if text.as_str() == LEAVE => {
+            Message::Text(text) if text.as_str() == REQUEST_CLOSE => {
                 let frame = CloseFrame { code: 1013_u16.into(), reason: "come back later".into() };
                 socket.close(Some(frame)).await?;
             }
@@ -73,9 +73,9 @@ async fn serve(stream: TcpStream, says: Sender<String>) -> Result<()> {
                 socket.send(Message::text(text)).await?;
             }
             Message::Close(Some(frame)) => {
-                says.send(format!("left {} {}", u16::from(frame.code), frame.reason)).await?;
+                event_sender.send(format!("left {} {}", u16::from(frame.code), frame.reason)).await?;
             }
-            Message::Close(None) => says.send("left without a word".to_owned()).await?,
+            Message::Close(None) => event_sender.send("left without a word".to_owned()).await?,
             // The library answers pings.
             Message::Ping(_) | Message::Frame(_) => {}
         }
@@ -87,16 +87,18 @@ async fn serve(stream: TcpStream, says: Sender<String>) -> Result<()> {
 fn admit(
     request: &Request,
     mut response: Response,
-    says: &Sender<String>,
+    event_sender: &Sender<String>,
 ) -> std::result::Result<Response, ErrorResponse> {
     let field = |name: &str| request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("-");
     let (host, scheme) = (field("host"), field("x-forwarded-proto"));
     let protocol = field("sec-websocket-protocol");
-    says.try_send(format!("asked {} of {host} by {scheme} for {protocol}", request.uri())).expect("room");
+    event_sender
+        .try_send(format!("asked {} of {host} by {scheme} for {protocol}", request.uri()))
+        .expect("room");
     if request.uri().path() == "/live/private" {
         let body = "not for you\n".to_owned();
-        let refused = http::Response::builder().status(403).header("content-length", body.len());
-        return Err(refused.body(Some(body)).expect("a response"));
+        let forbidden = http::Response::builder().status(403).header("content-length", body.len());
+        return Err(forbidden.body(Some(body)).expect("a response"));
     }
     let protocol = http::HeaderValue::from_str(protocol).expect("it was one");
     response.headers_mut().insert("sec-websocket-protocol", protocol);

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection that is kept for many exchanges.
-pub(crate) struct Kept(TcpStream);
+pub(crate) struct RawConnection(TcpStream);
 
-impl Kept {
+impl RawConnection {
     pub(crate) fn connect(node: &str, port: u16) -> Result<Self> {
         let address: SocketAddr = format!("{node}:{port}").parse()?;
-        let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.set_write_timeout(Some(TIMEOUT))?;
         Ok(Self(stream))
     }
 
@@ -44,20 +44,20 @@ impl Kept {
     /// Sends bytes; gives as many back.
     pub(crate) fn echo(&mut self, bytes: &str) -> Result<String> {
         self.0.write_all(bytes.as_bytes())?;
-        let mut back = vec![0; bytes.len()];
-        self.0.read_exact(&mut back)?;
-        Ok(String::from_utf8(back)?)
+        let mut echoed = vec![0; bytes.len()];
+        self.0.read_exact(&mut echoed)?;
+        Ok(String::from_utf8(echoed)?)
     }
 }
 
 /// Everything that comes back for raw bytes until the server closes.
-pub(crate) fn raw(node: &str, port: u16, bytes: &str) -> Result<String> {
-    let mut kept = Kept::connect(node, port)?;
+pub(crate) fn send_until_closed(node: &str, port: u16, bytes: &str) -> Result<String> {
+    let mut connection = RawConnection::connect(node, port)?;
     // The server may have answered and closed before all of it was taken.
-    let _ = kept.0.write_all(bytes.as_bytes());
-    let mut all = Vec::new();
-    match kept.0.read_to_end(&mut all) {
-        Err(error) if all.is_empty() => Err(error).context("no answer"),
-        _ => Ok(String::from_utf8_lossy(&all).into_owned()),
+    let _ = connection.0.write_all(bytes.as_bytes());
+    let mut response = Vec::new();
+    match connection.0.read_to_end(&mut response) {
+        Err(error) if response.is_empty() => Err(error).context("no answer"),
+        _ => Ok(String::from_utf8_lossy(&response).into_owned()),
     }
 }

@@ -7,19 +7,19 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::machine::Machine;
+use crate::machine_lock::MachineLock;
 use crate::xctl::Xctl;
 
 /// Its folder and what runs in it. Dropping it ends it.
-pub struct Lone {
+pub struct StandaloneMaster {
     binary: PathBuf,
     address: String,
     dir: TempDir,
     child: Option<Child>,
-    _machine: Machine,
+    _machine_lock: MachineLock,
 }
 
-impl Lone {
+impl StandaloneMaster {
     /// An empty folder for a master on this loopback address.
     ///
     /// # Panics
@@ -35,8 +35,8 @@ impl Lone {
             path("admin.kubeconfig"),
         );
         fs::write(path("master.toml"), config).expect("a configuration");
-        let _machine = Machine::shared();
-        Self { binary: binary.to_owned(), address: address.to_owned(), dir, child: None, _machine }
+        let _machine_lock = MachineLock::shared();
+        Self { binary: binary.to_owned(), address: address.to_owned(), dir, child: None, _machine_lock }
     }
 
     /// Starts it, under `strace` with these arguments unless there are none.
@@ -64,8 +64,8 @@ impl Lone {
     pub fn kill(&mut self) {
         let mut child = self.child.take().expect("it runs");
         // Under strace it is strace's child, and survives it.
-        let below = format!("/proc/{0}/task/{0}/children", child.id());
-        for pid in fs::read_to_string(below).unwrap_or_default().split_whitespace() {
+        let children_path = format!("/proc/{0}/task/{0}/children", child.id());
+        for pid in fs::read_to_string(children_path).unwrap_or_default().split_whitespace() {
             let pid = nix::unistd::Pid::from_raw(pid.parse().expect("a pid"));
             // It may have ended by itself.
             let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
@@ -104,7 +104,7 @@ impl Lone {
     }
 }
 
-impl Drop for Lone {
+impl Drop for StandaloneMaster {
     fn drop(&mut self) {
         if self.child.is_some() {
             self.kill();

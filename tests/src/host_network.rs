@@ -7,12 +7,12 @@ use std::process::Command;
 use crate::skips::root_or_skip;
 
 /// Three hosts, numbered from 1.
-pub struct Hosts {
+pub struct HostNetwork {
     id: u32,
     count: u8,
 }
 
-impl Hosts {
+impl HostNetwork {
     /// Makes them. `None`, said loudly, without root.
     ///
     /// # Panics
@@ -24,17 +24,17 @@ impl Hosts {
         }
         let hosts = Self { id: std::process::id(), count };
         let bridge = hosts.bridge();
-        run(&format!("ip link add {bridge} type bridge"));
-        run(&format!("ip addr add {}/24 dev {bridge}", hosts.address(254)));
-        run(&format!("ip link set {bridge} up"));
+        run_command_line(&format!("ip link add {bridge} type bridge"));
+        run_command_line(&format!("ip addr add {}/24 dev {bridge}", hosts.address(254)));
+        run_command_line(&format!("ip link set {bridge} up"));
         for number in 1..=count {
             let (ns, link) = (hosts.namespace(number), hosts.link(number));
-            run(&format!("ip netns add {ns}"));
-            run(&format!("ip link add {link} type veth peer name eth0 netns {ns}"));
-            run(&format!("ip link set {link} master {bridge} up"));
-            run(&format!("ip -n {ns} link set lo up"));
-            run(&format!("ip -n {ns} addr add {}/24 dev eth0", hosts.address(number)));
-            run(&format!("ip -n {ns} link set eth0 up"));
+            run_command_line(&format!("ip netns add {ns}"));
+            run_command_line(&format!("ip link add {link} type veth peer name eth0 netns {ns}"));
+            run_command_line(&format!("ip link set {link} master {bridge} up"));
+            run_command_line(&format!("ip -n {ns} link set lo up"));
+            run_command_line(&format!("ip -n {ns} addr add {}/24 dev eth0", hosts.address(number)));
+            run_command_line(&format!("ip -n {ns} link set eth0 up"));
         }
         Some(hosts)
     }
@@ -59,7 +59,7 @@ impl Hosts {
     ///
     /// # Panics
     /// When nft fails.
-    pub fn part(&self, number: u8) {
+    pub fn isolate(&self, number: u8) {
         let others = (1..=self.count).filter(|other| *other != number);
         for other in others {
             self.drop_from(number, other);
@@ -67,21 +67,21 @@ impl Hosts {
         }
     }
 
-    /// Takes back every [`Hosts::part`].
+    /// Takes back every [`Hosts::isolate`].
     ///
     /// # Panics
     /// When nft fails.
     pub fn heal(&self) {
         for number in 1..=self.count {
-            run(&format!("ip netns exec {} nft flush ruleset", self.namespace(number)));
+            run_command_line(&format!("ip netns exec {} nft flush ruleset", self.namespace(number)));
         }
     }
 
-    fn drop_from(&self, at: u8, from: u8) {
-        let nft = format!("ip netns exec {} nft", self.namespace(at));
-        run(&format!("{nft} add table ip parted"));
-        run(&format!("{nft} add chain ip parted in {{ type filter hook input priority 0 ; }}"));
-        run(&format!("{nft} add rule ip parted in ip saddr {} drop", self.address(from)));
+    fn drop_from(&self, receiver: u8, sender: u8) {
+        let nft = format!("ip netns exec {} nft", self.namespace(receiver));
+        run_command_line(&format!("{nft} add table ip parted"));
+        run_command_line(&format!("{nft} add chain ip parted in {{ type filter hook input priority 0 ; }}"));
+        run_command_line(&format!("{nft} add rule ip parted in ip saddr {} drop", self.address(sender)));
     }
 
     fn namespace(&self, number: u8) -> String {
@@ -97,24 +97,24 @@ impl Hosts {
     }
 }
 
-impl Drop for Hosts {
+impl Drop for HostNetwork {
     fn drop(&mut self) {
         for number in 1..=self.count {
-            let _ = words(&format!("ip link del {}", self.link(number))).output();
-            let _ = words(&format!("ip netns del {}", self.namespace(number))).output();
+            let _ = parse_command(&format!("ip link del {}", self.link(number))).output();
+            let _ = parse_command(&format!("ip netns del {}", self.namespace(number))).output();
         }
-        let _ = words(&format!("ip link del {}", self.bridge())).output();
+        let _ = parse_command(&format!("ip link del {}", self.bridge())).output();
     }
 }
 
-fn words(line: &str) -> Command {
+fn parse_command(line: &str) -> Command {
     let mut words = line.split(' ');
     let mut command = Command::new(words.next().unwrap_or_default());
     command.args(words);
     command
 }
 
-fn run(line: &str) {
-    let output = words(line).output().unwrap_or_else(|error| panic!("{line}: {error}"));
+fn run_command_line(line: &str) {
+    let output = parse_command(line).output().unwrap_or_else(|error| panic!("{line}: {error}"));
     assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }

@@ -2,8 +2,8 @@
 //! every node, TLS that changes, WebSockets, endpoints that fail, rules that change under
 //! load, and requests that are two things at once.
 
-mod ingress_client;
-mod ingress_sockets;
+mod raw_http;
+mod websocket;
 
 use std::fs;
 use std::process::Command;
@@ -12,36 +12,36 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use ingress_client::{Kept, raw};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use raw_http::{RawConnection, send_until_closed};
 use xebec_tests::demo::Demo;
-use xebec_tests::processes::processes_of;
+use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
-const NODES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
-const HTTP: u16 = 30880;
-const HTTPS: u16 = 30443;
-const SOON: Duration = Duration::from_secs(40);
+const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
+const HTTP_PORT: u16 = 30880;
+const HTTPS_PORT: u16 = 30443;
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 #[test]
 fn the_webshop_is_reached_by_every_nodes_ingress() {
     let Some(demo) = Demo::up() else { return };
-    every_host_answers_by_every_node(&demo);
-    its_owner_sees_where_it_is(&demo);
-    endpoints_that_fail_are_told_by_status(&demo);
-    a_websocket_goes_through(&demo);
-    ingress_sockets::two_ends_that_know_the_protocol_meet(&demo);
-    certificates_go_by_name_and_follow_their_secret(&demo);
-    http2_is_spoken(&demo);
-    a_rule_changes_under_load(&demo);
-    a_pod_of_the_ingress_is_killed(&demo);
-    a_broken_ingress_hurts_no_other(&demo);
+    every_node_routes_by_host_and_path(&demo);
+    status_lists_hosts_addresses_and_backends(&demo);
+    failing_backends_yield_502_503_and_504(&demo);
+    upgraded_connection_carries_raw_bytes(&demo);
+    websocket::sessions_are_proxied_from_handshake_to_close(&demo);
+    certificates_are_chosen_by_sni_and_follow_their_secret(&demo);
+    http2_is_served_with_and_without_tls(&demo);
+    rule_changes_under_load_fail_no_request(&demo);
+    killed_ingress_pod_recovers(&demo);
+    broken_ingress_does_not_affect_others(&demo);
     smuggled_requests_are_refused(&demo);
     demo.down();
 }
 
-fn every_host_answers_by_every_node(demo: &Demo) {
+fn every_node_routes_by_host_and_path(demo: &Demo) {
     let pages = [
         ("www.mywebshop.com", "/", "A website served by busybox"),
         ("www.mywebshop.com", "/api", "\"canvas\""),
@@ -49,23 +49,23 @@ fn every_host_answers_by_every_node(demo: &Demo) {
         ("shop.mywebshop.com", "/", "<h1>Webshop</h1>"),
         ("guestbook.mywebshop.com", "/", "Welcome aboard the Xebec"),
     ];
-    for node in NODES {
-        for (host, path, part) in pages {
-            eventually(&format!("{host}{path} by {node}"), SOON, || {
+    for node in NODE_ADDRESSES {
+        for (host, path, fragment) in pages {
+            eventually(&format!("{host}{path} by {node}"), TIMEOUT, || {
                 let (status, body) = get(node, host, path)?;
-                ensure!(status == 200 && body.contains(part), "{status} {body}");
+                ensure!(status == 200 && body.contains(fragment), "{status} {body}");
                 Ok(())
             });
         }
         assert_eq!(get(node, "nobody.mywebshop.com", "/").expect("an answer").0, 404);
         let headers = get(node, "www.mywebshop.com", "/api/headers").expect("an answer").1;
-        for part in
+        for fragment in
             ["\"x-forwarded-proto\":\"http\"", "\"x-forwarded-host\":\"www.mywebshop.com\"", "\"x-real-ip\":"]
         {
-            assert!(headers.contains(part), "{part} is not in {headers}");
+            assert!(headers.contains(fragment), "{fragment} is not in {headers}");
         }
     }
-    eventually("the access log", SOON, || {
+    eventually("the access log", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system", "-l", "k8s-app=ingress"])?;
         let names =
             pods["items"].as_array().into_iter().flatten().filter_map(|pod| pod["metadata"]["name"].as_str());
@@ -78,8 +78,8 @@ fn every_host_answers_by_every_node(demo: &Demo) {
     });
 }
 
-fn its_owner_sees_where_it_is(demo: &Demo) {
-    eventually("both nodes in the status", SOON, || {
+fn status_lists_hosts_addresses_and_backends(demo: &Demo) {
+    eventually("both nodes in the status", TIMEOUT, || {
         let table = demo.xctl(&["get", "ingress", "webshop"])?;
         ensure!(table.contains("www.mywebshop.com,shop.mywebshop.com,guestbook.mywebshop.com"), "{table}");
         ensure!(table.contains("10.99.0.21,10.99.0.22"), "{table}");
@@ -90,7 +90,7 @@ fn its_owner_sees_where_it_is(demo: &Demo) {
 }
 
 /// Endpoints that hang up, say nothing, and are not there.
-const FAILING: &str = r#"
+const TEST_BACKENDS: &str = r#"
 apiVersion: v1
 kind: Pod
 metadata: {name: hangs-up, labels: {app: hangs-up}}
@@ -162,72 +162,83 @@ spec:
           - {path: /socket, pathType: Exact, backend: {service: {name: socket, port: {number: 80}}}}
 "#;
 
-fn endpoints_that_fail_are_told_by_status(demo: &Demo) {
-    apply(demo, FAILING);
-    for wanted in [502, 503, 504] {
-        eventually(&format!("a {wanted}"), SOON, || {
-            let (status, body) = get(NODES[0], "failing.test", &format!("/{wanted}"))?;
-            ensure!(status == wanted, "{status} {body}");
+fn failing_backends_yield_502_503_and_504(demo: &Demo) {
+    apply(demo, TEST_BACKENDS);
+    for expected in [502, 503, 504] {
+        eventually(&format!("a {expected}"), TIMEOUT, || {
+            let (status, body) = get(NODE_ADDRESSES[0], "failing.test", &format!("/{expected}"))?;
+            ensure!(status == expected, "{status} {body}");
             Ok(())
         });
     }
 }
 
-fn a_websocket_goes_through(_demo: &Demo) {
+fn upgraded_connection_carries_raw_bytes(_demo: &Demo) {
     let handshake = "GET /socket HTTP/1.1\r\nHost: failing.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
     let frame = "\u{1}\u{2}a frame";
-    eventually("a WebSocket", SOON, || {
-        let mut kept = Kept::connect(NODES[1], HTTP)?;
-        let head = kept.exchange(handshake)?.0;
+    eventually("a WebSocket", TIMEOUT, || {
+        let mut connection = RawConnection::connect(NODE_ADDRESSES[1], HTTP_PORT)?;
+        let head = connection.exchange(handshake)?.0;
         ensure!(head.starts_with("HTTP/1.1 101") && head.contains("s3pPLMBiTxaQ9kYGzzhZRbK+xOo="), "{head}");
         for _ in 0..3 {
-            ensure!(kept.echo(frame)? == frame, "another frame came back");
+            ensure!(connection.echo(frame)? == frame, "another frame came back");
         }
         Ok(())
     });
 }
 
-fn certificates_go_by_name_and_follow_their_secret(demo: &Demo) {
+fn certificates_are_chosen_by_sni_and_follow_their_secret(demo: &Demo) {
     let tls = "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: secure}\nspec:\n  ingressClassName: xebec\n  \
         tls: [{hosts: [secure.test], secretName: secure}]\n  rules: [{host: secure.test, http: {paths: [{path: /, pathType: Prefix, \
         backend: {service: {name: website, port: {name: http}}}}]}}]\n";
-    apply(demo, &format!("{}---\n{tls}", secret("first.secure.test")));
-    let subject = |name: &str| subject(NODES[0], name);
-    let shows = |wanted: &str| {
-        eventually(&format!("the certificate of {wanted}"), SOON, || {
-            let shown = subject("secure.test")?;
-            ensure!(shown.contains(wanted), "{shown}");
+    apply(demo, &format!("{}---\n{tls}", tls_secret_manifest("first.secure.test")));
+    let subject = |name: &str| subject(NODE_ADDRESSES[0], name);
+    let wait_for_certificate = |expected: &str| {
+        eventually(&format!("the certificate of {expected}"), TIMEOUT, || {
+            let actual = subject("secure.test")?;
+            ensure!(actual.contains(expected), "{actual}");
             Ok(())
         });
     };
-    shows("first.secure.test");
+    wait_for_certificate("first.secure.test");
     assert!(
         !subject("other.test").expect("the default").contains("secure.test"),
         "others get the default certificate"
     );
-    let (place, url) = (format!("secure.test:{HTTPS}:{}", NODES[1]), format!("https://secure.test:{HTTPS}/"));
+    let (resolve, url) = (
+        format!("secure.test:{HTTPS_PORT}:{}", NODE_ADDRESSES[1]),
+        format!("https://secure.test:{HTTPS_PORT}/"),
+    );
     // Each pod of the ingress learns of the rule by itself.
-    eventually("the page by TLS", SOON, || {
-        let page = curl(&["-k", "--resolve", &place, &url])?;
+    eventually("the page by TLS", TIMEOUT, || {
+        let page = curl_any_status(&["-k", "--resolve", &resolve, &url])?;
         ensure!(page.contains("A website served by busybox"), "{page}");
         Ok(())
     });
-    apply(demo, &secret("second.secure.test"));
-    shows("second.secure.test");
+    apply(demo, &tls_secret_manifest("second.secure.test"));
+    wait_for_certificate("second.secure.test");
 }
 
-fn http2_is_spoken(_demo: &Demo) {
+fn http2_is_served_with_and_without_tls(_demo: &Demo) {
     let version = ["-o", "/dev/null", "-w", "%{http_code} %{http_version}"];
-    let plain = format!("http://{}:{HTTP}/", NODES[0]);
+    let plain = format!("http://{}:{HTTP_PORT}/", NODE_ADDRESSES[0]);
     let host = ["-H", "Host: www.mywebshop.com"];
-    let with = |more: &[&str]| curl(&[&version[..], &host[..], more].concat()).expect("answers");
-    assert_eq!(with(&["--http2-prior-knowledge", &plain]), "200 2");
-    assert_eq!(with(&["-k", "--http2", &format!("https://{}:{HTTPS}/", NODES[0])]), "200 2");
-    assert_eq!(with(&["-k", "--http1.1", &format!("https://{}:{HTTPS}/", NODES[0])]), "200 1.1");
+    let status_and_version = |extra_args: &[&str]| {
+        curl_any_status(&[&version[..], &host[..], extra_args].concat()).expect("answers")
+    };
+    assert_eq!(status_and_version(&["--http2-prior-knowledge", &plain]), "200 2");
+    assert_eq!(
+        status_and_version(&["-k", "--http2", &format!("https://{}:{HTTPS_PORT}/", NODE_ADDRESSES[0])]),
+        "200 2"
+    );
+    assert_eq!(
+        status_and_version(&["-k", "--http1.1", &format!("https://{}:{HTTPS_PORT}/", NODE_ADDRESSES[0])]),
+        "200 1.1"
+    );
 }
 
-fn a_rule_changes_under_load(demo: &Demo) {
+fn rule_changes_under_load_fail_no_request(demo: &Demo) {
     let rule = |service: &str| {
         format!(
             "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {{name: moves}}\nspec:\n  ingressClassName: xebec\n  rules: \
@@ -238,9 +249,9 @@ fn a_rule_changes_under_load(demo: &Demo) {
     apply(demo, &rule("website"));
     // One connection for all of it: if it were dropped, an exchange would fail. It leads to one pod of the
     // ingress, and that one has to know the first rule.
-    let mut kept = Kept::connect(NODES[0], HTTP).expect("connects");
-    eventually("the first rule", SOON, || {
-        let (head, body) = kept.exchange(get).expect("the connection stays");
+    let mut connection = RawConnection::connect(NODE_ADDRESSES[0], HTTP_PORT).expect("connects");
+    eventually("the first rule", TIMEOUT, || {
+        let (head, body) = connection.exchange(get).expect("the connection stays");
         ensure!(head.starts_with("HTTP/1.1 200"), "{head} {body}");
         Ok(())
     });
@@ -250,20 +261,20 @@ fn a_rule_changes_under_load(demo: &Demo) {
         std::thread::spawn(move || {
             while !done.load(Ordering::Relaxed) {
                 for protocol in ["h2c", "http/1.1"] {
-                    loaded(protocol, "guestbook.mywebshop.com")?;
+                    run_load(protocol, "guestbook.mywebshop.com")?;
                 }
             }
             anyhow::Ok(())
         })
     };
-    for (service, part) in
+    for (service, fragment) in
         [("webshop", "<h1>Webshop</h1>"), ("website", "A website"), ("webshop", "<h1>Webshop</h1>")]
     {
         apply(demo, &rule(service));
-        eventually(&format!("the rule to {service}"), SOON, || {
-            let (head, body) = kept.exchange(get).expect("the connection stays");
+        eventually(&format!("the rule to {service}"), TIMEOUT, || {
+            let (head, body) = connection.exchange(get).expect("the connection stays");
             assert!(head.starts_with("HTTP/1.1 200"), "no request fails: {head}");
-            ensure!(body.contains(part), "{body}");
+            ensure!(body.contains(fragment), "{body}");
             Ok(())
         });
     }
@@ -272,36 +283,37 @@ fn a_rule_changes_under_load(demo: &Demo) {
 }
 
 /// A thousand requests of h2load on eight connections, all of which must be answered with 200.
-fn loaded(protocol: &str, host: &str) -> Result<()> {
+fn run_load(protocol: &str, host: &str) -> Result<()> {
     let mut command = Command::new("timeout");
     command.args(["30", "h2load", "-n", "1000", "-c", "8", "-m", "4", "-p", protocol]);
-    let to = format!("--connect-to={}:{HTTP}", NODES[0]);
-    let output = command.arg(to).arg(format!("http://{host}/")).output();
+    let connect_to = format!("--connect-to={}:{HTTP_PORT}", NODE_ADDRESSES[0]);
+    let output = command.arg(connect_to).arg(format!("http://{host}/")).output();
     let text = String::from_utf8(output.context("h2load (package: nghttp2-client)")?.stdout)?;
-    let whole = text.contains("1000 succeeded, 0 failed, 0 errored, 0 timeout") && text.contains("1000 2xx");
-    ensure!(whole, "{protocol}: {text}");
+    let all_succeeded =
+        text.contains("1000 succeeded, 0 failed, 0 errored, 0 timeout") && text.contains("1000 2xx");
+    ensure!(all_succeeded, "{protocol}: {text}");
     Ok(())
 }
 
 /// Requests go on by the other pod, and by its successor.
-fn a_pod_of_the_ingress_is_killed(demo: &Demo) {
-    let victims: Vec<i32> = processes_of(b"/xebec\0ingress\0");
+fn killed_ingress_pod_recovers(demo: &Demo) {
+    let victims: Vec<i32> = pids_with_command_line(b"/xebec\0ingress\0");
     assert_eq!(victims.len(), 2, "one on each node");
     kill(Pid::from_raw(victims[0]), Signal::SIGKILL).expect("a live process can be killed");
-    eventually("both pods again, and a load without an error", SOON, || {
+    eventually("both pods again, and a load without an error", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "deployment", "ingress", "-n", "kube-system"])?;
         ensure!(pods["status"]["readyReplicas"] == 2, "{:#}", pods["status"]);
-        ensure!(!processes_of(b"/xebec\0ingress\0").contains(&victims[0]), "it still lives");
-        loaded("h2c", "guestbook.mywebshop.com")
+        ensure!(!pids_with_command_line(b"/xebec\0ingress\0").contains(&victims[0]), "it still lives");
+        run_load("h2c", "guestbook.mywebshop.com")
     });
 }
 
-fn a_broken_ingress_hurts_no_other(demo: &Demo) {
+fn broken_ingress_does_not_affect_others(demo: &Demo) {
     let broken = "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: broken}\nspec:\n  ingressClassName: xebec\n  rules:\n  \
         - {host: www.mywebshop.com, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: webshop, port: {name: http}}}}, \
         {path: /gone, pathType: Prefix, backend: {service: {name: gone, port: {number: 80}}}}]}}\n";
     apply(demo, broken);
-    eventually("the events of the broken one", SOON, || {
+    eventually("the events of the broken one", TIMEOUT, || {
         let page = demo.xctl(&["describe", "ingress", "broken"])?;
         ensure!(
             page.contains("ServiceNotFound") && page.contains("service \"gone\" does not exist"),
@@ -314,9 +326,9 @@ fn a_broken_ingress_hurts_no_other(demo: &Demo) {
         );
         Ok(())
     });
-    for node in NODES {
+    for node in NODE_ADDRESSES {
         // The events are a controller's: the ingress itself may be later.
-        eventually("the path without a Service", SOON, || {
+        eventually("the path without a Service", TIMEOUT, || {
             let (status, body) = get(node, "www.mywebshop.com", "/gone")?;
             ensure!(status == 503, "{status} {body}");
             Ok(())
@@ -342,25 +354,30 @@ fn smuggled_requests_are_refused(_demo: &Demo) {
         let attack = format!(
             "POST / HTTP/1.1\r\nHost: www.mywebshop.com\r\n{fields}\r\n\r\n0\r\n\r\nGET /smuggled HTTP/1.1\r\nHost: www.mywebshop.com\r\n\r\n"
         );
-        let all = raw(NODES[0], HTTP, &attack).expect("an answer, and an end");
+        let response =
+            send_until_closed(NODE_ADDRESSES[0], HTTP_PORT, &attack).expect("an answer, and an end");
         assert!(
-            all.starts_with("HTTP/1.1 400") && all.matches("HTTP/1.1 ").count() == 1,
-            "{fields:?}: {all}"
+            response.starts_with("HTTP/1.1 400") && response.matches("HTTP/1.1 ").count() == 1,
+            "{fields:?}: {response}"
         );
     }
     let long = format!("GET / HTTP/1.1\r\nHost: www.mywebshop.com\r\nX: {}\r\n\r\n", "a".repeat(40_000));
-    assert!(raw(NODES[0], HTTP, &long).expect("an answer").starts_with("HTTP/1.1 431"));
+    assert!(
+        send_until_closed(NODE_ADDRESSES[0], HTTP_PORT, &long)
+            .expect("an answer")
+            .starts_with("HTTP/1.1 431")
+    );
 }
 
 fn apply(demo: &Demo, manifest: &str) {
     let path = demo.dir().join("manifest.yaml");
     fs::write(&path, manifest).expect("the demo's folder is ours");
     let path = path.display().to_string();
-    eventually("apply", SOON, || demo.xctl(&["apply", "-f", &path]));
+    eventually("apply", TIMEOUT, || demo.xctl(&["apply", "-f", &path]));
 }
 
 /// A Secret with a certificate that openssl signed for a name.
-fn secret(name: &str) -> String {
+fn tls_secret_manifest(name: &str) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     let path = |file: &str| folder.path().join(file).display().to_string();
     let args =
@@ -381,10 +398,10 @@ fn secret(name: &str) -> String {
 
 /// Whom the certificate is for that a name gets.
 fn subject(node: &str, name: &str) -> Result<String> {
-    let shake = format!(
-        "openssl s_client -connect {node}:{HTTPS} -servername {name} </dev/null 2>/dev/null | openssl x509 -noout -subject"
+    let handshake = format!(
+        "openssl s_client -connect {node}:{HTTPS_PORT} -servername {name} </dev/null 2>/dev/null | openssl x509 -noout -subject"
     );
-    let output = Command::new("timeout").args(["10", "sh", "-c", &shake]).output().context("openssl")?;
+    let output = Command::new("timeout").args(["10", "sh", "-c", &handshake]).output().context("openssl")?;
     ensure!(output.status.success(), "no handshake: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
 }
@@ -392,13 +409,13 @@ fn subject(node: &str, name: &str) -> Result<String> {
 /// The status and the body of one GET by a node.
 fn get(node: &str, host: &str, path: &str) -> Result<(u16, String)> {
     let host = format!("Host: {host}");
-    let url = format!("http://{node}:{HTTP}{path}");
-    let all = curl(&["-H", &host, "-w", "\n%{http_code}", &url])?;
-    let (body, status) = all.rsplit_once('\n').context("a status")?;
+    let url = format!("http://{node}:{HTTP_PORT}{path}");
+    let response = curl_any_status(&["-H", &host, "-w", "\n%{http_code}", &url])?;
+    let (body, status) = response.rsplit_once('\n').context("a status")?;
     Ok((status.parse()?, body.to_owned()))
 }
 
-fn curl(args: &[&str]) -> Result<String> {
+fn curl_any_status(args: &[&str]) -> Result<String> {
     let output = Command::new("curl").args(["-sS", "--max-time", "5"]).args(args).output().context("curl")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)

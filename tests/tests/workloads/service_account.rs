@@ -8,7 +8,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::program_image;
 use xebec_tests::waiting::eventually;
 
-use super::{SOON, apply, is_ready, run, until};
+use super::{TIMEOUT, apply, exec_shell, is_ready, wait_for_object};
 
 const CALLER: &str = r#"
 apiVersion: v1
@@ -35,28 +35,30 @@ spec:
   containers: [{name: main, image: "xebec.local/curl:1", command: [/bin/busybox, sleep, "1000"]}]
 "#;
 
-const FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const CREDENTIALS_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-pub(crate) fn a_pod_calls_the_api_as_its_service_account(demo: &Demo) {
+pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
     let node = demo.dir().join("single/data/node");
     program_image::import("curl", Path::new("/usr/bin/curl"), &node).expect("packs curl");
     apply(demo, CALLER);
-    until(demo, "pod", "caller", is_ready);
+    wait_for_object(demo, "pod", "caller", is_ready);
     let call = |path: &str| {
-        let curl = format!("/usr/bin/curl -sS --max-time 10 --cacert {FOLDER}/ca.crt -w ' %{{http_code}}'");
-        let token = format!("-H \"Authorization: Bearer $(cat {FOLDER}/token)\"");
-        run(demo, "caller", &format!("{curl} {token} https://kubernetes.default.svc{path}"))
+        let curl =
+            format!("/usr/bin/curl -sS --max-time 10 --cacert {CREDENTIALS_DIR}/ca.crt -w ' %{{http_code}}'");
+        let token = format!("-H \"Authorization: Bearer $(cat {CREDENTIALS_DIR}/token)\"");
+        exec_shell(demo, "caller", &format!("{curl} {token} https://kubernetes.default.svc{path}"))
     };
-    eventually("its list of pods", SOON, || {
+    eventually("its list of pods", TIMEOUT, || {
         let pods = call("/api/v1/namespaces/default/pods")?;
         ensure!(pods.ends_with(" 200") && pods.contains("\"caller\""), "{pods}");
         Ok(())
     });
-    let refused = call("/api/v1/namespaces/default/secrets").expect("an answer");
-    let why = "secrets is forbidden: User \\\"system:serviceaccount:default:lister\\\" cannot list resource";
-    assert!(refused.ends_with(" 403") && refused.contains(why), "{refused}");
+    let error = call("/api/v1/namespaces/default/secrets").expect("an answer");
+    let message =
+        "secrets is forbidden: User \\\"system:serviceaccount:default:lister\\\" cannot list resource";
+    assert!(error.ends_with(" 403") && error.contains(message), "{error}");
     let environment =
-        run(demo, "caller", "echo $KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT").expect("runs");
+        exec_shell(demo, "caller", "echo $KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT").expect("runs");
     assert_eq!(environment, "10.43.0.1:443\n");
     demo.xctl(&["delete", "pod", "caller"]).expect("deletes");
 }

@@ -7,18 +7,18 @@ use std::os::fd::OwnedFd;
 use nix::fcntl::{Flock, FlockArg};
 
 /// Held as long as a test's processes live.
-pub struct Machine {
+pub struct MachineLock {
     _lock: Option<Flock<OwnedFd>>,
 }
 
-impl Machine {
+impl MachineLock {
     /// Nobody else runs anything of ours meanwhile.
     ///
     /// # Panics
     /// When the lock cannot be taken.
     #[must_use]
-    pub fn alone() -> Self {
-        Self::take(FlockArg::LockExclusive)
+    pub fn exclusive() -> Self {
+        Self::acquire(FlockArg::LockExclusive)
     }
 
     /// Others may run what does not get into our way.
@@ -27,16 +27,16 @@ impl Machine {
     /// When the lock cannot be taken.
     #[must_use]
     pub fn shared() -> Self {
-        Self::take(FlockArg::LockShared)
+        Self::acquire(FlockArg::LockShared)
     }
 
-    fn take(how: FlockArg) -> Self {
+    fn acquire(mode: FlockArg) -> Self {
         // Without root there is no demo cluster to keep out of the way of.
         let Ok(file) = File::options().create(true).truncate(false).write(true).open("/run/xebec-demo.lock")
         else {
             return Self { _lock: None };
         };
-        let lock = Flock::lock(OwnedFd::from(file), how);
+        let lock = Flock::lock(OwnedFd::from(file), mode);
         Self { _lock: Some(lock.expect("the lock is taken")) }
     }
 }

@@ -7,13 +7,13 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use anyhow::{Context as _, Result};
 
 /// A program that forwards, and the port of ours that it chose first.
-pub struct Forward {
+pub struct PortForward {
     child: Child,
     stdout: BufReader<ChildStdout>,
     port: u16,
 }
 
-impl Forward {
+impl PortForward {
     /// Runs a command that ends in `:REMOTE`, and waits until it listens.
     ///
     /// # Errors
@@ -55,16 +55,16 @@ impl Forward {
     ///
     /// # Errors
     /// It cannot be waited for.
-    pub fn ends(&mut self) -> Result<(String, bool)> {
-        let mut said = String::new();
+    pub fn wait_for_exit(&mut self) -> Result<(String, bool)> {
+        let mut stderr = String::new();
         if let Some(stderr) = &mut self.child.stderr {
-            stderr.read_to_string(&mut said)?;
+            stderr.read_to_string(&mut stderr)?;
         }
-        Ok((said, self.child.wait()?.success()))
+        Ok((stderr, self.child.wait()?.success()))
     }
 }
 
-impl Drop for Forward {
+impl Drop for PortForward {
     fn drop(&mut self) {
         // It may have ended by itself.
         let _ = self.child.kill();

@@ -8,29 +8,29 @@ use anyhow::Context as _;
 use crate::waiting::eventually;
 
 /// What a refusal may take: longer than a joiner looks for a master that answers.
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// What a program wrote to stderr, which ended by itself and not well.
 ///
 /// # Panics
 /// When it goes on running, or ends well.
 #[must_use]
-pub fn refusal(command: &mut Command) -> String {
+pub fn expect_failure(command: &mut Command) -> String {
     let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
-    let mut child = Ended(child.expect("the program starts"));
+    let mut child = KillOnDrop(child.expect("the program starts"));
     let status =
-        eventually("the program's end", PATIENCE, || child.0.try_wait()?.context("it goes on running"));
-    let mut told = String::new();
+        eventually("the program's end", TIMEOUT, || child.0.try_wait()?.context("it goes on running"));
+    let mut message = String::new();
     let mut stderr = child.0.stderr.take().expect("piped");
-    std::io::Read::read_to_string(&mut stderr, &mut told).expect("text");
-    assert!(!status.success(), "it must fail, but said: {told}");
-    told
+    std::io::Read::read_to_string(&mut stderr, &mut message).expect("text");
+    assert!(!status.success(), "it must fail, but said: {message}");
+    message
 }
 
 /// Not left running, whatever becomes of the test.
-struct Ended(std::process::Child);
+struct KillOnDrop(std::process::Child);
 
-impl Drop for Ended {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
