@@ -27,8 +27,24 @@ pub fn expect_failure(command: &mut Command) -> String {
     message
 }
 
-/// Not left running, whatever becomes of the test.
-struct KillOnDrop(std::process::Child);
+/// Runs a command line whose words are separated by single spaces.
+///
+/// # Panics
+/// If the command fails.
+pub fn run_command_line(line: &str) {
+    let output = parse_command(line).output().unwrap_or_else(|error| panic!("{line}: {error}"));
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+pub(crate) fn parse_command(line: &str) -> Command {
+    let mut words = line.split(' ');
+    let mut command = Command::new(words.next().unwrap_or_default());
+    command.args(words);
+    command
+}
+
+/// A child process that is killed when dropped, so that a failed test does not leave it running.
+pub(crate) struct KillOnDrop(pub(crate) std::process::Child);
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {

@@ -13,6 +13,9 @@ use crate::programs;
 use crate::skips::root_or_skip;
 use crate::xctl::{Xctl, XctlWatch};
 
+/// The addresses of the nodes `n1` and `n2`.
+pub const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
+
 /// A running demo. Dropping it takes it down, also when the test failed.
 pub struct Demo {
     dir: PathBuf,
@@ -181,6 +184,25 @@ impl Demo {
         Xctl::new(&self.kubeconfig()).run(args)
     }
 
+    /// Applies a manifest with `xctl apply`.
+    ///
+    /// # Panics
+    /// If the manifest is rejected.
+    #[track_caller]
+    pub fn apply(&self, manifest: &str) {
+        self.try_apply(manifest).expect("the manifest is applied");
+    }
+
+    /// Like [`Demo::apply`], for a manifest that may be rejected.
+    ///
+    /// # Errors
+    /// With the stderr of `xctl`, if it fails.
+    pub fn try_apply(&self, manifest: &str) -> Result<String> {
+        let path = self.dir.join("manifest.yaml");
+        fs::write(&path, manifest)?;
+        self.xctl(&["apply", "-f", &path.display().to_string()])
+    }
+
     /// Runs `xctl … -w` beside everything else.
     #[must_use]
     pub fn watch(&self, args: &[&str]) -> XctlWatch {
@@ -208,10 +230,7 @@ impl Demo {
     /// # Errors
     /// When nobody answers or nobody leads.
     pub fn leader(&self) -> Result<String> {
-        let status = self.xctl_json(&["cluster", "status"])?;
-        let leader = status["leader"].as_str().unwrap_or_default();
-        ensure!(!leader.is_empty(), "there is no leader");
-        Ok(leader.to_owned())
+        Xctl::new(&self.kubeconfig()).leader()
     }
 
     /// Every host's log, its last lines, for a failure's message.

@@ -3,20 +3,20 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use crate::go;
+
 /// What `go install` takes.
 pub const PROGRAM: &str = "github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4";
 
-/// The folder that it lies in.
+/// Installs grpcurl in [`go::bin_dir`] if it is missing, and returns its path.
 ///
 /// # Panics
-/// When it is not there and cannot be installed.
-#[must_use]
-pub fn folder() -> PathBuf {
-    let home = std::env::var("HOME").expect("a home");
-    let folder = std::env::var("GOBIN").map_or_else(|_| PathBuf::from(home).join("go/bin"), PathBuf::from);
-    if !folder.join("grpcurl").exists() {
-        let go = Command::new("go").args(["install", PROGRAM]).env("GOBIN", &folder).status();
-        assert!(go.expect("go").success(), "go install {PROGRAM}");
+/// If the installation fails.
+pub fn install() -> PathBuf {
+    let program = go::bin_dir().join("grpcurl");
+    if !program.exists() {
+        let status = Command::new("go").args(["install", PROGRAM]).env("GOBIN", go::bin_dir()).status();
+        assert!(status.expect("go starts").success(), "go install {PROGRAM} failed");
     }
-    folder
+    program
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use crate::child_process::{parse_command, run_command_line};
 use crate::skips::root_or_skip;
 
 /// Three hosts, numbered from 1.
@@ -105,16 +106,4 @@ impl Drop for HostNetwork {
         }
         let _ = parse_command(&format!("ip link del {}", self.bridge())).output();
     }
-}
-
-fn parse_command(line: &str) -> Command {
-    let mut words = line.split(' ');
-    let mut command = Command::new(words.next().unwrap_or_default());
-    command.args(words);
-    command
-}
-
-fn run_command_line(line: &str) {
-    let output = parse_command(line).output().unwrap_or_else(|error| panic!("{line}: {error}"));
-    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }

@@ -7,6 +7,8 @@ use std::process::{Command, Output, Stdio};
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 
+use crate::go;
+
 /// The module that kubectl is built from where the machine has none.
 const MODULE: &str = "k8s.io/kubectl@v0.32.4";
 /// kubectl has no main package in its own module; this is one.
@@ -115,8 +117,7 @@ fn find_or_build() -> PathBuf {
 
 /// Builds it once, into Go's own folder of programs.
 fn build() -> PathBuf {
-    let home = std::env::var("HOME").expect("a home");
-    let folder = std::env::var("GOBIN").map_or_else(|_| PathBuf::from(home).join("go/bin"), PathBuf::from);
+    let folder = go::bin_dir();
     let program = folder.join("kubectl");
     if program.exists() {
         return program;
@@ -131,8 +132,8 @@ fn build() -> PathBuf {
         &["get", MODULE],
         &["build", "-ldflags", "-s -w", "-o", "kubectl", "."],
     ] {
-        let go = Command::new("go").args(args).current_dir(source.path()).status();
-        assert!(go.expect("go").success(), "go {}", args.join(" "));
+        let status = Command::new("go").args(args).current_dir(source.path()).status();
+        assert!(status.expect("go").success(), "go {}", args.join(" "));
     }
     let partial = program.with_extension(std::process::id().to_string());
     std::fs::copy(built, &partial)

@@ -5,14 +5,18 @@
 //! the machine, so one test at a time holds it. [`masters`] is one or three masters only.
 
 pub mod child_process;
+pub mod curl;
 pub mod demo;
+pub mod go;
 pub mod grpcurl;
 pub mod host_network;
 pub mod kubectl;
 pub mod leaks;
 pub mod machine_lock;
 pub mod masters;
+pub mod objects;
 pub mod orphans;
+pub mod permissions;
 pub mod port_forward;
 pub mod processes;
 pub mod program_image;

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -16,6 +17,7 @@ use tempfile::TempDir;
 use crate::host_network::HostNetwork;
 use crate::kubectl::Kubectl;
 use crate::machine_lock::MachineLock;
+use crate::permissions::write_private;
 use crate::programs;
 use crate::waiting::eventually;
 use crate::xctl::Xctl;
@@ -217,6 +219,24 @@ impl Masters {
         serde_json::from_str(&text).expect("JSON")
     }
 
+    /// Writes `ca.crt`, `admin.crt` and `admin.key` to [`Masters::dir`], for curl and grpcurl.
+    ///
+    /// # Panics
+    /// If the admin kubeconfig does not contain them.
+    pub fn write_admin_credentials(&self) {
+        let config = self.admin_config();
+        let (cluster, user) = (&config["clusters"][0]["cluster"], &config["users"][0]["user"]);
+        for (name, encoded) in [
+            ("ca.crt", &cluster["certificate-authority-data"]),
+            ("admin.crt", &user["client-certificate-data"]),
+            ("admin.key", &user["client-key-data"]),
+        ] {
+            let pem = BASE64_STANDARD.decode(encoded.as_str().expect("the field is a string"));
+            let pem = String::from_utf8(pem.expect("the field is base64")).expect("PEM is UTF-8");
+            write_private(&self.dir().join(name), &pem);
+        }
+    }
+
     /// Where the admin's kubeconfig lies.
     #[must_use]
     pub fn kubeconfig(&self) -> PathBuf {
@@ -277,17 +297,6 @@ impl Masters {
         self.hosts.as_ref().expect("these masters are on hosts")
     }
 
-    /// The name of the master that leads now, as `xctl` is told.
-    ///
-    /// # Errors
-    /// When nobody answers or nobody leads.
-    pub fn leader_seen_by(&self, xctl: &Xctl) -> Result<String> {
-        let status = xctl.json(&["cluster", "status"])?;
-        let leader = status["leader"].as_str().context("a leader's name")?;
-        ensure!(!leader.is_empty(), "there is no leader");
-        Ok(leader.to_owned())
-    }
-
     /// As [`eventually`], and shows every log when it gives up.
     pub fn eventually<T>(&self, description: &str, probe: impl FnMut() -> Result<T>) -> T {
         let guard = LogsOnPanic(self);
@@ -339,15 +348,4 @@ fn unique_loopback_addresses() -> impl Fn(u8) -> String {
     let first = u16::from(CLUSTERS.fetch_add(1, Ordering::Relaxed) % 31) * 8;
     let [.., high, low] = std::process::id().to_be_bytes();
     move |number| format!("127.{}.{low}.{}", 1 + (high & 0x7e), first + u16::from(number))
-}
-
-/// Writes a file that only its owner reads.
-///
-/// # Panics
-/// When it cannot be written.
-pub fn write_private(path: &Path, text: &str) {
-    use std::io::Write as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
-    file.and_then(|mut file| file.write_all(text.as_bytes())).expect("a private file");
 }

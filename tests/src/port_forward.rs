@@ -2,13 +2,15 @@
 //! process of its own. Dropping it ends it.
 
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 
 use anyhow::{Context as _, Result};
 
+use crate::child_process::KillOnDrop;
+
 /// A program that forwards, and the port of ours that it chose first.
 pub struct PortForward {
-    child: Child,
+    child: KillOnDrop,
     stdout: BufReader<ChildStdout>,
     port: u16,
 }
@@ -22,7 +24,7 @@ impl PortForward {
         let mut child = command.stdout(Stdio::piped()).spawn().context("it starts")?;
         // It goes on to write a line a connection, which a pipe has room for.
         let stdout = BufReader::new(child.stdout.take().context("its stdout is ours")?);
-        let mut forward = Self { child, stdout, port: 0 };
+        let mut forward = Self { child: KillOnDrop(child), stdout, port: 0 };
         forward.port = forward.next_port()?;
         Ok(forward)
     }
@@ -57,17 +59,9 @@ impl PortForward {
     /// It cannot be waited for.
     pub fn wait_for_exit(&mut self) -> Result<(String, bool)> {
         let mut stderr = String::new();
-        if let Some(stderr) = &mut self.child.stderr {
-            stderr.read_to_string(&mut stderr)?;
+        if let Some(pipe) = &mut self.child.0.stderr {
+            pipe.read_to_string(&mut stderr)?;
         }
-        Ok((stderr, self.child.wait()?.success()))
-    }
-}
-
-impl Drop for PortForward {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        Ok((stderr, self.child.0.wait()?.success()))
     }
 }

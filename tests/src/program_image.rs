@@ -27,18 +27,14 @@ pub fn import(name: &str, program: &Path, data_dir: &Path) -> Result<()> {
         std::os::unix::fs::symlink("/bin/busybox", root.join("bin").join(applet))?;
     }
     let archive = dir.path().join("image.tar");
-    xebec(
-        &["image", "pack"],
-        &[&root],
-        &["--name", &format!("xebec.local/{name}:1"), "--output"],
-        &[&archive],
-    )?;
-    xebec(&["image", "import"], &[&archive], &["--data-dir"], &[data_dir])
+    let tag = format!("xebec.local/{name}:1");
+    let xebec = || Command::new(programs::xebec());
+    run(xebec().args(["image", "pack"]).arg(&root).args(["--name", &tag, "--output"]).arg(&archive))?;
+    run(xebec().args(["image", "import"]).arg(&archive).arg("--data-dir").arg(data_dir))
 }
 
-fn xebec(head: &[&str], first: &[&Path], middle: &[&str], last: &[&Path]) -> Result<()> {
-    let mut command = Command::new(programs::xebec());
-    let output = command.args(head).args(first).args(middle).args(last).output().context("xebec starts")?;
+fn run(command: &mut Command) -> Result<()> {
+    let output = command.output().context("cannot run xebec")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(())
 }

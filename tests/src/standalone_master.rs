@@ -13,7 +13,6 @@ use crate::xctl::Xctl;
 /// Its folder and what runs in it. Dropping it ends it.
 pub struct StandaloneMaster {
     binary: PathBuf,
-    address: String,
     dir: TempDir,
     child: Option<Child>,
     _machine_lock: MachineLock,
@@ -36,7 +35,7 @@ impl StandaloneMaster {
         );
         fs::write(path("master.toml"), config).expect("a configuration");
         let _machine_lock = MachineLock::shared();
-        Self { binary: binary.to_owned(), address: address.to_owned(), dir, child: None, _machine_lock }
+        Self { binary: binary.to_owned(), dir, child: None, _machine_lock }
     }
 
     /// Starts it, under `strace` with these arguments unless there are none.
@@ -91,12 +90,6 @@ impl StandaloneMaster {
     #[must_use]
     pub fn log(&self) -> String {
         fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
-    }
-
-    /// The loopback address that it answers at.
-    #[must_use]
-    pub fn address(&self) -> &str {
-        &self.address
     }
 
     fn trace_path(&self) -> PathBuf {

@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::os::fd::OwnedFd;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use nix::pty::{Winsize, openpty};
 
+use crate::child_process::KillOnDrop;
 use crate::waiting::eventually;
 
 /// What a program may take to show or to do something.
@@ -19,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A program on a terminal. Dropping it ends the program.
 pub struct Terminal {
-    child: Child,
+    child: KillOnDrop,
     /// The program's end. As long as it is open here, the screen does not go with the program.
     tty: OwnedFd,
     keyboard: File,
@@ -51,7 +52,7 @@ impl Terminal {
         let shared_screen = Arc::clone(&screen);
         thread::spawn(move || copy_to_screen(reader, &shared_screen));
         Self {
-            child: child.expect("setsid (packages: util-linux)"),
+            child: KillOnDrop(child.expect("setsid starts (package: util-linux)")),
             tty: pair.slave,
             keyboard,
             screen,
@@ -104,19 +105,7 @@ impl Terminal {
     /// # Panics
     /// When it does not end; tells what it showed.
     pub fn wait_for_exit(&mut self) -> ExitStatus {
-        let (child, screen) = (&mut self.child, &self.screen);
-        eventually("the program's end", TIMEOUT, || {
-            let status = child.try_wait()?;
-            status.with_context(|| String::from_utf8_lossy(&screen.lock().expect("whole")).into_owned())
-        })
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        eventually("the program to exit", TIMEOUT, || self.child.0.try_wait()?.with_context(|| self.screen()))
     }
 }
 

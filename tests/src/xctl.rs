@@ -2,17 +2,18 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 
+use crate::child_process::KillOnDrop;
 use crate::programs;
 
 /// An `xctl get -w` that somebody looks at. Dropping it ends it.
 pub struct XctlWatch {
-    child: Child,
+    _child: KillOnDrop,
     lines: Arc<Mutex<Vec<String>>>,
 }
 
@@ -27,14 +28,6 @@ impl XctlWatch {
     #[must_use]
     pub fn lines_after(&self, rows: usize) -> Vec<String> {
         self.lines().split_off(rows)
-    }
-}
-
-impl Drop for XctlWatch {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -95,7 +88,7 @@ impl Xctl {
                 shared_lines.lock().unwrap_or_else(PoisonError::into_inner).push(line);
             }
         });
-        XctlWatch { child, lines }
+        XctlWatch { _child: KillOnDrop(child), lines }
     }
 
     /// Runs `xctl … -o json` and parses what it prints.
@@ -105,6 +98,16 @@ impl Xctl {
     pub fn json(&self, args: &[&str]) -> Result<Value> {
         let args = [args, &["-o", "json"]].concat();
         Ok(serde_json::from_str(&self.run(&args)?)?)
+    }
+
+    /// Returns the name of the leader, according to the master that answers.
+    ///
+    /// # Errors
+    /// If no master answers or there is no leader.
+    pub fn leader(&self) -> Result<String> {
+        let status = self.json(&["cluster", "status"])?;
+        let leader = status["leader"].as_str().filter(|name| !name.is_empty());
+        Ok(leader.context("there is no leader")?.to_owned())
     }
 
     /// What it refuses with: its last line on stderr.

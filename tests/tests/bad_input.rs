@@ -6,12 +6,10 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_tests::child_process::expect_failure;
-use xebec_tests::masters::{Masters, write_private};
+use xebec_tests::masters::Masters;
 use xebec_tests::programs;
 
 /// A file with everything wrong that a document can be, between two good ones.
@@ -232,14 +230,8 @@ fn send_as_admin(
     content_type: &str,
     body: &str,
 ) -> (String, Value) {
-    let user = masters.admin_config()["users"][0]["user"].clone();
-    let file = |name: &str, field: &str| {
-        let path = masters.dir().join(name);
-        let text = BASE64_STANDARD.decode(user[field].as_str().expect("a credential")).expect("base64");
-        write_private(&path, &String::from_utf8(text).expect("PEM"));
-        path
-    };
-    let (cert, key) = (file("admin.crt", "client-certificate-data"), file("admin.key", "client-key-data"));
+    masters.write_admin_credentials();
+    let (cert, key) = (masters.dir().join("admin.crt"), masters.dir().join("admin.key"));
     let body_file = masters.dir().join("body");
     fs::write(&body_file, body).expect("a body");
     let mut curl = Command::new("curl");

@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
@@ -54,9 +55,7 @@ spec:
 #[test]
 fn names_resolve_everywhere_and_outlive_servers_and_masters() {
     let Some(demo) = Demo::up() else { return };
-    let file = demo.dir().join("names.yaml");
-    fs::write(&file, MANIFEST).expect("the demo's folder is there");
-    demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
+    demo.apply(MANIFEST);
     eventually("two name servers", TIMEOUT, || check_two_servers_ready(&demo));
     // A proxy learns of the name servers' endpoints a moment later than the API.
     eventually("the pod's own name, on both nodes", TIMEOUT, || {
@@ -147,9 +146,7 @@ fn external_names_are_forwarded_upstream(demo: &Demo) {
             }],
         },
     });
-    let file = demo.dir().join("other.json");
-    fs::write(&file, pod.to_string()).expect("the demo's folder is there");
-    demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
+    demo.apply(&pod.to_string());
     let local_query = ["A", "kubernetes.default.svc.other.test"];
     let address = eventually("the other server", TIMEOUT, || {
         let pod = demo.xctl_json(&["get", "pod", "other", "-n", "kube-system"])?;
@@ -226,7 +223,7 @@ fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
 fn names_resolve_while_all_masters_are_down(demo: &Demo) {
     let container_statuses = |demo: &Demo| {
         let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("pods");
-        let all = pods["items"].as_array().into_iter().flatten();
+        let all = items(&pods);
         all.map(|pod| pod["status"]["containerStatuses"].to_string()).collect::<Vec<_>>()
     };
     let before = container_statuses(demo);
@@ -254,8 +251,7 @@ fn check_two_servers_ready(demo: &Demo) -> Result<()> {
     ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
     let selector = "kubernetes.io/service-name=kube-dns";
     let slices = demo.xctl_json(&["get", "endpointslices", "-n", "kube-system", "-l", selector])?;
-    let endpoints =
-        slices["items"].as_array().into_iter().flatten().filter_map(|slice| slice["endpoints"].as_array());
+    let endpoints = items(&slices).filter_map(|slice| slice["endpoints"].as_array());
     let ready =
         endpoints.flatten().filter(|endpoint: &&Value| endpoint["conditions"]["ready"] == true).count();
     ensure!(ready == 2, "{ready} endpoints are ready");

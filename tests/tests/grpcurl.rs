@@ -4,8 +4,8 @@ use std::process::Command;
 
 use expect_test::{expect, expect_file};
 use serde_json::Value;
-use xebec_tests::grpcurl;
 use xebec_tests::masters::Masters;
+use xebec_tests::{go, grpcurl};
 
 /// What comes after the manual's commands: how numbers fare.
 const NUMBER_COMMANDS: &str = r#"
@@ -51,12 +51,13 @@ fn run(masters: &Masters, commands: &str) -> String {
         let demo_address = format!("10.99.0.1{}:6443", name.trim_start_matches('m'));
         text.replace(&demo_address, &masters.client_address(name))
     });
+    grpcurl::install();
     let path = std::env::var("PATH").unwrap_or_default();
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", &commands])
         .current_dir(masters.dir())
         .env("KUBECONFIG", masters.kubeconfig())
-        .env("PATH", format!("{}:{path}", grpcurl::folder().display()))
+        .env("PATH", format!("{}:{path}", go::bin_dir().display()))
         .output()
         .expect("bash");
     let stdout = String::from_utf8(output.stdout).expect("text");

@@ -1,20 +1,20 @@
 //! The whole main job on real processes: the guestbook stays reachable through every
 //! node while the leader, an agent and a node are lost, one after another.
 
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::Value;
-use xebec_tests::demo::Demo;
+use xebec_tests::curl::curl;
+use xebec_tests::demo::{Demo, NODE_ADDRESSES};
+use xebec_tests::objects::{condition, items};
 use xebec_tests::orphans;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::XctlWatch;
 
-const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
@@ -247,14 +247,8 @@ fn ready_pod_node(demo: &Demo, app: &str) -> String {
     pod["spec"]["nodeName"].as_str().expect("a node").to_owned()
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list["items"].as_array().into_iter().flatten()
-}
-
 fn is_serving(pod: &Value) -> bool {
-    let conditions = pod["status"]["conditions"].as_array();
-    pod["metadata"]["deletionTimestamp"].is_null()
-        && conditions.into_iter().flatten().any(|c| c["type"] == "Ready" && c["status"] == "True")
+    pod["metadata"]["deletionTimestamp"].is_null() && condition(pod, "Ready")["status"] == "True"
 }
 
 /// Who reads the guestbook by one node, again and again.
@@ -294,11 +288,4 @@ fn post(node: &str, entry: &str) {
 
 fn entries(node: &str) -> Result<String> {
     curl(&[&format!("http://{node}:30080/entries")])
-}
-
-fn curl(args: &[&str]) -> Result<String> {
-    let output =
-        Command::new("curl").args(["-fsS", "--max-time", "3"]).args(args).output().context("curl")?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8(output.stdout)?)
 }

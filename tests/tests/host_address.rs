@@ -9,7 +9,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
+use xebec_tests::child_process::run_command_line;
 use xebec_tests::machine_lock::MachineLock;
+use xebec_tests::objects::is_ready;
 use xebec_tests::programs;
 use xebec_tests::skips::root_or_skip;
 use xebec_tests::waiting::eventually;
@@ -73,9 +75,7 @@ impl IsolatedHost {
         let pods = self.get(&["pods", "-n", "kube-system"])?;
         ensure!(pods.len() >= 4, "the proxy, DNS and the ingress: {}", pods.len());
         for pod in &pods {
-            let conditions = pod["status"]["conditions"].as_array().context("conditions")?;
-            let is_ready = conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "True");
-            ensure!(is_ready, "{} is not ready: {}", pod["metadata"]["name"], pod["status"]);
+            ensure!(is_ready(pod), "{} is not ready: {}", pod["metadata"]["name"], pod["status"]);
             ensure!(pod["status"]["hostIP"] == address, "{}", pod["status"]["hostIP"]);
         }
         Ok(())
@@ -124,12 +124,6 @@ fn command_in_namespace(program: &Path) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", NAMESPACE]).arg(program);
     command
-}
-
-fn run_command_line(line: &str) {
-    let mut words = line.split(' ');
-    let output = Command::new(words.next().unwrap_or_default()).args(words).output().expect("iproute2");
-    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]

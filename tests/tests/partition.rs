@@ -35,7 +35,7 @@ fn one_leader_commits_and_every_acknowledged_write_stays() {
 
 /// Gives the names of what was acknowledged.
 fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<String> {
-    let leader = masters.leader_seen_by(&masters.xctl()).expect("a leader");
+    let leader = masters.xctl().leader().expect("a leader");
     let number = leader.trim_start_matches('m').parse().expect("m1, m2 or m3");
     let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
     let (majority, isolated) = (masters.xctl_for(&other), masters.xctl_for(&leader));
@@ -44,7 +44,7 @@ fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<Strin
 
     masters.hosts().isolate(number);
     let next = eventually("another leader", Duration::from_secs(10), || {
-        let next = masters.leader_seen_by(&majority)?;
+        let next = majority.leader()?;
         ensure!(next != leader, "{leader} still leads");
         majority.run(&["create", "configmap", "after-the-cut"])?;
         Ok(next)
@@ -62,15 +62,15 @@ fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<Strin
     }
     let error = isolated.expect_failure(&["get", "configmaps", "--request-timeout", "3s"]);
     assert!(error.contains(NO_MAJORITY), "nothing stale: {error}");
-    let claimed = masters.leader_seen_by(&isolated);
+    let claimed = isolated.leader();
     assert!(!matches!(&claimed, Ok(name) if *name == leader), "it claims to lead: {claimed:?}");
     majority.run(&["scale", "deployment/web", "--replicas", "3"]).expect("scales");
     eventually("two more pods", Duration::from_secs(10), || check_one_replica_set(&majority, 3));
 
     masters.hosts().heal();
     masters.eventually("the deposed leader follows", || {
-        let seen_by_isolated = masters.leader_seen_by(&isolated)?;
-        let seen_by_majority = masters.leader_seen_by(&majority)?;
+        let seen_by_isolated = isolated.leader()?;
+        let seen_by_majority = majority.leader()?;
         ensure!(seen_by_isolated == seen_by_majority, "{seen_by_isolated} and {seen_by_majority}");
         config_maps(&isolated).map(drop)
     });

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::{condition, items};
 use xebec_tests::waiting::eventually;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -60,7 +61,7 @@ spec:
 #[test]
 fn a_pod_keeps_its_volumes_and_its_names_over_restarts() {
     let Some(demo) = Demo::up() else { return };
-    apply(&demo, MANIFEST);
+    demo.apply(MANIFEST);
     eventually("the pod is ready", TIMEOUT, || check_pod_ready(&demo));
     pod_sees_its_hosts_resolver_environment_and_token(&demo);
     volume_contents_follow_the_api(&demo);
@@ -84,7 +85,7 @@ fn pod_sees_its_hosts_resolver_environment_and_token(demo: &Demo) {
 }
 
 fn volume_contents_follow_the_api(demo: &Demo) {
-    apply(demo, &MANIFEST.split("---").next().expect("the ConfigMap").replace("red", "blue"));
+    demo.apply(&MANIFEST.split("---").next().expect("the ConfigMap").replace("red", "blue"));
     demo.xctl(&["label", "pod", "box", "tier=test"]).expect("labels");
     eventually("the new color", TIMEOUT, || {
         let found = exec_shell(demo, "one", "cat /paint/color /all/deep/color")?;
@@ -136,13 +137,6 @@ fn what_happened_is_told(demo: &Demo) {
     });
 }
 
-fn apply(demo: &Demo, manifest: &str) {
-    let file = demo.dir().join("box.yaml");
-    fs::write(&file, manifest).expect("the demo's folder is there");
-    let file = file.display().to_string();
-    demo.xctl(&["apply", "-f", &file]).expect("applies");
-}
-
 /// A shell's output in a container; an error where it fails.
 fn exec_shell(demo: &Demo, container: &str, command: &str) -> Result<String> {
     demo.xctl(&["exec", "box", "-c", container, "--", "/bin/sh", "-c", command])
@@ -150,18 +144,13 @@ fn exec_shell(demo: &Demo, container: &str, command: &str) -> Result<String> {
 
 fn check_pod_ready(demo: &Demo) -> Result<()> {
     let pod = demo.xctl_json(&["get", "pod", "box"])?;
-    let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-    ensure!(conditions.any(|c| c["type"] == "Ready" && c["status"] == "True"), "{:#}", pod["status"]);
+    ensure!(condition(&pod, "Ready")["status"] == "True", "{:#}", pod["status"]);
     Ok(())
 }
 
 fn restart_counts(pod: &Value) -> Vec<u64> {
     let statuses = pod["status"]["containerStatuses"].as_array().into_iter().flatten();
     statuses.filter_map(|status| status["restartCount"].as_u64()).collect()
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list["items"].as_array().into_iter().flatten()
 }
 
 /// It asks for nothing and holds 64 MiB.
@@ -198,7 +187,7 @@ spec:
 fn a_node_that_is_short_of_memory_ends_its_greediest_pod_and_another_node_takes_over() {
     let Some(demo) = Demo::up() else { return };
     demo.xctl(&["cordon", "n1"]).expect("cordons");
-    apply(&demo, HOG);
+    demo.apply(HOG);
     eventually("the hog on n2", TIMEOUT, || ready_hog(&demo, "n2"));
     demo.xctl(&["uncordon", "n1"]).expect("uncordons");
     starve(&demo, "n2");
@@ -255,13 +244,7 @@ fn the_eviction_is_told(demo: &Demo, pod: &Value) {
 
 fn is_under_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> {
     let node = demo.xctl_json(&["get", "node", "n2"])?;
-    let mut conditions = node["status"]["conditions"].as_array().into_iter().flatten();
-    let found = conditions.find(|condition| condition["type"] == "MemoryPressure");
-    ensure!(
-        found.is_some_and(|condition| condition["status"] == status),
-        "{:#}",
-        node["status"]["conditions"]
-    );
+    ensure!(condition(&node, "MemoryPressure")["status"] == status, "{:#}", node["status"]["conditions"]);
     let mut taints = node["spec"]["taints"].as_array().into_iter().flatten();
     let expected = ("node.kubernetes.io/memory-pressure", "NoSchedule");
     let found = taints.any(|taint| (text(&taint["key"]), text(&taint["effect"])) == expected);
@@ -271,7 +254,7 @@ fn is_under_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> 
 
 /// A pod that names the node needs no scheduler, and asks for nothing.
 fn what_comes_late_is_refused(demo: &Demo) {
-    apply(demo, LATE);
+    demo.apply(LATE);
     let status = eventually("the refusal", TIMEOUT, || {
         let pod = demo.xctl_json(&["get", "pod", "late"])?;
         ensure!(pod["status"]["phase"] == "Failed", "{:#}", pod["status"]);

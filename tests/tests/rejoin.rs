@@ -9,7 +9,8 @@ use std::process::Command;
 use anyhow::ensure;
 use serde_json::Value;
 use xebec_tests::child_process::expect_failure;
-use xebec_tests::masters::{Masters, voters, write_private};
+use xebec_tests::masters::{Masters, voters};
+use xebec_tests::permissions::write_private;
 use xebec_tests::programs;
 
 /// What is done to a data folder.
@@ -120,7 +121,7 @@ fn the_one_that_made_the_cluster(masters: &mut Masters) {
 /// It hears of it from those whom it asks for a vote, or knows it where it leads itself.
 fn one_that_runs_while_it_is_taken_out(masters: &mut Masters) {
     for (marker, is_leader) in [("a-follower-is-out", false), ("the-leader-is-out", true)] {
-        let leader = masters.eventually("a leader", || masters.leader_seen_by(&masters.xctl()));
+        let leader = masters.eventually("a leader", || masters.xctl().leader());
         let name =
             MASTER_NAMES.into_iter().find(|name| (*name == leader) == is_leader).expect("one of three");
         masters.xctl().run(&["cluster", "remove-master", name]).expect("taken out");

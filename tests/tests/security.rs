@@ -4,7 +4,6 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -14,7 +13,8 @@ use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::grpcurl;
-use xebec_tests::masters::{Masters, write_private};
+use xebec_tests::masters::Masters;
+use xebec_tests::permissions::{assert_private, permission_bits, write_private};
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
@@ -177,7 +177,7 @@ fn unauthorized_user_gets_the_kubernetes_error() {
 #[test]
 fn peer_port_admits_only_masters() {
     let masters = Masters::one();
-    write_admin_credentials(&masters);
+    masters.write_admin_credentials();
     let pki = masters.master_dir("m1").join("data/pki");
     let term = || masters.xctl().json(&["cluster", "status"]).expect("a status")["term"].clone();
     let before = term();
@@ -241,7 +241,7 @@ fn running_master_issues_a_new_admin_kubeconfig() {
 /// What grpcurl says of an empty request that must fail, to one of the masters' own services.
 fn peer_call_error(masters: &Masters, method: &str, certificate: &Path, key: &Path) -> String {
     let protos = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proto");
-    let output = Command::new(grpcurl::folder().join("grpcurl"))
+    let output = Command::new(grpcurl::install())
         .arg("-import-path")
         .arg(protos)
         .args(["-proto", "xebec/raft/v1/raft.proto", "-cacert", "ca.crt", "-cert"])
@@ -271,8 +271,8 @@ fn unprivileged_token(masters: &Masters) -> String {
         "target": {"resource": "serviceaccounts", "namespace": "default", "name": "poor", "subresource": "token"},
         "object": {"struct": {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}}},
     });
-    write_admin_credentials(masters);
-    let output = Command::new(grpcurl::folder().join("grpcurl"))
+    masters.write_admin_credentials();
+    let output = Command::new(grpcurl::install())
         .args(["-cacert", "ca.crt", "-cert", "admin.crt", "-key", "admin.key", "-d", &request.to_string()])
         .args([&masters.client_address("m1"), "xebec.v1.Resources/Create"])
         .current_dir(masters.dir())
@@ -281,21 +281,6 @@ fn unprivileged_token(masters: &Masters) -> String {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let answer: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     answer["object"]["struct"]["status"]["token"].as_str().expect("a token").to_owned()
-}
-
-/// The CA's certificate and what the admin shows, as `ca.crt`, `admin.crt` and `admin.key`.
-fn write_admin_credentials(masters: &Masters) {
-    let files = [
-        ("ca.crt", masters.admin_config()["clusters"][0]["cluster"]["certificate-authority-data"].clone()),
-        ("admin.crt", masters.admin_config()["users"][0]["user"]["client-certificate-data"].clone()),
-        ("admin.key", masters.admin_config()["users"][0]["user"]["client-key-data"].clone()),
-    ];
-    for (name, encoded) in files {
-        use base64::Engine as _;
-        let text = base64::engine::general_purpose::STANDARD.decode(encoded.as_str().expect("text"));
-        let text = String::from_utf8(text.expect("base64")).expect("PEM");
-        write_private(&masters.dir().join(name), &text);
-    }
 }
 
 /// The client as somebody else, who trusts the right CA.
@@ -337,10 +322,7 @@ fn data_files_are_private() {
         collect_files_of_private_dirs(&masters.master_dir(&name).join("data"), &mut files);
     }
     assert!(files.len() > 3 * 8, "keys and databases: {files:?}");
-    let open = files.iter().filter(|path| permission_bits(path) != 0o600);
-    let open: Vec<String> =
-        open.map(|path| format!("{:o} {}", permission_bits(path), path.display())).collect();
-    assert!(open.is_empty(), "for others to read: {open:#?}");
+    assert_private(&files);
 }
 
 /// The files below a folder, every folder of which is private.
@@ -350,10 +332,6 @@ fn collect_files_of_private_dirs(dir: &Path, files: &mut Vec<std::path::PathBuf>
         let path = entry.expect("an entry").path();
         if path.is_dir() { collect_files_of_private_dirs(&path, files) } else { files.push(path) }
     }
-}
-
-fn permission_bits(path: &Path) -> u32 {
-    fs::metadata(path).expect("it is there").permissions().mode() & 0o777
 }
 
 #[test]

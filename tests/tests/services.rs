@@ -3,7 +3,6 @@
 //! update of the backend under load.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -14,11 +13,10 @@ use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use xebec_tests::demo::Demo;
+use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
-const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Two Deployments of the same label: each gives the named port `page` another number.
@@ -97,7 +95,7 @@ endpoints: [{addresses: [10.99.0.1]}]
 fn services_lead_to_what_serves_and_lose_nothing() {
     let Some(demo) = Demo::up() else { return };
     let echo = UdpEchoServer::start();
-    apply(&demo, &PAGES.replace("ECHO", &echo.port.to_string()));
+    demo.apply(&PAGES.replace("ECHO", &echo.port.to_string()));
     named_and_multiple_ports_reach_every_pod(&demo);
     session_affinity_pins_a_client_to_one_pod();
     headless_slices_have_hostnames(&demo);
@@ -267,12 +265,6 @@ fn rolling_update_loses_no_request(demo: &Demo) {
     });
     let answered = answered.into_inner();
     assert!(answered > 500, "{answered} requests are no load");
-}
-
-fn apply(demo: &Demo, manifest: &str) {
-    let file = demo.dir().join("services.yaml");
-    fs::write(&file, manifest).expect("the demo's folder is there");
-    demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
 }
 
 fn endpoint_slices(demo: &Demo, service: &str) -> Result<Vec<Value>> {

@@ -2,13 +2,13 @@
 //! and nothing left afterwards.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, ensure};
+use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, DemoAccess};
+use xebec_tests::permissions::{assert_private, permission_bits};
 use xebec_tests::waiting::eventually;
 
 #[test]
@@ -47,18 +47,11 @@ fn files_with_secrets_are_private(demo: &Demo) {
         containers.map(|path| path.join("config.json")).filter(|path| path.exists()).collect();
     assert!(!configurations.is_empty(), "the guestbook runs");
     files.extend(configurations);
-    let open = files.iter().filter(|path| permission_bits(path) != 0o600);
-    let open: Vec<String> =
-        open.map(|path| format!("{:o} {}", permission_bits(path), path.display())).collect();
-    assert!(open.is_empty(), "for others to read: {open:#?}");
+    assert_private(&files);
 }
 
 fn dir_entries(dir: &Path) -> Vec<PathBuf> {
     fs::read_dir(dir).expect("a folder").map(|entry| entry.expect("an entry").path()).collect()
-}
-
-fn permission_bits(path: &Path) -> u32 {
-    fs::metadata(path).expect("it is there").permissions().mode() & 0o777
 }
 
 /// By `top`: the node, and each container of the guestbook's pods. The guestbook itself may hold
@@ -97,11 +90,4 @@ fn process_and_pod_identities(demo: &Demo) -> (i32, Vec<String>) {
         format!("{} {}", pod["metadata"]["uid"], pod["status"]["containerStatuses"][0]["restartCount"])
     });
     (demo.pid("single").expect("a pid"), pods.collect())
-}
-
-fn curl(args: &[&str]) -> Result<String> {
-    let output =
-        Command::new("curl").args(["-fsS", "--max-time", "3"]).args(args).output().context("curl")?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8(output.stdout)?)
 }

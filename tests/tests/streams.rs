@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use xebec_tests::curl::curl_with_timeout;
 use xebec_tests::demo::Demo;
 use xebec_tests::port_forward::PortForward;
 use xebec_tests::programs;
@@ -19,6 +20,7 @@ use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// What goes through a port-forward and through an exec, and must come out the same.
 const LARGE_FILE_BYTES: usize = 100 << 20;
 
@@ -54,9 +56,7 @@ spec:
 #[test]
 fn streams_reach_pods_through_every_master_and_end_with_either_side() {
     let Some(demo) = Demo::up() else { return };
-    let file = demo.dir().join("streams.yaml");
-    fs::write(&file, PODS).expect("the demo's folder is there");
-    demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
+    demo.apply(PODS);
     for pod in ["box", "short"] {
         eventually("the pod runs", TIMEOUT, || check_running(&demo, pod));
     }
@@ -119,7 +119,7 @@ fn assert_port_forwarding(demo: &Demo, xctl: &Xctl) {
     let forward = port_forward(xctl, &["service/guestbook", ":http"]);
     let forward = forward.unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
     let url = format!("http://127.0.0.1:{}/entries", forward.port());
-    eventually("the guestbook's answer", TIMEOUT, || curl(&[&url]));
+    eventually("the guestbook's answer", TIMEOUT, || curl_with_timeout(DOWNLOAD_TIMEOUT, &[&url]));
     let redis = port_forward(xctl, &["deployment/redis", ":6379"]).expect("forwards");
     let mut stream = TcpStream::connect(("127.0.0.1", redis.port())).expect("connects");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
@@ -172,7 +172,7 @@ fn large_transfers_arrive_intact(demo: &Demo) {
     let forward = port_forward(&Xctl::new(&demo.kubeconfig()), &["box", ":web"]).expect("forwards");
     let download = demo.dir().join("many");
     let url = format!("http://127.0.0.1:{}/many", forward.port());
-    curl(&["-o", &download.display().to_string(), &url])
+    curl_with_timeout(DOWNLOAD_TIMEOUT, &["-o", &download.display().to_string(), &url])
         .unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
     assert_eq!(fs::metadata(&download).expect("got").len(), LARGE_FILE_BYTES as u64);
     let mut client = xctl(demo, &["exec", "-i", "box", "-c", "server", "--", "md5sum"]);
@@ -283,11 +283,4 @@ fn command_lines() -> Vec<String> {
     let all = fs::read_dir("/proc").expect("proc").filter_map(Result::ok);
     let lines = all.filter_map(|entry| fs::read(entry.path().join("cmdline")).ok());
     lines.map(|line| String::from_utf8_lossy(&line).trim_end_matches('\0').replace('\0', " ")).collect()
-}
-
-fn curl(args: &[&str]) -> Result<String> {
-    let output =
-        Command::new("curl").args(["-fsS", "--max-time", "120"]).args(args).output().context("curl")?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8(output.stdout)?)
 }

@@ -20,7 +20,7 @@ impl Fault {
 
     /// Returns once it is over, and every master takes part again.
     pub(crate) fn inject(self, masters: &mut Masters, round: &HistoryRound) {
-        let leader = masters.eventually("a leader", || masters.leader_seen_by(&masters.xctl()));
+        let leader = masters.eventually("a leader", || masters.xctl().leader());
         let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
         match self {
             Self::LeaderKilled => {
@@ -42,10 +42,7 @@ impl Fault {
             }
         }
         masters.eventually("every master answers", || {
-            masters
-                .names()
-                .iter()
-                .try_for_each(|name| masters.leader_seen_by(&masters.xctl_for(name)).map(drop))
+            masters.names().iter().try_for_each(|name| masters.xctl_for(name).leader().map(drop))
         });
     }
 }
@@ -54,7 +51,7 @@ impl Fault {
 fn wait_for_new_leader(masters: &Masters, old: &str, other: &str) {
     let xctl = masters.xctl_for(other);
     masters.eventually("another leader", || {
-        let leader = masters.leader_seen_by(&xctl)?;
+        let leader = xctl.leader()?;
         ensure!(leader != old, "{old} still leads");
         Ok(())
     });

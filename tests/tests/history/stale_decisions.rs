@@ -56,7 +56,7 @@ fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
 fn thawed_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
     let runtime = Runtime::new().expect("a runtime");
-    let leader = masters.eventually("a leader", || masters.leader_seen_by(&masters.xctl()));
+    let leader = masters.eventually("a leader", || masters.xctl().leader());
     let frozen = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
     let [to_leader, to_frozen] =
         [&leader, &frozen].map(|name| runtime.block_on(MasterConnection::open(&masters, name)));

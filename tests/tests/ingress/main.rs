@@ -15,11 +15,12 @@ use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use raw_http::{RawConnection, send_until_closed};
-use xebec_tests::demo::Demo;
+use serde_json::json;
+use xebec_tests::demo::{Demo, NODE_ADDRESSES};
+use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
-const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
 const HTTP_PORT: u16 = 30880;
 const HTTPS_PORT: u16 = 30443;
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -67,8 +68,7 @@ fn every_node_routes_by_host_and_path(demo: &Demo) {
     }
     eventually("the access log", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system", "-l", "k8s-app=ingress"])?;
-        let names =
-            pods["items"].as_array().into_iter().flatten().filter_map(|pod| pod["metadata"]["name"].as_str());
+        let names = items(&pods).filter_map(|pod| pod["metadata"]["name"].as_str());
         let logs: Vec<String> =
             names.map(|name| demo.xctl(&["logs", "-n", "kube-system", name])).collect::<Result<_>>()?;
         ensure!(logs.len() == 2, "two pods");
@@ -163,7 +163,7 @@ spec:
 "#;
 
 fn failing_backends_yield_502_503_and_504(demo: &Demo) {
-    apply(demo, TEST_BACKENDS);
+    demo.apply(TEST_BACKENDS);
     for expected in [502, 503, 504] {
         eventually(&format!("a {expected}"), TIMEOUT, || {
             let (status, body) = get(NODE_ADDRESSES[0], "failing.test", &format!("/{expected}"))?;
@@ -192,7 +192,7 @@ fn certificates_are_chosen_by_sni_and_follow_their_secret(demo: &Demo) {
     let tls = "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: secure}\nspec:\n  ingressClassName: xebec\n  \
         tls: [{hosts: [secure.test], secretName: secure}]\n  rules: [{host: secure.test, http: {paths: [{path: /, pathType: Prefix, \
         backend: {service: {name: website, port: {name: http}}}}]}}]\n";
-    apply(demo, &format!("{}---\n{tls}", tls_secret_manifest("first.secure.test")));
+    demo.apply(&format!("{}---\n{tls}", tls_secret_manifest("first.secure.test")));
     let subject = |name: &str| subject(NODE_ADDRESSES[0], name);
     let wait_for_certificate = |expected: &str| {
         eventually(&format!("the certificate of {expected}"), TIMEOUT, || {
@@ -216,7 +216,7 @@ fn certificates_are_chosen_by_sni_and_follow_their_secret(demo: &Demo) {
         ensure!(page.contains("A website served by busybox"), "{page}");
         Ok(())
     });
-    apply(demo, &tls_secret_manifest("second.secure.test"));
+    demo.apply(&tls_secret_manifest("second.secure.test"));
     wait_for_certificate("second.secure.test");
 }
 
@@ -239,14 +239,9 @@ fn http2_is_served_with_and_without_tls(_demo: &Demo) {
 }
 
 fn rule_changes_under_load_fail_no_request(demo: &Demo) {
-    let rule = |service: &str| {
-        format!(
-            "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {{name: moves}}\nspec:\n  ingressClassName: xebec\n  rules: \
-             [{{host: moves.test, http: {{paths: [{{path: /, pathType: Prefix, backend: {{service: {{name: {service}, port: {{name: http}}}}}}}}]}}}}]\n"
-        )
-    };
+    let rule = |service: &str| ingress_manifest("moves", service);
     let get = "GET / HTTP/1.1\r\nHost: moves.test\r\n\r\n";
-    apply(demo, &rule("website"));
+    demo.apply(&rule("website"));
     // One connection for all of it: if it were dropped, an exchange would fail. It leads to one pod of the
     // ingress, and that one has to know the first rule.
     let mut connection = RawConnection::connect(NODE_ADDRESSES[0], HTTP_PORT).expect("connects");
@@ -270,7 +265,7 @@ fn rule_changes_under_load_fail_no_request(demo: &Demo) {
     for (service, fragment) in
         [("webshop", "<h1>Webshop</h1>"), ("website", "A website"), ("webshop", "<h1>Webshop</h1>")]
     {
-        apply(demo, &rule(service));
+        demo.apply(&rule(service));
         eventually(&format!("the rule to {service}"), TIMEOUT, || {
             let (head, body) = connection.exchange(get).expect("the connection stays");
             assert!(head.starts_with("HTTP/1.1 200"), "no request fails: {head}");
@@ -312,7 +307,7 @@ fn broken_ingress_does_not_affect_others(demo: &Demo) {
     let broken = "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: broken}\nspec:\n  ingressClassName: xebec\n  rules:\n  \
         - {host: www.mywebshop.com, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: webshop, port: {name: http}}}}, \
         {path: /gone, pathType: Prefix, backend: {service: {name: gone, port: {number: 80}}}}]}}\n";
-    apply(demo, broken);
+    demo.apply(broken);
     eventually("the events of the broken one", TIMEOUT, || {
         let page = demo.xctl(&["describe", "ingress", "broken"])?;
         ensure!(
@@ -369,11 +364,18 @@ fn smuggled_requests_are_refused(_demo: &Demo) {
     );
 }
 
-fn apply(demo: &Demo, manifest: &str) {
-    let path = demo.dir().join("manifest.yaml");
-    fs::write(&path, manifest).expect("the demo's folder is ours");
-    let path = path.display().to_string();
-    eventually("apply", TIMEOUT, || demo.xctl(&["apply", "-f", &path]));
+/// Returns an Ingress that routes the host `NAME.test` to a Service.
+fn ingress_manifest(name: &str, service: &str) -> String {
+    let backend = json!({"service": {"name": service, "port": {"name": "http"}}});
+    let paths = json!([{"path": "/", "pathType": "Prefix", "backend": backend}]);
+    let ingress = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": name},
+        "spec": {
+            "ingressClassName": "xebec",
+            "rules": [{"host": format!("{name}.test"), "http": {"paths": paths}}],
+        },
+    });
+    ingress.to_string()
 }
 
 /// A Secret with a certificate that openssl signed for a name.

@@ -19,10 +19,10 @@ use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
-use xebec_tests::demo::Demo;
+use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::waiting::eventually;
 
-use crate::{HTTP_PORT, HTTPS_PORT, NODE_ADDRESSES, TIMEOUT, apply, get};
+use crate::{HTTP_PORT, HTTPS_PORT, TIMEOUT, get, ingress_manifest};
 use echo_server::{EchoServer, REQUEST_CLOSE, REQUEST_PING};
 
 const HOST: &str = "sockets.test";
@@ -76,7 +76,7 @@ pub(crate) fn sessions_are_proxied_from_handshake_to_close(demo: &Demo) {
     let (secret, trusted) = self_signed_secret();
     let manifest = MANIFEST.replace("PORT", &echo_server.address.port().to_string());
     let manifest = manifest.replace("ADDRESS", &echo_server.address.ip().to_string());
-    apply(demo, &format!("{secret}---{manifest}"));
+    demo.apply(&format!("{secret}---{manifest}"));
     let plain = IngressListener { scheme: "http", port: HTTP_PORT, tls: None };
     let listeners = [
         plain,
@@ -228,13 +228,7 @@ async fn expect_close(socket: &mut Socket, expected: CloseFrame) -> Result<()> {
 /// Until both pods of the ingress go by it, which answer in turn.
 fn change_unrelated_rule(demo: &Demo) {
     for (service, fragment) in [("website", "A website"), ("webshop", "<h1>Webshop</h1>")] {
-        apply(
-            demo,
-            &format!(
-                "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {{name: elsewhere}}\nspec:\n  ingressClassName: xebec\n  \
-                 rules: [{{host: elsewhere.test, http: {{paths: [{{path: /, pathType: Prefix, backend: {{service: {{name: {service}, port: {{name: http}}}}}}}}]}}}}]\n"
-            ),
-        );
+        demo.apply(&ingress_manifest("elsewhere", service));
         eventually(&format!("the rule to {service}"), TIMEOUT, || {
             for _ in 0..8 {
                 let (status, body) = get(NODE_ADDRESSES[0], "elsewhere.test", "/")?;

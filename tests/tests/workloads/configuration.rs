@@ -2,9 +2,10 @@
 
 use anyhow::ensure;
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::is_ready;
 use xebec_tests::waiting::eventually;
 
-use super::{TIMEOUT, apply, exec_shell, is_ready, wait_for_object};
+use super::{TIMEOUT, exec_shell, wait_for_object};
 
 const POD: &str = r#"
 apiVersion: v1
@@ -40,14 +41,14 @@ spec:
 "#;
 
 pub(crate) fn volumes_belong_to_the_fs_group_and_follow_the_api(demo: &Demo) {
-    apply(demo, POD);
+    demo.apply(POD);
     wait_for_object(demo, "pod", "painter", is_ready);
     let shell = |command: &str| exec_shell(demo, "painter", command);
     assert_eq!(shell("id -u; id -g; id -G").expect("runs"), "1000\n3000\n3000 2000\n");
     assert_eq!(shell("cat /keys/key; echo $PAINT_color").expect("the group reads it"), "openred\n");
     assert_eq!(shell("touch /cache/mine; stat -c %g /cache/mine").expect("the group writes it"), "2000\n");
     shell("touch /here").expect_err("the root is read-only");
-    apply(demo, &POD.replace("red", "blue"));
+    demo.apply(&POD.replace("red", "blue"));
     eventually("the new color", TIMEOUT, || {
         let color = shell("cat /paint/color")?;
         ensure!(color == "blue", "{color}");
@@ -59,11 +60,8 @@ pub(crate) fn volumes_belong_to_the_fs_group_and_follow_the_api(demo: &Demo) {
 
 pub(crate) fn immutable_config_map_cannot_be_changed(demo: &Demo) {
     let fixed = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: fixed}\nimmutable: true\ndata: {a: one}\n";
-    apply(demo, fixed);
-    let file = demo.dir().join("fixed.yaml");
-    std::fs::write(&file, fixed.replace("one", "two")).expect("the demo's folder is there");
-    let output = demo.xctl_output(&["apply", "-f", &file.display().to_string()]).expect("xctl starts");
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success());
+    demo.apply(fixed);
+    let stderr =
+        demo.try_apply(&fixed.replace("one", "two")).expect_err("the change is rejected").to_string();
     assert!(stderr.contains("data: Forbidden: field is immutable when `immutable` is set"), "{stderr}");
 }

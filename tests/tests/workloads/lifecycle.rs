@@ -4,9 +4,10 @@
 use anyhow::ensure;
 use serde_json::{Value, json};
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::is_ready;
 use xebec_tests::waiting::eventually;
 
-use super::{TIMEOUT, apply, exec_shell, is_ready, wait_for_event, wait_for_object};
+use super::{TIMEOUT, exec_shell, wait_for_event, wait_for_object};
 
 const PODS: &str = r#"
 apiVersion: v1
@@ -60,7 +61,7 @@ fn container_status(pod: &Value) -> &Value {
 }
 
 pub(crate) fn containers_say_how_they_ended(demo: &Demo) {
-    apply(demo, PODS);
+    demo.apply(PODS);
     let greedy = wait_for_object(demo, "pod", "greedy", |pod| pod["status"]["phase"] == "Failed");
     let terminated = &container_status(&greedy)["state"]["terminated"];
     assert_eq!((&terminated["reason"], &terminated["exitCode"]), (&json!("OOMKilled"), &json!(137)));
@@ -162,7 +163,7 @@ spec:
 "#;
 
 pub(crate) fn sidecar_starts_first_and_keeps_running(demo: &Demo) {
-    apply(demo, SIDECARS);
+    demo.apply(SIDECARS);
     let pod = wait_for_object(demo, "pod", "served", is_ready);
     let init = &pod["status"]["initContainerStatuses"];
     assert_eq!((&init[0]["started"], &init[0]["ready"]), (&json!(true), &json!(true)));

@@ -7,12 +7,12 @@ mod rollouts;
 mod secrets;
 mod service_account;
 
-use std::fs;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::items;
 use xebec_tests::waiting::eventually;
 
 /// What a debug binary on a busy machine may take.
@@ -33,12 +33,6 @@ fn workloads_are_as_people_know_them() {
     demo.down();
 }
 
-fn apply(demo: &Demo, manifest: &str) {
-    let file = demo.dir().join("workloads.yaml");
-    fs::write(&file, manifest).expect("the demo's folder is there");
-    demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
-}
-
 /// Waits for an object to be as the test wants it.
 fn wait_for_object(demo: &Demo, kind: &str, name: &str, predicate: impl Fn(&Value) -> bool) -> Value {
     eventually(&format!("{kind} {name}"), TIMEOUT, || {
@@ -48,15 +42,10 @@ fn wait_for_object(demo: &Demo, kind: &str, name: &str, predicate: impl Fn(&Valu
     })
 }
 
-fn is_ready(pod: &Value) -> bool {
-    let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-}
-
 /// `REASON MESSAGE` of every event about an object.
 fn events(demo: &Demo, name: &str) -> Result<Vec<String>> {
     let events = demo.xctl_json(&["get", "events"])?;
-    let all = events["items"].as_array().into_iter().flatten();
+    let all = items(&events);
     let matching = all.filter(|event| event["involvedObject"]["name"] == name);
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     Ok(matching.map(|event| format!("{} {}", text(&event["reason"]), text(&event["message"]))).collect())

@@ -4,9 +4,10 @@
 use anyhow::ensure;
 use serde_json::{Value, json};
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::condition;
 use xebec_tests::waiting::eventually;
 
-use super::{TIMEOUT, apply, wait_for_object};
+use super::{TIMEOUT, wait_for_object};
 
 const CAUSE: &str = "kubernetes.io/change-cause";
 const REVISION: &str = "deployment.kubernetes.io/revision";
@@ -35,11 +36,6 @@ spec:
           readinessProbe: {{exec: {{command: [/bin/sh, -c, "test $VERSION != broken"]}}, periodSeconds: 1, timeoutSeconds: 10}}
 "#
     )
-}
-
-fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
-    let mut all = object["status"]["conditions"].as_array().into_iter().flatten();
-    all.find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)
 }
 
 /// Everything is of the newest template and available.
@@ -75,7 +71,7 @@ fn replica_set_summaries(demo: &Demo) -> Vec<String> {
 
 pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
     for version in ["1", "2", "3"] {
-        apply(demo, &deployment(version, 2, false));
+        demo.apply(&deployment(version, 2, false));
         wait_for_object(demo, "deployment", "web", is_rolled_out);
     }
     assert_eq!(replica_set_summaries(demo), ["1 version 1 1 0", "2 version 2 2 0", "3 version 3 3 2"]);
@@ -88,23 +84,23 @@ pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
     assert_eq!(versions.len(), 1, "{versions:?}");
     assert!(versions[0].starts_with("4 ") && versions[0].ends_with(" 1 2"), "{versions:?}");
 
-    apply(demo, &deployment("broken", 2, false));
+    demo.apply(&deployment("broken", 2, false));
     let web =
         wait_for_object(demo, "deployment", "web", |web| condition(web, "Progressing")["status"] == "False");
     assert_eq!(condition(&web, "Progressing")["reason"], "ProgressDeadlineExceeded");
     assert_eq!(condition(&web, "Available")["status"], "True", "what was there serves on");
-    apply(demo, &deployment("2", 2, false));
+    demo.apply(&deployment("2", 2, false));
     wait_for_object(demo, "deployment", "web", is_rolled_out);
 }
 
 pub(crate) fn paused_deployment_scales_but_does_not_roll_out(demo: &Demo) {
-    apply(demo, &deployment("paused", 3, true));
+    demo.apply(&deployment("paused", 3, true));
     let web = wait_for_object(demo, "deployment", "web", |web| web["status"]["availableReplicas"] == 3);
     assert_eq!(condition(&web, "Progressing")["reason"], "DeploymentPaused");
     let serving: Vec<String> =
         replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
     assert!(serving.len() == 1 && serving[0].ends_with(" 2 3"), "{serving:?}");
-    apply(demo, &deployment("paused", 3, false));
+    demo.apply(&deployment("paused", 3, false));
     wait_for_object(demo, "deployment", "web", is_rolled_out);
     let serving: Vec<String> =
         replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
@@ -136,7 +132,7 @@ spec:
 
 pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
     for version in ["1", "2"] {
-        apply(demo, &daemon_set(version));
+        demo.apply(&daemon_set(version));
         wait_for_object(demo, "daemonset", "agent", |set| {
             let status = &set["status"];
             set["metadata"]["generation"] == status["observedGeneration"]

@@ -6,8 +6,9 @@ use std::fs;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::is_ready;
 
-use super::{apply, exec_shell, is_ready, wait_for_event, wait_for_object};
+use super::{exec_shell, wait_for_event, wait_for_object};
 
 const PASSWORD: &str = "correct-horse-battery-staple";
 
@@ -54,7 +55,7 @@ spec:
 "#;
 
 pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
-    apply(demo, PODS);
+    demo.apply(PODS);
     wait_for_object(demo, "pod", "keeper", is_ready);
     let both = exec_shell(demo, "keeper", "echo $PASSWORD; cat /vault/password").expect("the pod has it");
     assert_eq!(both, format!("{PASSWORD}\n{PASSWORD}"));
@@ -66,15 +67,12 @@ pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
         states.iter().any(|terminated| terminated["reason"] == "StartError")
             || !state["state"]["waiting"]["message"].is_null()
     });
-    let broken = demo.dir().join("broken.yaml");
     let invalid =
         format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: vault}}\ndata: {{password: {PASSWORD}}}\n");
-    fs::write(&broken, invalid).expect("the demo's folder is there");
-    let error = demo.xctl_output(&["apply", "-f", &broken.display().to_string()]).expect("xctl starts");
-    assert!(!error.status.success(), "it is no base64");
+    let error = demo.try_apply(&invalid).expect_err("the value is not base64");
 
     let mut outputs = vec![
-        ("the refusal", String::from_utf8_lossy(&error.stderr).into_owned()),
+        ("the error of apply", error.to_string()),
         ("the log", fs::read_to_string(demo.dir().join("single/log")).expect("a log")),
     ];
     for (source, args) in [

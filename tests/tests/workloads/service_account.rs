@@ -5,10 +5,11 @@ use std::path::Path;
 
 use anyhow::ensure;
 use xebec_tests::demo::Demo;
+use xebec_tests::objects::is_ready;
 use xebec_tests::program_image;
 use xebec_tests::waiting::eventually;
 
-use super::{TIMEOUT, apply, exec_shell, is_ready, wait_for_object};
+use super::{TIMEOUT, exec_shell, wait_for_object};
 
 const CALLER: &str = r#"
 apiVersion: v1
@@ -40,7 +41,7 @@ const CREDENTIALS_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
     let node = demo.dir().join("single/data/node");
     program_image::import("curl", Path::new("/usr/bin/curl"), &node).expect("packs curl");
-    apply(demo, CALLER);
+    demo.apply(CALLER);
     wait_for_object(demo, "pod", "caller", is_ready);
     let call = |path: &str| {
         let curl =
