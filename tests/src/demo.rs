@@ -3,14 +3,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::kubectl::Kubectl;
 use crate::leaks::MachineFootprint;
 use crate::machine_lock::MachineLock;
+use crate::objects::{is_ready, items};
 use crate::programs;
 use crate::skips::root_or_skip;
+use crate::suite::SharedCluster;
+use crate::waiting::eventually;
 use crate::xctl::{Xctl, XctlWatch};
 
 /// The addresses of the nodes `n1` and `n2`.
@@ -176,6 +181,25 @@ impl Demo {
         }
     }
 
+    /// Returns `kubectl` with the admin kubeconfig.
+    #[must_use]
+    pub fn kubectl(&self) -> Kubectl {
+        Kubectl::new(&self.kubeconfig())
+    }
+
+    /// Waits until every pod is ready. `up.sh` waits for only one replica of each Deployment.
+    ///
+    /// # Panics
+    /// If a pod is not ready within a minute.
+    pub fn wait_for_all_pods(&self) {
+        eventually("all pods to be ready", Duration::from_secs(60), || {
+            for pod in items(&self.xctl_json(&["get", "pods", "-A"])?) {
+                ensure!(is_ready(pod), "{} is not ready: {:#}", pod["metadata"]["name"], pod["status"]);
+            }
+            Ok(())
+        });
+    }
+
     /// Runs `xctl` and gives its output.
     ///
     /// # Errors
@@ -233,17 +257,6 @@ impl Demo {
         Xctl::new(&self.kubeconfig()).leader()
     }
 
-    /// Every host's log, its last lines, for a failure's message.
-    #[must_use]
-    pub fn logs(&self) -> String {
-        let tail = |host: &str| {
-            let log = fs::read_to_string(self.dir.join(host).join("log")).unwrap_or_default();
-            let lines: Vec<&str> = log.lines().collect();
-            format!("--- {host}\n{}\n", lines[lines.len().saturating_sub(25)..].join("\n"))
-        };
-        ["m1", "m2", "m3", "n1", "n2", "single"].map(tail).concat()
-    }
-
     /// Runs commands of the manual in a shell, on this demo and the tested binary. Gives their output.
     ///
     /// # Errors
@@ -276,6 +289,22 @@ impl Demo {
         let stdout = String::from_utf8_lossy(&output.stdout);
         ensure!(output.status.success(), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
         Ok(stdout.into_owned())
+    }
+}
+
+impl SharedCluster for Demo {
+    /// Every host's log, its last lines, for a failure's message.
+    fn logs(&self) -> String {
+        let tail = |host: &str| {
+            let log = fs::read_to_string(self.dir.join(host).join("log")).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            format!("--- {host}\n{}\n", lines[lines.len().saturating_sub(25)..].join("\n"))
+        };
+        ["m1", "m2", "m3", "n1", "n2", "single"].map(tail).concat()
+    }
+
+    fn tear_down(self) {
+        self.down();
     }
 }
 

@@ -23,6 +23,8 @@ pub mod program_image;
 pub mod programs;
 pub mod skips;
 pub mod standalone_master;
+pub mod stop_flag;
+pub mod suite;
 pub mod terminal;
 pub mod waiting;
 pub mod xctl;

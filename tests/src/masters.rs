@@ -19,6 +19,7 @@ use crate::kubectl::Kubectl;
 use crate::machine_lock::MachineLock;
 use crate::permissions::write_private;
 use crate::programs;
+use crate::suite::SharedCluster;
 use crate::waiting::eventually;
 use crate::xctl::Xctl;
 
@@ -311,6 +312,12 @@ impl Masters {
     }
 }
 
+impl SharedCluster for Masters {
+    fn logs(&self) -> String {
+        self.names().iter().map(|name| format!("--- {name}\n{}\n", self.log(name))).collect()
+    }
+}
+
 impl Drop for Masters {
     fn drop(&mut self) {
         for master in &mut self.masters {
@@ -328,9 +335,7 @@ struct LogsOnPanic<'a>(&'a Masters);
 impl Drop for LogsOnPanic<'_> {
     #[allow(clippy::print_stderr, reason = "a failure shows what the masters said")]
     fn drop(&mut self) {
-        for name in self.0.names() {
-            eprintln!("--- {name}\n{}", self.0.log(&name));
-        }
+        eprint!("{}", self.0.logs());
     }
 }
 

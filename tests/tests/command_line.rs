@@ -144,7 +144,12 @@ fn edit_applies_valid_changes_and_saves_invalid_ones() {
     assert!(std::fs::read_to_string(saved_path).expect("a file").contains("\ndta:"), "{error}");
     std::fs::remove_dir_all(std::path::Path::new(saved_path).parent().expect("its folder")).expect("removed");
     assert!(edit("false").contains("nothing was changed"));
+}
 
+#[test]
+fn diff_shows_changes_until_they_are_applied() {
+    let masters = Masters::one();
+    masters.xctl().run(&["create", "configmap", "paint", "--from-literal", "color=blue"]).expect("creates");
     let manifest = masters.dir().join("paint.yaml");
     let text = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: paint}\ndata: {color: green}\n";
     std::fs::write(&manifest, text).expect("written");

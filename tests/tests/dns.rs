@@ -2,7 +2,7 @@
 //! tools, over UDP and TCP, while a name server and then every master is gone.
 
 use std::fs;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const CLUSTER_DNS: &str = "10.43.0.10";
@@ -52,9 +53,22 @@ spec:
       command: [/bin/busybox, httpd, -f, -p, "8080", -h, /www]
 "#;
 
-#[test]
-fn names_resolve_everywhere_and_outlive_servers_and_masters() {
-    let Some(demo) = Demo::up() else { return };
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            every_record_type_resolves,
+            missing_records_get_negative_answers,
+            external_names_are_forwarded_upstream,
+            short_names_work_in_a_pod,
+            names_resolve_while_a_dns_server_is_killed,
+            names_resolve_while_all_masters_are_down
+        ],
+    )
+}
+
+fn boot() -> Option<Demo> {
+    let demo = Demo::up()?;
     demo.apply(MANIFEST);
     eventually("two name servers", TIMEOUT, || check_two_servers_ready(&demo));
     // A proxy learns of the name servers' endpoints a moment later than the API.
@@ -65,13 +79,8 @@ fn names_resolve_everywhere_and_outlive_servers_and_masters() {
         }
         Ok(())
     });
-    every_record_type_resolves(&demo);
-    missing_records_get_negative_answers();
-    external_names_are_forwarded_upstream(&demo);
-    short_names_work_in_a_pod(&demo);
-    names_resolve_while_a_dns_server_is_killed(&demo);
-    names_resolve_while_all_masters_are_down(&demo);
-    demo.down();
+    demo.wait_for_all_pods();
+    Some(demo)
 }
 
 fn every_record_type_resolves(demo: &Demo) {
@@ -114,7 +123,7 @@ fn every_record_type_resolves(demo: &Demo) {
     }
 }
 
-fn missing_records_get_negative_answers() {
+fn missing_records_get_negative_answers(_demo: &Demo) {
     let full_answer = |args: &[&str]| {
         dig("n1", &[&["+noshort", "+comments", "+authority"], args].concat()).expect("dig answers")
     };

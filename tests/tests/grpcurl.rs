@@ -1,11 +1,11 @@
 //! Runs the grpcurl commands of `docs/api.md`, word for word, on three masters.
 
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use expect_test::{expect, expect_file};
 use serde_json::Value;
 use xebec_tests::masters::Masters;
-use xebec_tests::{go, grpcurl};
+use xebec_tests::{go, grpcurl, suite, test_cases};
 
 /// What comes after the manual's commands: how numbers fare.
 const NUMBER_COMMANDS: &str = r#"
@@ -16,20 +16,26 @@ xg -d '{"target": {"resource": "services", "namespace": "default", "name": "web"
     10.99.0.12:6443 xebec.v1.Resources/Get | jq -r .object.json | base64 -d | grep -o '"ports":[^]]*]'
 "#;
 
-#[test]
-fn the_manuals_commands_work() {
-    let masters = Masters::three();
+fn main() -> ExitCode {
+    suite::run(|| Some(Masters::three()), test_cases![documented_commands_work, integers_stay_integers])
+}
+
+fn documented_commands_work(masters: &Masters) {
     let manual = documented_commands();
     assert!(
         manual.contains(&format!("go install {}\n", grpcurl::PROGRAM)),
         "the manual installs what is tested"
     );
     let commands: Vec<&str> = manual.lines().filter(|line| !line.starts_with("go ")).collect();
-    let stdout = run(&masters, &commands.join("\n"));
+    let stdout = run(masters, &commands.join("\n"));
     expect_file!["grpcurl.txt"].assert_eq(&normalize(&stdout));
+}
 
-    let setup: Vec<&str> = commands.iter().copied().take_while(|line| !line.starts_with("xg 10")).collect();
-    let numbers = run(&masters, &format!("{}{NUMBER_COMMANDS}", setup.join("\n")));
+fn integers_stay_integers(masters: &Masters) {
+    let manual = documented_commands();
+    let commands = manual.lines().filter(|line| !line.starts_with("go "));
+    let setup: Vec<&str> = commands.take_while(|line| !line.starts_with("xg 10")).collect();
+    let numbers = run(masters, &format!("{}{NUMBER_COMMANDS}", setup.join("\n")));
     expect![[r#"
         "ports":[{"nodePort":30080,"port":80,"protocol":"TCP","targetPort":80}]
     "#]]

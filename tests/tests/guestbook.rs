@@ -1,9 +1,8 @@
 //! The whole main job on real processes: the guestbook stays reachable through every
 //! node while the leader, an agent and a node are lost, one after another.
 
-use std::sync::Arc;
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -11,32 +10,41 @@ use serde_json::Value;
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::objects::{condition, items};
-use xebec_tests::orphans;
+use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::XctlWatch;
+use xebec_tests::{orphans, suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-#[test]
-fn the_guestbook_survives_the_loss_of_a_leader_an_agent_and_a_node() {
-    let Some(demo) = Demo::up() else { return };
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            second_up_changes_nothing,
+            exec_returns_output_and_exit_code,
+            pod_reaches_a_service_by_name,
+            logs_are_read_through_a_deployment,
+            describe_shows_a_pod_with_its_events,
+            describe_hides_secret_values,
+            token_create_prints_a_join_token,
+            entries_survive_a_rollout_and_its_undo,
+            pods_are_unaffected_by_a_killed_leader,
+            restarted_agent_adopts_running_pods,
+            pods_move_when_their_node_loses_power,
+            redis_restarts_empty_when_its_node_loses_power
+        ],
+    )
+}
+
+/// Boots the demo and signs the guestbook through each node.
+fn boot() -> Option<Demo> {
+    let demo = Demo::up()?;
     for node in NODE_ADDRESSES {
         post(node, &format!("from-{node}"));
     }
-    second_up_changes_nothing(&demo);
-    a_user_looks_around(&demo);
-    entries_survive_a_rollout_and_its_undo(&demo);
-    assert_no_orphans(&demo);
-    pods_are_unaffected_by_a_killed_leader(&demo);
-    assert_no_orphans(&demo);
-    restarted_agent_adopts_running_pods(&demo);
-    assert_no_orphans(&demo);
-    pods_move_when_their_node_loses_power(&demo);
-    assert_no_orphans(&demo);
-    redis_restarts_empty_when_its_node_loses_power(&demo);
-    demo.run_up_script();
-    assert_no_orphans(&demo);
-    demo.down();
+    demo.wait_for_all_pods();
+    Some(demo)
 }
 
 fn second_up_changes_nothing(demo: &Demo) {
@@ -57,29 +65,46 @@ fn assert_no_orphans(demo: &Demo) {
     }
 }
 
-fn a_user_looks_around(demo: &Demo) {
+fn exec_returns_output_and_exit_code(demo: &Demo) {
     let website = ready_pod_name(demo, "website");
     let exec = |words: &[&str]| demo.xctl_output(&[&["exec", &website, "--"], words].concat()).expect("xctl");
     let page = exec(&["cat", "/www/index.html"]);
     assert_eq!(String::from_utf8_lossy(&page.stdout), "<h1>Xebec</h1><p>A website served by busybox.</p>\n");
     assert_eq!(exec(&["sh", "-c", "exit 7"]).status.code(), Some(7), "the command's own exit code");
-    // Names resolve in a pod, and a client may have a time limit.
+}
+
+fn pod_reaches_a_service_by_name(demo: &Demo) {
+    let website = ready_pod_name(demo, "website");
+    let exec = |words: &[&str]| demo.xctl_output(&[&["exec", &website, "--"], words].concat()).expect("xctl");
     for words in [&["wget", "-qO-"][..], &["wget", "-qO-", "-T", "5"]] {
         let page = exec(&[words, &["http://guestbook"]].concat());
         let text = String::from_utf8_lossy(&page.stdout);
         assert!(page.status.success() && text.contains("from-10.99.0.21"), "{words:?}: {page:?}");
     }
+}
+
+fn logs_are_read_through_a_deployment(demo: &Demo) {
     let log = demo.xctl(&["logs", "deploy/redis"]).expect("logs");
     assert!(log.contains("Ready to accept connections"), "{log}");
     let last = demo.xctl(&["logs", "deploy/redis", "--tail", "1"]).expect("logs");
     assert_eq!(last.lines().count(), 1, "{last}");
+}
+
+fn describe_shows_a_pod_with_its_events(demo: &Demo) {
+    let website = ready_pod_name(demo, "website");
     let page = demo.xctl(&["describe", "pod", &website]).expect("describes");
     for part in [website.as_str(), "xebec.local/busybox:1", "Scheduled", "Events"] {
         assert!(page.contains(part), "{part} is not in\n{page}");
     }
     assert!(!page.contains('\u{1b}'), "colours in a pipe: {page:?}");
+}
+
+fn describe_hides_secret_values(demo: &Demo) {
     let secret = demo.xctl(&["describe", "secret", "redis"]).expect("describes");
     assert!(secret.contains("password") && !secret.contains("three-masts"), "{secret}");
+}
+
+fn token_create_prints_a_join_token(demo: &Demo) {
     let token = demo.xctl(&["token", "create", "--ttl", "1m"]).expect("a token");
     assert!(token.starts_with("xbc1") && token.trim().split('.').count() == 3, "a token");
 }
@@ -106,6 +131,7 @@ fn entries_survive_a_rollout_and_its_undo(demo: &Demo) {
     wait_for_rollout(demo);
     assert_eq!(active_replica_set(), first, "the old template again");
     assert_every_node_serves(&["from-10.99.0.21", "from-10.99.0.22"]);
+    assert_no_orphans(demo);
 }
 
 fn pods_are_unaffected_by_a_killed_leader(demo: &Demo) {
@@ -123,6 +149,7 @@ fn pods_are_unaffected_by_a_killed_leader(demo: &Demo) {
     assert_eq!(container_identities(demo), before, "no pod notices the loss of a master");
     demo.run_up_script();
     demo.xctl(&["delete", "configmap", "after-the-leader"]).expect("deletes");
+    assert_no_orphans(demo);
 }
 
 fn restarted_agent_adopts_running_pods(demo: &Demo) {
@@ -131,6 +158,7 @@ fn restarted_agent_adopts_running_pods(demo: &Demo) {
     assert_every_node_serves(&["from-10.99.0.21", "from-10.99.0.22"]);
     demo.run_up_script();
     assert_eq!(container_identities(demo), before, "the next agent adopts the pods as they run");
+    assert_no_orphans(demo);
 }
 
 fn pods_move_when_their_node_loses_power(demo: &Demo) {
@@ -147,20 +175,21 @@ fn pods_move_when_their_node_loses_power(demo: &Demo) {
         );
         Ok(())
     });
-    let visitors = Visitors::come(address);
-    demo.cut_power(lost);
-    eventually("two guestbooks on the other node", Duration::from_secs(30), || {
-        let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
-        let ready = items(&pods).filter(|pod| pod["spec"]["nodeName"] == survivor && is_serving(pod)).count();
-        ensure!(ready == 2, "{ready} are ready on {survivor}");
-        Ok(())
+    let failed = failed_reads_during(address, || {
+        demo.cut_power(lost);
+        eventually("two guestbooks on the other node", Duration::from_secs(30), || {
+            let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
+            let ready =
+                items(&pods).filter(|pod| pod["spec"]["nodeName"] == survivor && is_serving(pod)).count();
+            ensure!(ready == 2, "{ready} are ready on {survivor}");
+            Ok(())
+        });
+        eventually("the entries", Duration::from_secs(10), || {
+            let found = entries(address)?;
+            ensure!(found.contains("from-10.99.0.21") && found.contains("from-10.99.0.22"), "{found}");
+            Ok(())
+        });
     });
-    eventually("the entries", Duration::from_secs(10), || {
-        let found = entries(address)?;
-        ensure!(found.contains("from-10.99.0.21") && found.contains("from-10.99.0.22"), "{found}");
-        Ok(())
-    });
-    let failed = visitors.leave();
     assert!(
         failed.iter().all(|after| *after < TIMEOUT),
         "the other node's visitors were refused after {failed:?}"
@@ -176,6 +205,7 @@ fn pods_move_when_their_node_loses_power(demo: &Demo) {
     eventually("both ways in", Duration::from_secs(20), || {
         NODE_ADDRESSES.iter().try_for_each(|n| entries(n).map(drop))
     });
+    assert_no_orphans(demo);
 }
 
 /// Who watches sees the node go and its pods replaced, and later finds why.
@@ -204,6 +234,8 @@ fn redis_restarts_empty_when_its_node_loses_power(demo: &Demo) {
     });
     post(address, "after-redis");
     assert!(entries(address).expect("answers").contains("after-redis"));
+    demo.run_up_script();
+    assert_no_orphans(demo);
 }
 
 fn assert_every_node_serves(expected: &[&str]) {
@@ -251,33 +283,22 @@ fn is_serving(pod: &Value) -> bool {
     pod["metadata"]["deletionTimestamp"].is_null() && condition(pod, "Ready")["status"] == "True"
 }
 
-/// Who reads the guestbook by one node, again and again.
-struct Visitors {
-    done: Arc<AtomicBool>,
-    thread: JoinHandle<Vec<Duration>>,
-}
-
-impl Visitors {
-    fn come(node: &'static str) -> Self {
-        let done = Arc::new(AtomicBool::new(false));
-        let (stop, start) = (Arc::clone(&done), Instant::now());
-        let thread = std::thread::spawn(move || {
-            let mut failed = Vec::new();
+/// Reads the guestbook through `node` in a loop while `action` runs. Returns the times of failed reads.
+fn failed_reads_during(node: &str, action: impl FnOnce()) -> Vec<Duration> {
+    let (stop, start) = (AtomicBool::new(false), Instant::now());
+    let mut failed = Vec::new();
+    std::thread::scope(|scope| {
+        let _stop = StopOnDrop(&stop);
+        scope.spawn(|| {
             while !stop.load(Ordering::Relaxed) {
                 if entries(node).is_err() {
                     failed.push(start.elapsed());
                 }
             }
-            failed
         });
-        Self { done, thread }
-    }
-
-    /// When they met an error.
-    fn leave(self) -> Vec<Duration> {
-        self.done.store(true, Ordering::Relaxed);
-        self.thread.join().expect("it did not panic")
-    }
+        action();
+    });
+    failed
 }
 
 fn post(node: &str, entry: &str) {

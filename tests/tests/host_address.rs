@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -12,18 +12,57 @@ use tempfile::TempDir;
 use xebec_tests::child_process::run_command_line;
 use xebec_tests::machine_lock::MachineLock;
 use xebec_tests::objects::is_ready;
-use xebec_tests::programs;
 use xebec_tests::skips::root_or_skip;
+use xebec_tests::suite::SharedCluster;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{programs, suite, test_cases};
 
 /// In the environment of everything that the host runs.
 const ENV_MARKER: &str = "XEBEC_TEST_HOST=host-address";
 const NAMESPACE: &str = "xebt-address";
 
+fn main() -> ExitCode {
+    suite::run(
+        IsolatedHost::new,
+        test_cases![cluster_waits_for_the_host_to_get_an_address, cluster_follows_an_address_change],
+    )
+}
+
+fn cluster_waits_for_the_host_to_get_an_address(host: &mut IsolatedHost) {
+    eventually("it says that it waits", Duration::from_secs(10), || {
+        ensure!(host.logs().contains("waiting for its network"), "{}", host.logs());
+        Ok(())
+    });
+    assert!(!host.dir.path().join("data/master").exists(), "nothing is made with an address that is none");
+    host.ensure_connected();
+    host.wait_until_ready_at("10.97.0.5");
+}
+
+fn cluster_follows_an_address_change(host: &mut IsolatedHost) {
+    host.ensure_connected();
+    host.wait_until_ready_at("10.97.0.5");
+    let uids = |pods: Vec<Value>| -> Vec<String> {
+        pods.iter().map(|pod| pod["metadata"]["uid"].to_string()).collect()
+    };
+    let before = uids(host.get(&["pods", "-n", "kube-system"]).expect("pods"));
+
+    ip("addr del 10.97.0.5/24 dev eth0");
+    ip("addr add 10.97.0.9/24 dev eth0");
+    ip("route replace default via 10.97.0.1");
+    host.wait_until_ready_at("10.97.0.9");
+    assert_eq!(uids(host.get(&["pods", "-n", "kube-system"]).expect("pods")), before, "no pod was replaced");
+}
+
+/// Runs `ip` in the host's network namespace.
+fn ip(args: &str) {
+    run_command_line(&format!("ip -n {NAMESPACE} {args}"));
+}
+
 /// A network namespace with nothing but loopback, and the cluster in it.
 struct IsolatedHost {
     dir: TempDir,
     child: Child,
+    is_connected: bool,
     _machine_lock: MachineLock,
 }
 
@@ -35,18 +74,27 @@ impl IsolatedHost {
         let _machine_lock = MachineLock::exclusive();
         let dir = tempfile::Builder::new().prefix("xbaddr").tempdir_in("/var/tmp").expect("a folder");
         run_command_line(&format!("ip netns add {NAMESPACE}"));
-        run_command_line(&format!("ip -n {NAMESPACE} link set lo up"));
+        ip("link set lo up");
         let log = File::create(dir.path().join("log")).expect("a log");
         let (name, value) = ENV_MARKER.split_once('=').expect("a variable");
         let mut command = command_in_namespace(&programs::xebec());
         command.arg("up").arg("--data-dir").arg(dir.path().join("data")).env(name, value);
         let child =
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("it starts");
-        Some(Self { dir, child, _machine_lock })
+        Some(Self { dir, child, is_connected: false, _machine_lock })
     }
 
-    fn log(&self) -> String {
-        fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
+    /// Gives the host a link, the address 10.97.0.5 and a default route, unless it has them.
+    fn ensure_connected(&mut self) {
+        if self.is_connected {
+            return;
+        }
+        ip("link add eth0 type veth peer name wire");
+        ip("link set wire up");
+        ip("link set eth0 up");
+        ip("addr add 10.97.0.5/24 dev eth0");
+        ip("route add default via 10.97.0.1");
+        self.is_connected = true;
     }
 
     fn get(&self, args: &[&str]) -> Result<Vec<Value>> {
@@ -62,7 +110,7 @@ impl IsolatedHost {
     /// The same, with what the cluster logged where it is not.
     fn wait_until_ready_at(&self, address: &str) {
         eventually(&format!("the cluster at {address}"), Duration::from_secs(90), || {
-            self.check_ready_at(address).with_context(|| self.log())
+            self.check_ready_at(address).with_context(|| self.logs())
         });
     }
 
@@ -79,6 +127,12 @@ impl IsolatedHost {
             ensure!(pod["status"]["hostIP"] == address, "{}", pod["status"]["hostIP"]);
         }
         Ok(())
+    }
+}
+
+impl SharedCluster for IsolatedHost {
+    fn logs(&self) -> String {
+        fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
     }
 }
 
@@ -124,31 +178,4 @@ fn command_in_namespace(program: &Path) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", NAMESPACE]).arg(program);
     command
-}
-
-#[test]
-fn a_cluster_waits_for_its_hosts_address_and_follows_it() {
-    let Some(host) = IsolatedHost::new() else { return };
-    let ip = |line: &str| run_command_line(&format!("ip -n {NAMESPACE} {line}"));
-    eventually("it says that it waits", Duration::from_secs(10), || {
-        ensure!(host.log().contains("waiting for its network"), "{}", host.log());
-        Ok(())
-    });
-    assert!(!host.dir.path().join("data/master").exists(), "nothing is made with an address that is none");
-    ip("link add eth0 type veth peer name wire");
-    ip("link set wire up");
-    ip("link set eth0 up");
-    ip("addr add 10.97.0.5/24 dev eth0");
-    ip("route add default via 10.97.0.1");
-    host.wait_until_ready_at("10.97.0.5");
-    let uids = |pods: Vec<Value>| -> Vec<String> {
-        pods.iter().map(|pod| pod["metadata"]["uid"].to_string()).collect()
-    };
-    let before = uids(host.get(&["pods", "-n", "kube-system"]).expect("pods"));
-
-    ip("addr del 10.97.0.5/24 dev eth0");
-    ip("addr add 10.97.0.9/24 dev eth0");
-    ip("route replace default via 10.97.0.1");
-    host.wait_until_ready_at("10.97.0.9");
-    assert_eq!(uids(host.get(&["pods", "-n", "kube-system"]).expect("pods")), before, "no pod was replaced");
 }

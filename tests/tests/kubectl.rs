@@ -47,8 +47,15 @@ fn assert_prints(kubectl: &Kubectl, args: &[&str], expected: Expect) {
     expected.assert_eq(&normalize(&kubectl.run(args).expect("kubectl")));
 }
 
+/// Starts a master that has the objects of [`MANIFEST`].
+fn master_with_objects() -> Masters {
+    let masters = Masters::one();
+    masters.kubectl().run_with_input(&["apply", "--validate=false", "-f", "-"], MANIFEST).expect("applied");
+    masters
+}
+
 #[test]
-fn objects_are_applied_shown_changed_watched_and_deleted() {
+fn apply_reports_created_unchanged_and_configured() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
     let apply = &["apply", "--validate=false", "-f", "-"];
@@ -60,7 +67,12 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
     ] {
         assert_eq!(kubectl.run_with_input(apply, &text).expect("applied"), expected);
     }
+}
 
+#[test]
+fn get_prints_tables_and_structured_output() {
+    let masters = master_with_objects();
+    let kubectl = masters.kubectl();
     assert_prints(
         &kubectl,
         &["get", "configmap,service", "-l", "app=web"],
@@ -106,7 +118,12 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
     assert!(yaml.starts_with("apiVersion: v1\ndata:\n  color: green\nkind: ConfigMap\n"), "{yaml}");
     let list = kubectl.json(&["get", "cm", "-l", "app=web"]).expect("JSON");
     assert_eq!((&list["kind"], &list["items"][0]["kind"]), (&"List".into(), &"ConfigMap".into()));
+}
 
+#[test]
+fn watch_shows_every_change_and_the_deletion() {
+    let masters = master_with_objects();
+    let kubectl = masters.kubectl();
     let mut watch = kubectl.command(&["get", "cm", "-w", "--output-watch-events", "-l", "app=web"]);
     let mut watch = watch.stdin(Stdio::null()).spawn().expect("kubectl starts");
     let mut lines = BufReader::new(watch.stdout.take().expect("piped")).lines();
@@ -146,7 +163,7 @@ fn objects_are_applied_shown_changed_watched_and_deleted() {
 }
 
 #[test]
-fn what_there_is_and_who_may_what_can_be_asked() {
+fn discovery_lists_every_group_and_resource() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
     assert_prints(
@@ -197,7 +214,12 @@ fn what_there_is_and_who_may_what_can_be_asked() {
     let version = kubectl.json(&["version"]).expect("a version");
     assert_eq!(version["serverVersion"]["minor"], "35");
     assert_eq!(kubectl.run(&["get", "--raw", "/readyz"]).expect("ready"), "ok");
+}
 
+#[test]
+fn service_account_token_allows_discovery_but_not_pods() {
+    let masters = Masters::one();
+    let kubectl = masters.kubectl();
     let token = default_account_token(&kubectl);
     let get_with_token = |path: &str| {
         let url = format!("https://{}{path}", masters.client_address("m1"));

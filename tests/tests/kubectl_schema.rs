@@ -1,9 +1,12 @@
 //! kubectl on what it learns of the schema: apply with validation, diff, replace, explain,
 //! strategic merge patches and bodies in protobuf, on one real master. No pods run: the objects are what is looked at.
 
+use std::process::ExitCode;
+
 use serde_json::{Value, json};
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::masters::Masters;
+use xebec_tests::{suite, test_cases};
 
 const WEB: &str = "
 apiVersion: apps/v1
@@ -54,31 +57,41 @@ spec:
         image: side:1
 ";
 
-#[test]
-fn kubectl_knows_the_schema() {
-    let masters = Masters::one();
-    let kubectl = masters.kubectl();
-    apply(&kubectl);
-    patches(&kubectl);
-    whole_objects(&kubectl);
-    explain(&kubectl);
-    typed_clients(&kubectl);
+fn main() -> ExitCode {
+    suite::run(
+        || Some(Masters::one()),
+        test_cases![
+            apply_rejects_unknown_fields,
+            apply_is_idempotent,
+            diff_shows_changes_inside_lists,
+            apply_merges_three_ways,
+            strategic_merge_patch_merges_lists_by_key,
+            replace_and_create_take_whole_objects,
+            explain_describes_fields,
+            protobuf_bodies_are_accepted
+        ],
+    )
 }
 
-fn apply(kubectl: &Kubectl) {
+fn apply_rejects_unknown_fields(masters: &Masters) {
+    let kubectl = masters.kubectl();
     let misspelled = WEB.replace("replicas:", "replcas:").replace("image: side:1", "imag: side:1");
     let error = kubectl.output(&["apply", "-f", "-"], &misspelled).expect("kubectl runs");
     let error = String::from_utf8_lossy(&error.stderr);
     let expected = r#"Deployment in version "v1" cannot be handled as a Deployment: strict decoding error: unknown field "spec.replcas", unknown field "spec.template.spec.containers[1].imag""#;
     assert!(error.contains("Error from server (BadRequest)") && error.contains(expected), "{error}");
     assert!(kubectl.run(&["get", "deployment", "web"]).is_err(), "nothing was made");
+}
 
-    assert_eq!(apply_manifest(kubectl, WEB), "deployment.apps/web created\n");
-    assert_eq!(apply_manifest(kubectl, WEB), "deployment.apps/web unchanged\n");
-    // What others set stays through an apply: three ways meet.
-    kubectl.run(&["scale", "deployment/web", "--replicas=5"]).expect("scaled");
-    kubectl.run(&["annotate", "deployment/web", "by=hand"]).expect("annotated");
+fn apply_is_idempotent(masters: &Masters) {
+    let kubectl = masters.kubectl();
+    assert_eq!(apply_manifest(&kubectl, WEB), "deployment.apps/web created\n");
+    assert_eq!(apply_manifest(&kubectl, WEB), "deployment.apps/web unchanged\n");
+}
 
+fn diff_shows_changes_inside_lists(masters: &Masters) {
+    let kubectl = masters.kubectl();
+    apply_manifest(&kubectl, WEB);
     let diff = kubectl.output(&["diff", "-f", "-"], WEB_CHANGED).expect("kubectl runs");
     assert_eq!(diff.status.code(), Some(1), "{}", String::from_utf8_lossy(&diff.stderr));
     let diff = String::from_utf8(diff.stdout).expect("text");
@@ -90,9 +103,17 @@ fn apply(kubectl: &Kubectl) {
     ] {
         assert!(diff.contains(line), "{line} is not in\n{diff}");
     }
+}
 
-    assert_eq!(apply_manifest(kubectl, WEB_CHANGED), "deployment.apps/web configured\n");
-    assert_eq!(apply_manifest(kubectl, WEB_CHANGED), "deployment.apps/web unchanged\n");
+fn apply_merges_three_ways(masters: &Masters) {
+    let kubectl = masters.kubectl();
+    apply_manifest(&kubectl, WEB);
+    // What others set stays through an apply: three ways meet.
+    kubectl.run(&["scale", "deployment/web", "--replicas=5"]).expect("scaled");
+    kubectl.run(&["annotate", "deployment/web", "by=hand"]).expect("annotated");
+
+    assert_eq!(apply_manifest(&kubectl, WEB_CHANGED), "deployment.apps/web configured\n");
+    assert_eq!(apply_manifest(&kubectl, WEB_CHANGED), "deployment.apps/web unchanged\n");
     let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
     assert_eq!(web["spec"]["replicas"], 2);
     assert_eq!(web["metadata"]["annotations"]["by"], "hand");
@@ -110,7 +131,9 @@ fn names(items: &Value) -> Vec<&str> {
     items.as_array().into_iter().flatten().filter_map(|item| item["name"].as_str()).collect()
 }
 
-fn patches(kubectl: &Kubectl) {
+fn strategic_merge_patch_merges_lists_by_key(masters: &Masters) {
+    let kubectl = masters.kubectl();
+    apply_manifest(&kubectl, WEB_CHANGED);
     let patch = r#"{"spec": {"template": {"spec": {"containers": [
         {"name": "side", "$patch": "delete"}, {"name": "web", "env": [{"name": "C", "value": "3"}]}]}}}}"#;
     kubectl.run(&["patch", "deployment", "web", "--type=strategic", "-p", patch]).expect("patched");
@@ -127,7 +150,9 @@ fn patches(kubectl: &Kubectl) {
     assert!(error.contains(expected), "{error}");
 }
 
-fn whole_objects(kubectl: &Kubectl) {
+fn replace_and_create_take_whole_objects(masters: &Masters) {
+    let kubectl = masters.kubectl();
+    apply_manifest(&kubectl, WEB_CHANGED);
     let replaced = kubectl.run_with_input(&["replace", "-f", "-"], WEB).expect("replaced");
     assert_eq!(replaced, "deployment.apps/web replaced\n");
     let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
@@ -136,7 +161,8 @@ fn whole_objects(kubectl: &Kubectl) {
     assert_eq!(created.expect("created"), "deployment.apps/other created\n");
 }
 
-fn explain(kubectl: &Kubectl) {
+fn explain_describes_fields(masters: &Masters) {
+    let kubectl = masters.kubectl();
     let port = kubectl.run(&["explain", "pod.spec.containers.ports"]).expect("explained");
     for expected in [
         "KIND:       Pod\nVERSION:    v1\n\nFIELD: ports <[]ContainerPort>\n",
@@ -159,7 +185,8 @@ fn explain(kubectl: &Kubectl) {
 }
 
 /// What kubectl sends in protobuf.
-fn typed_clients(kubectl: &Kubectl) {
+fn protobuf_bodies_are_accepted(masters: &Masters) {
+    let kubectl = masters.kubectl();
     for (args, expected) in [
         ("namespace shop", "namespace/shop"),
         ("configmap colours --from-literal=sky=blue", "configmap/colours"),

@@ -2,6 +2,7 @@
 //! leader that commits, and what was acknowledged is there on every one of them.
 
 use std::collections::BTreeSet;
+use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -9,8 +10,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use xebec_tests::masters::Masters;
+use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
+use xebec_tests::{suite, test_cases};
 
 const WEB: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1, \
                    selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}, \
@@ -18,23 +21,30 @@ const WEB: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}
 
 const NO_MAJORITY: &str = "no majority of the masters answers";
 
-#[test]
-fn one_leader_commits_and_every_acknowledged_write_stays() {
-    let Some(mut masters) = Masters::on_hosts() else { return };
-    let mut acknowledged = a_leader_that_is_cut_off_commits_nothing(&masters);
-    acknowledged.extend(each_master_is_killed_while_somebody_writes(&mut masters));
+fn main() -> ExitCode {
+    suite::run(
+        Masters::on_hosts,
+        test_cases![isolated_leader_commits_nothing, acknowledged_writes_survive_killing_each_master],
+    )
+}
+
+/// Asserts that every master has exactly the `acknowledged` ConfigMaps and has not panicked.
+fn assert_every_master_has(masters: &Masters, acknowledged: &BTreeSet<String>) {
     for name in masters.names() {
         masters.eventually(&format!("every write by {name}"), || {
             let stored = config_maps(&masters.xctl_for(&name))?;
-            ensure!(stored == acknowledged, "missing {:?}, or more", acknowledged.difference(&stored));
+            ensure!(
+                stored == *acknowledged,
+                "missing or unexpected: {:?}",
+                acknowledged.symmetric_difference(&stored).collect::<Vec<_>>()
+            );
             Ok(())
         });
         assert!(!masters.log(&name).contains("panicked"), "{}", masters.log(&name));
     }
 }
 
-/// Gives the names of what was acknowledged.
-fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<String> {
+fn isolated_leader_commits_nothing(masters: &Masters) {
     let leader = masters.xctl().leader().expect("a leader");
     let number = leader.trim_start_matches('m').parse().expect("m1, m2 or m3");
     let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
@@ -79,7 +89,8 @@ fn a_leader_that_is_cut_off_commits_nothing(masters: &Masters) -> BTreeSet<Strin
             check_one_replica_set(&masters.xctl_for(&name), 3)
         });
     }
-    ["after-the-cut", "kept-0", "kept-1", "kept-2"].map(str::to_owned).into()
+    let acknowledged = ["after-the-cut", "kept-0", "kept-1", "kept-2"].map(str::to_owned).into();
+    assert_every_master_has(masters, &acknowledged);
 }
 
 fn apply_web(masters: &Masters) {
@@ -88,10 +99,10 @@ fn apply_web(masters: &Masters) {
     masters.xctl().run(&["apply", "-f", &file.display().to_string()]).expect("applies");
 }
 
-/// Gives the names of what was acknowledged.
-fn each_master_is_killed_while_somebody_writes(masters: &mut Masters) -> BTreeSet<String> {
-    let (stop, acknowledged) = (AtomicBool::new(false), Mutex::new(BTreeSet::new()));
+fn acknowledged_writes_survive_killing_each_master(masters: &mut Masters) {
     let xctl = masters.xctl();
+    let existing = masters.eventually("the existing ConfigMaps", || config_maps(&xctl));
+    let (stop, acknowledged) = (AtomicBool::new(false), Mutex::new(existing));
     thread::scope(|scope| {
         let _stop = StopOnDrop(&stop);
         scope.spawn(|| write_until(&stop, &xctl, &acknowledged));
@@ -108,7 +119,7 @@ fn each_master_is_killed_while_somebody_writes(masters: &mut Masters) -> BTreeSe
                 .eventually(&format!("{name} is back"), || config_maps(&masters.xctl_for(&name)).map(drop));
         }
     });
-    acknowledged.into_inner().expect("no writer panics")
+    assert_every_master_has(masters, &acknowledged.into_inner().expect("lock is not poisoned"));
 }
 
 /// Makes one ConfigMap after the other, and notes whatever was acknowledged. One whose
@@ -127,14 +138,6 @@ fn write_until(stop: &AtomicBool, xctl: &Xctl, acknowledged: &Mutex<BTreeSet<Str
             Err(_) => continue,
         }
         number += 1;
-    }
-}
-
-struct StopOnDrop<'a>(&'a AtomicBool);
-
-impl Drop for StopOnDrop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
     }
 }
 

@@ -4,71 +4,91 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use anyhow::ensure;
 use serde_json::Value;
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::{Masters, voters};
 use xebec_tests::permissions::write_private;
-use xebec_tests::programs;
-
-/// What is done to a data folder.
-type Damage = fn(&Path);
+use xebec_tests::{programs, suite, test_cases};
 
 const MASTER_NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
-#[test]
-fn a_master_that_lost_its_data_says_how_it_rejoins_and_rejoins_so() {
-    let mut masters = Masters::three();
-    let cluster = cluster_id(&masters, "m3");
-    with_a_log_or_an_identity_that_is_not_whole(&mut masters);
-    with_an_empty_folder_and_a_token(&mut masters);
-    the_one_that_made_the_cluster(&mut masters);
-    one_that_runs_while_it_is_taken_out(&mut masters);
-    for name in MASTER_NAMES {
-        assert_eq!(cluster_id(&masters, name), cluster, "{name}");
-        let written = [
-            "empty-log",
-            "damaged-log",
-            "damaged-identity",
-            "empty-folder",
-            "m1-is-lost",
-            "a-follower-is-out",
-            "the-leader-is-out",
-        ];
-        masters
-            .eventually(&format!("{name} has every write"), || check_has_markers(&masters, name, &written));
-        assert!(!masters.log(name).contains("panicked"), "{}", masters.log(name));
-        assert!(!masters.log(name).contains("did not stop in time"), "{}", masters.log(name));
+fn main() -> ExitCode {
+    suite::run(
+        || Some(Masters::three()),
+        test_cases![
+            master_with_an_empty_log_rejoins,
+            master_with_a_damaged_log_rejoins,
+            master_with_a_damaged_identity_rejoins,
+            master_with_an_empty_data_dir_rejoins,
+            bootstrap_master_rejoins_without_creating_a_second_cluster,
+            removed_follower_exits_and_rejoins,
+            removed_leader_exits_and_rejoins
+        ],
+    )
+}
+
+/// What a rejoin must preserve.
+struct ClusterBaseline {
+    cluster_id: Value,
+    config_maps: Vec<String>,
+}
+
+impl ClusterBaseline {
+    fn capture(masters: &Masters) -> Self {
+        let list =
+            masters.eventually("the ConfigMaps", || masters.xctl().run(&["get", "configmaps", "-o", "name"]));
+        let names = list.lines().filter_map(|line| line.strip_prefix("configmap/"));
+        Self { cluster_id: cluster_id(masters, "m3"), config_maps: names.map(str::to_owned).collect() }
+    }
+
+    /// Asserts that every master is in the same cluster, has all earlier writes and `marker`, and has
+    /// neither panicked nor hung during shutdown.
+    fn assert_preserved(&self, masters: &Masters, marker: &str) {
+        let written: Vec<&str> = self.config_maps.iter().map(String::as_str).chain([marker]).collect();
+        for name in MASTER_NAMES {
+            masters.eventually(&format!("{name} has every write"), || {
+                check_has_markers(masters, name, &written)
+            });
+            assert_eq!(cluster_id(masters, name), self.cluster_id, "{name}");
+            assert!(!masters.log(name).contains("panicked"), "{}", masters.log(name));
+            assert!(!masters.log(name).contains("did not stop in time"), "{}", masters.log(name));
+        }
     }
 }
 
-fn with_a_log_or_an_identity_that_is_not_whole(masters: &mut Masters) {
-    let harms: [(&str, Damage); 3] = [
-        ("empty-log", empty_the_log),
-        ("damaged-log", damage_the_log),
-        ("damaged-identity", damage_the_identity),
-    ];
-    for (marker, damage) in harms {
-        let data = masters.master_dir("m2").join("data");
-        let before = raft_id(masters, "m2");
-        masters.kill("m2");
-        damage(&data);
-        let message = startup_error(masters, "m2");
-        assert!(message.contains(&data.display().to_string()), "{marker}: {message}");
-        assert!(message.contains("to rejoin: take the old member out"), "{marker}: {message}");
-        write_marker(masters, marker);
-        assert_unsafe_removals_are_refused(masters);
-        assert_eq!(
-            suggested_commands(&message),
-            ["xctl cluster remove-master m2", "xctl token create --master"]
-        );
-        run_suggested_commands(masters, "m2", &message);
-        fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
-        start_and_wait_for_rejoin(masters, "m2", &[marker]);
-        assert_ne!(raft_id(masters, "m2"), before, "an id never comes back");
-    }
+fn master_with_an_empty_log_rejoins(masters: &mut Masters) {
+    damage_and_rejoin(masters, "empty-log", empty_the_log);
+}
+
+fn master_with_a_damaged_log_rejoins(masters: &mut Masters) {
+    damage_and_rejoin(masters, "damaged-log", damage_the_log);
+}
+
+fn master_with_a_damaged_identity_rejoins(masters: &mut Masters) {
+    damage_and_rejoin(masters, "damaged-identity", damage_the_identity);
+}
+
+/// Damages the data directory of `m2` and follows the advice in its error.
+fn damage_and_rejoin(masters: &mut Masters, marker: &str, damage: fn(&Path)) {
+    let baseline = ClusterBaseline::capture(masters);
+    let data = masters.master_dir("m2").join("data");
+    let before = raft_id(masters, "m2");
+    masters.kill("m2");
+    damage(&data);
+    let message = startup_error(masters, "m2");
+    assert!(message.contains(&data.display().to_string()), "{marker}: {message}");
+    assert!(message.contains("to rejoin: take the old member out"), "{marker}: {message}");
+    write_marker(masters, marker);
+    assert_unsafe_removals_are_refused(masters);
+    assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2", "xctl token create --master"]);
+    run_suggested_commands(masters, "m2", &message);
+    fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
+    start_and_wait_for_rejoin(masters, "m2", &[marker]);
+    assert_ne!(raft_id(masters, "m2"), before, "an id never comes back");
+    baseline.assert_preserved(masters, marker);
 }
 
 /// While m2 is away.
@@ -80,7 +100,8 @@ fn assert_unsafe_removals_are_refused(masters: &Masters) {
 }
 
 /// The token that it has joined by is still good, but the name is taken.
-fn with_an_empty_folder_and_a_token(masters: &mut Masters) {
+fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
+    let baseline = ClusterBaseline::capture(masters);
     masters.kill("m2");
     fs::remove_dir_all(masters.master_dir("m2").join("data")).expect("emptied");
     let message = startup_error(masters, "m2");
@@ -89,10 +110,11 @@ fn with_an_empty_folder_and_a_token(masters: &mut Masters) {
     assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2"]);
     run_suggested_commands(masters, "m2", &message);
     start_and_wait_for_rejoin(masters, "m2", &["empty-folder"]);
+    baseline.assert_preserved(masters, "empty-folder");
 }
 
-/// It has `bootstrap = true`, and makes no second cluster.
-fn the_one_that_made_the_cluster(masters: &mut Masters) {
+fn bootstrap_master_rejoins_without_creating_a_second_cluster(masters: &mut Masters) {
+    let baseline = ClusterBaseline::capture(masters);
     masters.kill("m1");
     fs::remove_dir_all(masters.master_dir("m1").join("data")).expect("emptied");
     let message = startup_error(masters, "m1");
@@ -116,31 +138,41 @@ fn the_one_that_made_the_cluster(masters: &mut Masters) {
     start_and_wait_for_rejoin(masters, "m1", &["m1-is-lost"]);
     masters.kill("m1");
     start_and_wait_for_rejoin(masters, "m1", &[]);
+    baseline.assert_preserved(masters, "m1-is-lost");
 }
 
-/// It hears of it from those whom it asks for a vote, or knows it where it leads itself.
-fn one_that_runs_while_it_is_taken_out(masters: &mut Masters) {
-    for (marker, is_leader) in [("a-follower-is-out", false), ("the-leader-is-out", true)] {
-        let leader = masters.eventually("a leader", || masters.xctl().leader());
-        let name =
-            MASTER_NAMES.into_iter().find(|name| (*name == leader) == is_leader).expect("one of three");
-        masters.xctl().run(&["cluster", "remove-master", name]).expect("taken out");
-        assert_eq!(masters.wait_for_exit(name).code(), Some(1));
-        let message = last_error(masters, name);
-        let data = masters.master_dir(name).join("data");
-        let prefix = format!(
-            "error: master {name} was taken out of the cluster, and takes no part any more; to join anew: move {} \
-             aside, make a master token",
-            data.display()
-        );
-        assert!(message.starts_with(&prefix), "{message}");
-        assert_eq!(startup_error(masters, name), message, "it keeps it in mind");
-        write_marker(masters, marker);
-        assert_eq!(suggested_commands(&message), ["xctl token create --master"]);
-        run_suggested_commands(masters, name, &message);
-        fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
-        start_and_wait_for_rejoin(masters, name, &[marker]);
-    }
+/// A follower learns of its removal when it asks the others for their votes.
+fn removed_follower_exits_and_rejoins(masters: &mut Masters) {
+    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let follower = MASTER_NAMES.into_iter().find(|name| *name != leader).expect("there is a follower");
+    remove_and_rejoin(masters, follower, "a-follower-is-out");
+}
+
+fn removed_leader_exits_and_rejoins(masters: &mut Masters) {
+    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    remove_and_rejoin(masters, &leader, "the-leader-is-out");
+}
+
+/// Removes a running master from the cluster and follows the advice in its error.
+fn remove_and_rejoin(masters: &mut Masters, name: &str, marker: &str) {
+    let baseline = ClusterBaseline::capture(masters);
+    masters.xctl().run(&["cluster", "remove-master", name]).expect("taken out");
+    assert_eq!(masters.wait_for_exit(name).code(), Some(1));
+    let message = last_error(masters, name);
+    let data = masters.master_dir(name).join("data");
+    let prefix = format!(
+        "error: master {name} was taken out of the cluster, and takes no part any more; to join anew: move {} \
+         aside, make a master token",
+        data.display()
+    );
+    assert!(message.starts_with(&prefix), "{message}");
+    assert_eq!(startup_error(masters, name), message, "it keeps it in mind");
+    write_marker(masters, marker);
+    assert_eq!(suggested_commands(&message), ["xctl token create --master"]);
+    run_suggested_commands(masters, name, &message);
+    fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
+    start_and_wait_for_rejoin(masters, name, &[marker]);
+    baseline.assert_preserved(masters, marker);
 }
 
 fn empty_the_log(data: &Path) {

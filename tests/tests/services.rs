@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,9 +14,12 @@ use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::processes::pids_with_command_line;
+use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -75,7 +79,10 @@ spec:
       image: xebec.local/busybox:1
       command: [/bin/sh, -c, "mkdir /tmp/www; hostname >/tmp/www/index.html; httpd -p 9000 -h /tmp/www; exec httpd -f -p 8088 -h /tmp/www"]
       ports: [{name: page, containerPort: 8088}]
----
+"#;
+
+/// A Service without a selector. `ECHO` stands for the port of the test's own server.
+const ECHO_SERVICE: &str = r#"
 apiVersion: v1
 kind: Service
 metadata: {name: echo, namespace: default}
@@ -91,22 +98,32 @@ ports: [{name: say, port: ECHO, protocol: UDP}]
 endpoints: [{addresses: [10.99.0.1]}]
 "#;
 
-#[test]
-fn services_lead_to_what_serves_and_lose_nothing() {
-    let Some(demo) = Demo::up() else { return };
-    let echo = UdpEchoServer::start();
-    demo.apply(&PAGES.replace("ECHO", &echo.port.to_string()));
-    named_and_multiple_ports_reach_every_pod(&demo);
-    session_affinity_pins_a_client_to_one_pod();
-    headless_slices_have_hostnames(&demo);
-    udp_reaches_manually_managed_endpoints(&demo);
-    unready_pod_gets_no_traffic(&demo);
-    killed_pod_fails_requests_only_briefly(&demo);
-    rolling_update_loses_no_request(&demo);
-    demo.xctl(&["delete", "pod", "low", "high"]).expect("deletes");
-    demo.xctl(&["delete", "service", "pages", "sticky", "inner", "echo"]).expect("deletes");
-    drop(echo);
-    demo.down();
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            named_and_multiple_ports_reach_every_pod,
+            session_affinity_pins_a_client_to_one_pod,
+            headless_slices_have_hostnames,
+            udp_reaches_manually_managed_endpoints,
+            unready_pod_gets_no_traffic,
+            killed_pod_fails_requests_only_briefly,
+            rolling_update_loses_no_request,
+            services_and_their_pods_can_be_deleted
+        ],
+    )
+}
+
+fn boot() -> Option<Demo> {
+    let demo = Demo::up()?;
+    demo.apply(PAGES);
+    demo.wait_for_all_pods();
+    for node in NODE_ADDRESSES {
+        eventually("the guestbook on every node", TIMEOUT, || {
+            curl(&[&format!("http://{node}:30080/entries")])
+        });
+    }
+    Some(demo)
 }
 
 fn named_and_multiple_ports_reach_every_pod(demo: &Demo) {
@@ -128,7 +145,7 @@ fn named_and_multiple_ports_reach_every_pod(demo: &Demo) {
     assert_eq!(numbers, [8080, 8088], "one slice for each number of the named port");
 }
 
-fn session_affinity_pins_a_client_to_one_pod() {
+fn session_affinity_pins_a_client_to_one_pod(_demo: &Demo) {
     for node in NODE_ADDRESSES {
         // The proxies learn of each Service by itself.
         let first = eventually("the sticky Service", TIMEOUT, || serving_hostname(node, 31082));
@@ -156,12 +173,15 @@ fn headless_slices_have_hostnames(demo: &Demo) {
 
 /// A Service without a selector has the endpoints that its user gave it, and speaks UDP.
 fn udp_reaches_manually_managed_endpoints(demo: &Demo) {
+    let echo = UdpEchoServer::start();
+    demo.apply(&ECHO_SERVICE.replace("ECHO", &echo.port.to_string()));
     for node in NODE_ADDRESSES {
         eventually("an echo", TIMEOUT, || check_udp_echo(&format!("{node}:31007")));
     }
-    let address = demo.xctl_json(&["get", "service", "echo"]).expect("the Service");
-    assert_eq!(address["spec"]["ports"][0]["protocol"], "UDP");
+    let service = demo.xctl_json(&["get", "service", "echo"]).expect("the Service");
+    assert_eq!(service["spec"]["ports"][0]["protocol"], "UDP");
     assert_eq!(endpoint_slices(demo, "echo").expect("slices").len(), 1, "nobody adds to them");
+    demo.xctl(&["delete", "service", "echo"]).expect("deletes");
 }
 
 fn unready_pod_gets_no_traffic(demo: &Demo) {
@@ -203,6 +223,7 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
         (failed, answered)
     };
     thread::scope(|scope| {
+        let stop = StopOnDrop(&done);
         let clients = NODE_ADDRESSES.map(|node| scope.spawn(move || send_requests(node)));
         kill(Pid::from_raw(victim), Signal::SIGKILL).expect("a live process can be killed");
         let killed = start.elapsed();
@@ -215,7 +236,7 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
             ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
             Ok(())
         });
-        done.store(true, Ordering::Relaxed);
+        drop(stop);
         for client in clients {
             let (failed, answered) = client.join().expect("it did not panic");
             assert!(answered > 10, "{answered} requests are no load");
@@ -243,6 +264,7 @@ fn rolling_update_loses_no_request(demo: &Demo) {
         Ok(())
     };
     thread::scope(|scope| {
+        let stop = StopOnDrop(&done);
         let clients: Vec<_> = NODE_ADDRESSES
             .into_iter()
             .flat_map(|node| [(node, false), (node, false), (node, true)])
@@ -258,13 +280,18 @@ fn rolling_update_loses_no_request(demo: &Demo) {
                 Ok(())
             });
         }
-        done.store(true, Ordering::Relaxed);
+        drop(stop);
         for client in clients {
             client.join().expect("it did not panic").expect("every request is answered");
         }
     });
     let answered = answered.into_inner();
     assert!(answered > 500, "{answered} requests are no load");
+}
+
+fn services_and_their_pods_can_be_deleted(demo: &Demo) {
+    demo.xctl(&["delete", "pod", "low", "high"]).expect("deletes");
+    demo.xctl(&["delete", "service", "pages", "sticky", "inner"]).expect("deletes");
 }
 
 fn endpoint_slices(demo: &Demo, service: &str) -> Result<Vec<Value>> {

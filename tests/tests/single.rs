@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -10,24 +11,39 @@ use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, DemoAccess};
 use xebec_tests::permissions::{assert_private, permission_bits};
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
-#[test]
-fn one_process_serves_the_guestbook_and_leaves_nothing() {
-    let Some(demo) = Demo::up_single() else { return };
-    let access = demo.access().clone();
-    let DemoAccess { url, ingress, kubeconfig } = &access;
+fn main() -> ExitCode {
+    suite::run(
+        Demo::up_single,
+        test_cases![
+            up_prints_urls_and_kubeconfig,
+            guestbook_stores_entries,
+            top_shows_node_and_container_usage,
+            files_with_secrets_are_private,
+            second_up_changes_nothing
+        ],
+    )
+}
+
+fn up_prints_urls_and_kubeconfig(demo: &Demo) {
+    let DemoAccess { url, ingress, kubeconfig } = demo.access();
     assert!(url.starts_with("http://") && url.ends_with(":30080"), "{url}");
     assert_eq!(*ingress, url.replace(":30080", ":30880"));
     assert_eq!(*kubeconfig, demo.kubeconfig().display().to_string());
+}
+
+fn guestbook_stores_entries(demo: &Demo) {
+    let url = &demo.access().url;
     eventually("a post", Duration::from_secs(20), || curl(&["-d", "entry=alone", &format!("{url}/entries")]));
     assert!(curl(&[&format!("{url}/entries")]).expect("answers").contains("alone"));
+}
 
-    top_shows_node_and_container_usage(&demo);
-    files_with_secrets_are_private(&demo);
-    let before = process_and_pod_identities(&demo);
-    assert_eq!(demo.run_up_script(), access, "the same closing lines");
-    assert_eq!(process_and_pod_identities(&demo), before, "a second up.sh changes nothing that works");
-    demo.down();
+fn second_up_changes_nothing(demo: &Demo) {
+    demo.wait_for_all_pods();
+    let before = process_and_pod_identities(demo);
+    assert_eq!(demo.run_up_script(), *demo.access(), "up.sh prints the same addresses");
+    assert_eq!(process_and_pod_identities(demo), before, "a second up.sh restarts nothing");
 }
 
 /// The master's and the node's folder, the keys, and what the containers were configured by, which

@@ -7,7 +7,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -15,9 +15,10 @@ use serde_json::{Value, json};
 use xebec_tests::curl::curl_with_timeout;
 use xebec_tests::demo::Demo;
 use xebec_tests::port_forward::PortForward;
-use xebec_tests::programs;
+use xebec_tests::suite::SharedCluster as _;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
+use xebec_tests::{programs, suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
@@ -53,26 +54,31 @@ spec:
       stdinOnce: true
 "#;
 
-#[test]
-fn streams_reach_pods_through_every_master_and_end_with_either_side() {
-    let Some(demo) = Demo::up() else { return };
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            exec_works_through_every_master,
+            port_forward_works_through_every_master,
+            exec_passes_the_terminal_size_and_restores_the_terminal,
+            killing_the_client_ends_its_command,
+            large_transfers_arrive_intact,
+            attach_connects_stdin_and_stdout,
+            followed_log_ends_with_its_pod,
+            files_are_copied_both_ways,
+            run_attaches_and_returns_the_exit_code,
+            pods_with_stdin_can_be_deleted
+        ],
+    )
+}
+
+fn boot() -> Option<Demo> {
+    let demo = Demo::up()?;
     demo.apply(PODS);
     for pod in ["box", "short"] {
         eventually("the pod runs", TIMEOUT, || check_running(&demo, pod));
     }
-    for xctl in client_per_master(&demo) {
-        assert_exec_results(&xctl);
-        assert_port_forwarding(&demo, &xctl);
-    }
-    exec_passes_the_terminal_size_and_restores_the_terminal(&demo);
-    killing_the_client_ends_its_command(&demo);
-    large_transfers_arrive_intact(&demo);
-    attach_connects_stdin_and_stdout(&demo);
-    followed_log_ends_with_its_pod(&demo);
-    files_are_copied_both_ways(&demo);
-    run_attaches_and_returns_the_exit_code(&demo);
-    demo.xctl(&["delete", "pod", "box", "short"]).expect("deletes");
-    demo.down();
+    Some(demo)
 }
 
 fn check_running(demo: &Demo, pod: &str) -> Result<()> {
@@ -101,6 +107,12 @@ fn client_per_master(demo: &Demo) -> Vec<Xctl> {
     servers.into_iter().enumerate().map(client).collect()
 }
 
+fn exec_works_through_every_master(demo: &Demo) {
+    for xctl in client_per_master(demo) {
+        assert_exec_results(&xctl);
+    }
+}
+
 fn assert_exec_results(xctl: &Xctl) {
     let exec = |words: &[&str]| {
         xctl.output(&[&["exec", "box", "-c", "server", "--"], words].concat()).expect("xctl")
@@ -113,6 +125,12 @@ fn assert_exec_results(xctl: &Xctl) {
     assert_eq!(String::from_utf8_lossy(&missing.stderr), "/nothere: no such file or directory\n");
     let error = xctl.expect_failure(&["exec", "box", "-c", "none", "--", "true"]);
     assert_eq!(error, "error: pod box has no container \"none\": it has server, echo");
+}
+
+fn port_forward_works_through_every_master(demo: &Demo) {
+    for xctl in client_per_master(demo) {
+        assert_port_forwarding(demo, &xctl);
+    }
 }
 
 fn assert_port_forwarding(demo: &Demo, xctl: &Xctl) {
@@ -261,6 +279,10 @@ fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
     assert_eq!(run("once", "read line; echo got $line"), expected);
     let expected = (["got by hand\n".to_owned(), deleted("twice")], Some(3));
     assert_eq!(run("twice", "read line; echo got $line; exit 3"), expected);
+}
+
+fn pods_with_stdin_can_be_deleted(demo: &Demo) {
+    demo.xctl(&["delete", "pod", "box", "short"]).expect("deletes");
 }
 
 fn xctl(demo: &Demo, words: &[&str]) -> Command {

@@ -3,35 +3,75 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
 /// A liveness probe needs two restarts, and back-off between them.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-#[test]
-fn each_broken_manifest_is_explained_as_it_promises() {
+const EXAMPLES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/broken");
+
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            missing_image_is_explained,
+            missing_key_is_explained,
+            excessive_requests_are_explained,
+            wrong_selector_is_explained,
+            failing_probe_is_explained,
+            healthy_objects_are_reported_as_healthy,
+            misspelled_name_gets_a_suggestion,
+            json_output_has_reasons_and_fixes
+        ],
+    )
+}
+
+/// Applies all examples at once, so that their back-off periods overlap.
+fn boot() -> Option<Demo> {
     let files = broken_manifests();
-    assert_eq!(files.len(), 5, "{files:?}");
-    let Some(demo) = Demo::up_single() else { return };
+    assert_eq!(files.len(), 5, "each example needs a test: {files:?}");
+    let demo = Demo::up_single()?;
     for file in &files {
         demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
     }
-    for file in &files {
-        let (command, expected) = documented_explanation(file);
-        let args: Vec<&str> = command.split_whitespace().skip(1).collect();
-        eventually(&format!("{}: {expected}", file.display()), TIMEOUT, || {
-            let actual = demo.xctl(&args)?;
-            ensure!(actual.lines().count() == 1, "one paragraph: {actual}");
-            check_matches(&expected, &actual)
-        });
-    }
-    healthy_objects_are_reported_as_healthy(&demo);
-    json_output_has_reasons_and_fixes(&demo);
-    demo.down();
+    Some(demo)
+}
+
+fn missing_image_is_explained(demo: &Demo) {
+    assert_explained(demo, "1-image.yaml");
+}
+
+fn missing_key_is_explained(demo: &Demo) {
+    assert_explained(demo, "2-key.yaml");
+}
+
+fn excessive_requests_are_explained(demo: &Demo) {
+    assert_explained(demo, "3-requests.yaml");
+}
+
+fn wrong_selector_is_explained(demo: &Demo) {
+    assert_explained(demo, "4-selector.yaml");
+}
+
+fn failing_probe_is_explained(demo: &Demo) {
+    assert_explained(demo, "5-probe.yaml");
+}
+
+/// Waits until the command in an example's header prints the explanation that follows it there.
+fn assert_explained(demo: &Demo, example: &str) {
+    let (command, expected) = documented_explanation(&Path::new(EXAMPLES_DIR).join(example));
+    let args: Vec<&str> = command.split_whitespace().skip(1).collect();
+    eventually(&format!("{example}: {expected}"), TIMEOUT, || {
+        let actual = demo.xctl(&args)?;
+        ensure!(actual.lines().count() == 1, "one paragraph: {actual}");
+        check_matches(&expected, &actual)
+    });
 }
 
 fn healthy_objects_are_reported_as_healthy(demo: &Demo) {
@@ -47,6 +87,9 @@ fn healthy_objects_are_reported_as_healthy(demo: &Demo) {
     ] {
         eventually(object, TIMEOUT, || check_matches(expected, &demo.xctl(&["why", object])?));
     }
+}
+
+fn misspelled_name_gets_a_suggestion(demo: &Demo) {
     let unknown = demo.xctl_output(&["why", "service/webste"]).expect("runs");
     assert!(!unknown.status.success());
     let actual = String::from_utf8_lossy(&unknown.stderr).into_owned();
@@ -54,6 +97,7 @@ fn healthy_objects_are_reported_as_healthy(demo: &Demo) {
 }
 
 fn json_output_has_reasons_and_fixes(demo: &Demo) {
+    assert_explained(demo, "4-selector.yaml");
     let answer = demo.xctl_json(&["why", "service", "catalog"]).expect("answers");
     assert_eq!((&answer["subject"], &answer["healthy"]), (&"Service/catalog".into(), &false.into()));
     let sentences = |field: &str| answer[field].as_array().expect("a list").len();
@@ -62,8 +106,9 @@ fn json_output_has_reasons_and_fixes(demo: &Demo) {
 
 /// The files, in order.
 fn broken_manifests() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/broken");
-    let entries = fs::read_dir(folder).expect("the folder").map(|entry| entry.expect("an entry").path());
+    let entries = fs::read_dir(EXAMPLES_DIR)
+        .expect("the directory is readable")
+        .map(|entry| entry.expect("an entry").path());
     let mut files: Vec<PathBuf> =
         entries.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")).collect();
     files.sort();

@@ -6,8 +6,7 @@ mod raw_http;
 mod websocket;
 
 use std::fs;
-use std::process::Command;
-use std::sync::Arc;
+use std::process::{Command, ExitCode};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -19,30 +18,42 @@ use serde_json::json;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
+use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
 const HTTP_PORT: u16 = 30880;
 const HTTPS_PORT: u16 = 30443;
 const TIMEOUT: Duration = Duration::from_secs(40);
+const TEST_BACKENDS: &str = include_str!("backends.yaml");
 
-#[test]
-fn the_webshop_is_reached_by_every_nodes_ingress() {
-    let Some(demo) = Demo::up() else { return };
-    every_node_routes_by_host_and_path(&demo);
-    status_lists_hosts_addresses_and_backends(&demo);
-    failing_backends_yield_502_503_and_504(&demo);
-    upgraded_connection_carries_raw_bytes(&demo);
-    websocket::sessions_are_proxied_from_handshake_to_close(&demo);
-    certificates_are_chosen_by_sni_and_follow_their_secret(&demo);
-    http2_is_served_with_and_without_tls(&demo);
-    rule_changes_under_load_fail_no_request(&demo);
-    killed_ingress_pod_recovers(&demo);
-    broken_ingress_does_not_affect_others(&demo);
-    smuggled_requests_are_refused(&demo);
-    demo.down();
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            every_node_routes_by_host_and_path,
+            backends_receive_forwarding_headers,
+            requests_appear_in_the_access_log,
+            status_lists_hosts_addresses_and_backends,
+            failing_backends_yield_502_503_and_504,
+            upgraded_connection_carries_raw_bytes,
+            websocket::sessions_are_proxied_from_handshake_to_close,
+            certificates_are_chosen_by_sni_and_follow_their_secret,
+            http2_is_served_with_and_without_tls,
+            rule_changes_under_load_fail_no_request,
+            killed_ingress_pod_recovers,
+            broken_ingress_does_not_affect_others,
+            smuggled_requests_are_refused,
+            oversized_headers_are_refused
+        ],
+    )
 }
 
-fn every_node_routes_by_host_and_path(demo: &Demo) {
+fn boot() -> Option<Demo> {
+    Demo::up().inspect(Demo::wait_for_all_pods)
+}
+
+fn every_node_routes_by_host_and_path(_demo: &Demo) {
     let pages = [
         ("www.mywebshop.com", "/", "A website served by busybox"),
         ("www.mywebshop.com", "/api", "\"canvas\""),
@@ -52,13 +63,15 @@ fn every_node_routes_by_host_and_path(demo: &Demo) {
     ];
     for node in NODE_ADDRESSES {
         for (host, path, fragment) in pages {
-            eventually(&format!("{host}{path} by {node}"), TIMEOUT, || {
-                let (status, body) = get(node, host, path)?;
-                ensure!(status == 200 && body.contains(fragment), "{status} {body}");
-                Ok(())
-            });
+            wait_for_page(node, host, path, fragment);
         }
         assert_eq!(get(node, "nobody.mywebshop.com", "/").expect("an answer").0, 404);
+    }
+}
+
+fn backends_receive_forwarding_headers(_demo: &Demo) {
+    for node in NODE_ADDRESSES {
+        wait_for_page(node, "www.mywebshop.com", "/api", "\"canvas\"");
         let headers = get(node, "www.mywebshop.com", "/api/headers").expect("an answer").1;
         for fragment in
             ["\"x-forwarded-proto\":\"http\"", "\"x-forwarded-host\":\"www.mywebshop.com\"", "\"x-real-ip\":"]
@@ -66,6 +79,10 @@ fn every_node_routes_by_host_and_path(demo: &Demo) {
             assert!(headers.contains(fragment), "{fragment} is not in {headers}");
         }
     }
+}
+
+fn requests_appear_in_the_access_log(demo: &Demo) {
+    wait_for_page(NODE_ADDRESSES[0], "www.mywebshop.com", "/api/products/tar", "Stockholm tar");
     eventually("the access log", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system", "-l", "k8s-app=ingress"])?;
         let names = items(&pods).filter_map(|pod| pod["metadata"]["name"].as_str());
@@ -89,79 +106,6 @@ fn status_lists_hosts_addresses_and_backends(demo: &Demo) {
     assert!(page.contains("api:http (10.42."), "{page}");
 }
 
-/// Endpoints that hang up, say nothing, and are not there.
-const TEST_BACKENDS: &str = r#"
-apiVersion: v1
-kind: Pod
-metadata: {name: hangs-up, labels: {app: hangs-up}}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers: [{name: one, image: "xebec.local/busybox:1", command: [/bin/busybox, nc, -ll, -p, "8080", -e, /bin/sh, -c, "read line"]}]
----
-apiVersion: v1
-kind: Pod
-metadata: {name: silent, labels: {app: silent}}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers: [{name: one, image: "xebec.local/busybox:1", command: [/bin/busybox, nc, -ll, -p, "8080", -e, /bin/sleep, "1000"]}]
----
-apiVersion: v1
-kind: Pod
-metadata: {name: socket, labels: {app: socket}}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers:
-    - name: one
-      image: xebec.local/busybox:1
-      command:
-        - /bin/busybox
-        - nc
-        - -ll
-        - -p
-        - "8080"
-        - -e
-        - /bin/sh
-        - -c
-        - |
-          while read -r line && [ "${#line}" -gt 1 ]; do :; done
-          printf 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n'
-          exec cat
----
-apiVersion: v1
-kind: Service
-metadata: {name: hangs-up}
-spec: {selector: {app: hangs-up}, ports: [{port: 80, targetPort: 8080}]}
----
-apiVersion: v1
-kind: Service
-metadata: {name: silent}
-spec: {selector: {app: silent}, ports: [{port: 80, targetPort: 8080}]}
----
-apiVersion: v1
-kind: Service
-metadata: {name: socket}
-spec: {selector: {app: socket}, ports: [{port: 80, targetPort: 8080}]}
----
-apiVersion: v1
-kind: Service
-metadata: {name: empty}
-spec: {selector: {app: empty}, ports: [{port: 80, targetPort: 8080}]}
----
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {name: failing, annotations: {ingress.xebec.io/read-timeout-seconds: "1"}}
-spec:
-  ingressClassName: xebec
-  rules:
-    - host: failing.test
-      http:
-        paths:
-          - {path: /502, pathType: Prefix, backend: {service: {name: hangs-up, port: {number: 80}}}}
-          - {path: /503, pathType: Prefix, backend: {service: {name: empty, port: {number: 80}}}}
-          - {path: /504, pathType: Prefix, backend: {service: {name: silent, port: {number: 80}}}}
-          - {path: /socket, pathType: Exact, backend: {service: {name: socket, port: {number: 80}}}}
-"#;
-
 fn failing_backends_yield_502_503_and_504(demo: &Demo) {
     demo.apply(TEST_BACKENDS);
     for expected in [502, 503, 504] {
@@ -173,7 +117,8 @@ fn failing_backends_yield_502_503_and_504(demo: &Demo) {
     }
 }
 
-fn upgraded_connection_carries_raw_bytes(_demo: &Demo) {
+fn upgraded_connection_carries_raw_bytes(demo: &Demo) {
+    demo.apply(TEST_BACKENDS);
     let handshake = "GET /socket HTTP/1.1\r\nHost: failing.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
     let frame = "\u{1}\u{2}a frame";
@@ -250,31 +195,31 @@ fn rule_changes_under_load_fail_no_request(demo: &Demo) {
         ensure!(head.starts_with("HTTP/1.1 200"), "{head} {body}");
         Ok(())
     });
-    let done = Arc::new(AtomicBool::new(false));
-    let load = {
-        let done = Arc::clone(&done);
-        std::thread::spawn(move || {
+    let done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let stop = StopOnDrop(&done);
+        let load = scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
                 for protocol in ["h2c", "http/1.1"] {
                     run_load(protocol, "guestbook.mywebshop.com")?;
                 }
             }
             anyhow::Ok(())
-        })
-    };
-    for (service, fragment) in
-        [("webshop", "<h1>Webshop</h1>"), ("website", "A website"), ("webshop", "<h1>Webshop</h1>")]
-    {
-        demo.apply(&rule(service));
-        eventually(&format!("the rule to {service}"), TIMEOUT, || {
-            let (head, body) = connection.exchange(get).expect("the connection stays");
-            assert!(head.starts_with("HTTP/1.1 200"), "no request fails: {head}");
-            ensure!(body.contains(fragment), "{body}");
-            Ok(())
         });
-    }
-    done.store(true, Ordering::Relaxed);
-    load.join().expect("it did not panic").expect("no request of others fails");
+        for (service, fragment) in
+            [("webshop", "<h1>Webshop</h1>"), ("website", "A website"), ("webshop", "<h1>Webshop</h1>")]
+        {
+            demo.apply(&rule(service));
+            eventually(&format!("the rule to {service}"), TIMEOUT, || {
+                let (head, body) = connection.exchange(get).expect("the connection stays");
+                assert!(head.starts_with("HTTP/1.1 200"), "no request fails: {head}");
+                ensure!(body.contains(fragment), "{body}");
+                Ok(())
+            });
+        }
+        drop(stop);
+        load.join().expect("it did not panic").expect("no request of others fails");
+    });
 }
 
 /// A thousand requests of h2load on eight connections, all of which must be answered with 200.
@@ -356,6 +301,9 @@ fn smuggled_requests_are_refused(_demo: &Demo) {
             "{fields:?}: {response}"
         );
     }
+}
+
+fn oversized_headers_are_refused(_demo: &Demo) {
     let long = format!("GET / HTTP/1.1\r\nHost: www.mywebshop.com\r\nX: {}\r\n\r\n", "a".repeat(40_000));
     assert!(
         send_until_closed(NODE_ADDRESSES[0], HTTP_PORT, &long)
@@ -406,6 +354,14 @@ fn subject(node: &str, name: &str) -> Result<String> {
     let output = Command::new("timeout").args(["10", "sh", "-c", &handshake]).output().context("openssl")?;
     ensure!(output.status.success(), "no handshake: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
+}
+
+fn wait_for_page(node: &str, host: &str, path: &str, fragment: &str) {
+    eventually(&format!("{host}{path} through {node}"), TIMEOUT, || {
+        let (status, body) = get(node, host, path)?;
+        ensure!(status == 200 && body.contains(fragment), "{status} {body}");
+        Ok(())
+    });
 }
 
 /// The status and the body of one GET by a node.

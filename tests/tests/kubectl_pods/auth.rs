@@ -1,18 +1,25 @@
 //! `auth`: who one is, and what one may.
 
 use expect_test::expect;
-use xebec_tests::kubectl::Kubectl;
 
-pub(super) fn check(kubectl: &Kubectl) {
+use xebec_tests::demo::Demo;
+
+const AS_EVE: [&str; 2] = ["--as=eve", "--as-group=system:authenticated"];
+
+pub(crate) fn whoami_shows_user_and_groups(demo: &Demo) {
+    let kubectl = demo.kubectl();
     expect![[r"
         ATTRIBUTE   VALUE
         Username    xebec-admin
         Groups      [system:masters system:authenticated]
     "]]
     .assert_eq(&kubectl.run(&["auth", "whoami"]).expect("an answer"));
-    let eve = ["--as=eve", "--as-group=system:authenticated"];
-    let stdout = kubectl.run(&[&["auth", "whoami"][..], &eve].concat()).expect("an answer");
+    let stdout = kubectl.run(&[&["auth", "whoami"][..], &AS_EVE].concat()).expect("an answer");
     assert!(stdout.contains("\nUsername    eve\n"), "{stdout}");
+}
+
+pub(crate) fn can_i_follows_rbac(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let can = |words: &[&str], extra_args: &[&str]| {
         let output =
             kubectl.output(&[&["auth", "can-i"], words, extra_args].concat(), "").expect("kubectl starts");
@@ -28,10 +35,10 @@ pub(super) fn check(kubectl: &Kubectl) {
     ] {
         assert_eq!(can(words, &[]), yes, "the admin: {words:?}");
         let expected_for_eve = if words.contains(&"/healthz") { &yes } else { &no };
-        assert_eq!(can(words, &eve), *expected_for_eve, "eve: {words:?}");
+        assert_eq!(can(words, &AS_EVE), *expected_for_eve, "eve: {words:?}");
     }
     assert_eq!(can(&["create", "pods"], &["--as=eve", "--as-group=system:masters"]), yes);
-    let list = kubectl.run(&[&["auth", "can-i", "--list"][..], &eve].concat()).expect("a list");
+    let list = kubectl.run(&[&["auth", "can-i", "--list"][..], &AS_EVE].concat()).expect("a list");
     assert!(list.contains("selfsubjectaccessreviews.authorization.k8s.io"), "{list}");
     assert!(!list.contains("pods"), "{list}");
 }

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 
 use anyhow::ensure;
 use xebec_tests::demo::Demo;
@@ -14,15 +13,6 @@ use xebec_tests::waiting::eventually;
 use super::TIMEOUT;
 
 const IMAGE: &str = "--image=xebec.local/busybox:1";
-
-pub(super) fn check(demo: &Demo, kubectl: &Kubectl) {
-    commands_end_with_their_own_code(kubectl);
-    what_cannot_run_is_told(kubectl);
-    a_terminal_has_its_size_also_a_new_one(kubectl);
-    who_attaches_is_heard(kubectl);
-    a_pod_is_run_and_followed(kubectl);
-    files_are_copied_both_ways(kubectl, demo.dir());
-}
 
 /// What it prints, what it says on stderr, and its exit code.
 fn run_captured(kubectl: &Kubectl, args: &[&str], input: &str) -> (String, String, Option<i32>) {
@@ -36,9 +26,10 @@ fn captured(stdout: &str, stderr: &str, code: i32) -> (String, String, Option<i3
     (stdout.to_owned(), stderr.to_owned(), Some(code))
 }
 
-fn commands_end_with_their_own_code(kubectl: &Kubectl) {
+pub(crate) fn exec_returns_streams_and_exit_code(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let exec = |words: &[&str], input: &str| {
-        run_captured(kubectl, &[&["exec", "-i", "box", "-c", "server", "--"], words].concat(), input)
+        run_captured(&kubectl, &[&["exec", "-i", "box", "-c", "server", "--"], words].concat(), input)
     };
     assert_eq!(
         exec(&["sh", "-c", "echo out; echo err >&2; exit 7"], ""),
@@ -48,10 +39,11 @@ fn commands_end_with_their_own_code(kubectl: &Kubectl) {
     let large_input = "a line of some length\n".repeat(100_000);
     assert!(exec(&["cat"], &large_input) == captured(&large_input, "", 0), "two megabytes, there and back");
     let defaulted = "Defaulted container \"server\" out of: server, echo\n";
-    assert_eq!(run_captured(kubectl, &["exec", "box", "--", "true"], ""), captured("", defaulted, 0));
+    assert_eq!(run_captured(&kubectl, &["exec", "box", "--", "true"], ""), captured("", defaulted, 0));
 }
 
-fn what_cannot_run_is_told(kubectl: &Kubectl) {
+pub(crate) fn exec_explains_why_it_cannot_run(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let exec_error = |pod: &str, container: &str| {
         kubectl.expect_failure(&["exec", pod, "-c", container, "--", "/nothere"])
     };
@@ -77,7 +69,8 @@ fn what_cannot_run_is_told(kubectl: &Kubectl) {
     });
 }
 
-fn a_terminal_has_its_size_also_a_new_one(kubectl: &Kubectl) {
+pub(crate) fn exec_terminal_passes_size_and_keys(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let command = kubectl.command(&["exec", "-it", "box", "-c", "server", "--", "sh"]);
     let mut terminal = Terminal::run(&command, 33, 101);
     terminal.wait_for_text("# ");
@@ -100,13 +93,18 @@ fn a_terminal_has_its_size_also_a_new_one(kubectl: &Kubectl) {
     assert!(terminal.has_original_settings());
 }
 
-fn who_attaches_is_heard(kubectl: &Kubectl) {
-    run_captured(kubectl, &["attach", "-i", "box", "-c", "echo"], "kubectl\n");
+pub(crate) fn attach_connects_stdin(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    run_captured(&kubectl, &["attach", "-i", "box", "-c", "echo"], "kubectl\n");
     eventually("the container heard it", TIMEOUT, || {
         let log = kubectl.run(&["logs", "box", "-c", "echo"])?;
         ensure!(log == "heard kubectl\n", "{log:?}");
         Ok(())
     });
+}
+
+pub(crate) fn attach_connects_a_terminal(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let command = kubectl.command(&["attach", "-it", "prompt"]);
     let mut terminal = Terminal::run(&command, 30, 90);
     terminal.wait_for_text("If you don't see a command prompt, try pressing enter.");
@@ -123,18 +121,20 @@ fn who_attaches_is_heard(kubectl: &Kubectl) {
     });
 }
 
-fn a_pod_is_run_and_followed(kubectl: &Kubectl) {
+pub(crate) fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let run = |name: &str, line: &str| {
         let args = ["run", name, "-i", "--rm", "--quiet", "--restart=Never", IMAGE, "--", "-c", line];
-        run_captured(kubectl, &args, "by hand\n")
+        run_captured(&kubectl, &args, "by hand\n")
     };
     assert_eq!(run("once", "read line; echo got $line"), captured("got by hand\n", "", 0));
     let failed = "pod default/twice terminated (Error)\n";
     assert_eq!(run("twice", "read line; echo got $line; exit 3"), captured("got by hand\n", failed, 3));
 }
 
-fn files_are_copied_both_ways(kubectl: &Kubectl, dir: &Path) {
-    let (from, back) = (dir.join("cp-from"), dir.join("cp-back"));
+pub(crate) fn files_are_copied_both_ways(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    let (from, back) = (demo.dir().join("cp-from"), demo.dir().join("cp-back"));
     fs::create_dir_all(from.join("deep")).expect("the demo's folder is there");
     let bytes: Vec<u8> = (0..3_000_000_u32).map(|number| (number % 251) as u8).collect();
     fs::write(from.join("many"), &bytes).expect("written");

@@ -4,18 +4,25 @@
 use std::process::Stdio;
 
 use anyhow::ensure;
+use xebec_tests::demo::Demo;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::waiting::eventually;
 
 use super::TIMEOUT;
 
-pub(super) fn check(kubectl: &Kubectl) {
-    let logs = |args: &[&str]| kubectl.run(&[&["logs"], args].concat());
+/// Waits until the container `main` of the pod `talker` has restarted and written its log.
+fn wait_for_second_run(kubectl: &Kubectl) {
     eventually("the second run's log", TIMEOUT, || {
-        let log = logs(&["talker", "-c", "main"])?;
+        let log = kubectl.run(&["logs", "talker", "-c", "main"])?;
         ensure!(log == "run 2\nline 2\n", "{log:?}");
         Ok(())
     });
+}
+
+pub(crate) fn flags_select_containers_runs_and_lines(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    wait_for_second_run(&kubectl);
+    let logs = |args: &[&str]| kubectl.run(&[&["logs"], args].concat());
     let assert_prints =
         |args: &[&str], expected: &str| assert_eq!(logs(args).expect("a log"), expected, "{args:?}");
     assert_prints(&["talker", "-c", "main", "--previous"], "run 1\n");
@@ -34,13 +41,12 @@ pub(super) fn check(kubectl: &Kubectl) {
         assert!([format!("{main}{side}"), format!("{side}{main}")].contains(&log), "{pods:?}: {log:?}");
     }
     assert_prints(&["-l", "app=talker", "-c", "main", "--tail=1"], "line 2\n");
-    timestamps(kubectl);
-    refusals(kubectl);
-    a_followed_log_ends_with_its_container(kubectl);
 }
 
 /// Since a line's own time, there is that line and what came after it.
-fn timestamps(kubectl: &Kubectl) {
+pub(crate) fn timestamps_work_with_since_time(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    wait_for_second_run(&kubectl);
     let log = kubectl.run(&["logs", "talker", "-c", "main", "--timestamps"]).expect("a log");
     let lines: Vec<(&str, &str)> = log.lines().filter_map(|line| line.split_once(' ')).collect();
     let [(first, "run 2"), (second, "line 2")] = lines[..] else { panic!("{log:?}") };
@@ -53,7 +59,14 @@ fn timestamps(kubectl: &Kubectl) {
     assert_eq!(kubectl.run(&["logs", "talker", "-c", "main", &since]).expect("a log"), expected);
 }
 
-fn refusals(kubectl: &Kubectl) {
+pub(crate) fn missing_logs_are_explained(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    wait_for_second_run(&kubectl);
+    eventually("the missing image to be reported", TIMEOUT, || {
+        let table = kubectl.run(&["get", "pod", "nothing"])?;
+        ensure!(table.contains("ErrImageNeverPull"), "{table}");
+        Ok(())
+    });
     let logs_error = |args: &[&str]| kubectl.expect_failure(&[&["logs"], args].concat());
     assert_eq!(logs_error(&["talker", "-c", "none"]), "error: container none is not valid for pod talker");
     assert_eq!(
@@ -70,7 +83,8 @@ fn refusals(kubectl: &Kubectl) {
     );
 }
 
-fn a_followed_log_ends_with_its_container(kubectl: &Kubectl) {
+pub(crate) fn followed_log_ends_with_its_container(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let follow =
         kubectl.command(&["logs", "-f", "short"]).stdin(Stdio::null()).spawn().expect("kubectl starts");
     let attached = kubectl.run_with_input(&["attach", "-i", "-q", "short"], "last\n").expect("attaches");

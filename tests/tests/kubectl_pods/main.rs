@@ -7,6 +7,7 @@ mod commands;
 mod logs;
 mod port_forward;
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::ensure;
@@ -14,40 +15,58 @@ use expect_test::expect;
 use serde_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::kubectl::Kubectl;
+use xebec_tests::suite::SharedCluster as _;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PODS: &str = include_str!("pods.yaml");
 
-#[test]
-fn pods_are_worked_with_deployments_rolled_out_and_a_node_emptied() {
-    let Some(demo) = Demo::up() else { return };
-    let kubectl = Kubectl::new(&demo.kubeconfig());
-    auth::check(&kubectl);
-    streams(&demo, &kubectl);
-    rollouts(&kubectl);
-    descriptions(&kubectl);
-    drain(&kubectl);
-    demo.down();
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            auth::whoami_shows_user_and_groups,
+            auth::can_i_follows_rbac,
+            commands::exec_returns_streams_and_exit_code,
+            commands::exec_explains_why_it_cannot_run,
+            commands::exec_terminal_passes_size_and_keys,
+            commands::attach_connects_stdin,
+            commands::attach_connects_a_terminal,
+            commands::run_attaches_and_returns_the_exit_code,
+            commands::files_are_copied_both_ways,
+            port_forward::concurrent_connections_are_served,
+            port_forward::closed_port_ends_kubectl_with_an_error,
+            port_forward::closed_port_does_not_end_xctl,
+            port_forward::pending_pod_is_refused,
+            logs::flags_select_containers_runs_and_lines,
+            logs::timestamps_work_with_since_time,
+            logs::missing_logs_are_explained,
+            logs::followed_log_ends_with_its_container,
+            rollout_commands_work,
+            describe_shows_objects_and_events,
+            drain_empties_a_node,
+            deleting_a_deployment_deletes_its_pods
+        ],
+    )
 }
 
-/// Leaves no pod that nobody would make again, which a drain would stand before.
-fn streams(demo: &Demo, kubectl: &Kubectl) {
+fn boot() -> Option<Demo> {
+    let demo = Demo::up()?;
+    let kubectl = demo.kubectl();
     kubectl.run_with_input(&["apply", "-f", "-"], PODS).expect("applies");
     let ready = ["wait", "--for=condition=Ready", "pod/box", "pod/prompt", "pod/short", "--timeout=60s"];
     kubectl.run(&ready).unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
-    commands::check(demo, kubectl);
-    port_forward::check(demo, kubectl);
-    logs::check(kubectl);
-    kubectl.run_with_input(&["delete", "-f", "-", "--timeout=60s"], PODS).expect("deletes");
+    Some(demo)
 }
 
 fn assert_prints(kubectl: &Kubectl, args: &[&str], expected: &str) {
     assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), expected, "kubectl {}", args.join(" "));
 }
 
-fn rollouts(kubectl: &Kubectl) {
+fn rollout_commands_work(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let done = "deployment \"website\" successfully rolled out";
     let wait_for_rollout = || {
         let stdout = kubectl.run(&["rollout", "status", "deployment/website", "--timeout=60s"]);
@@ -56,24 +75,24 @@ fn rollouts(kubectl: &Kubectl) {
     };
     wait_for_rollout();
     assert_prints(
-        kubectl,
+        &kubectl,
         &["scale", "deployment/website", "--replicas=2"],
         "deployment.apps/website scaled",
     );
     wait_for_rollout();
     assert_prints(
-        kubectl,
+        &kubectl,
         &["wait", "--for=condition=Available", "deployment/website", "--timeout=60s"],
         "deployment.apps/website condition met",
     );
     assert_prints(
-        kubectl,
+        &kubectl,
         &["set", "env", "deployment/website", "COLOR=green"],
         "deployment.apps/website env updated",
     );
     wait_for_rollout();
     assert_prints(
-        kubectl,
+        &kubectl,
         &["rollout", "restart", "deployment/website"],
         "deployment.apps/website restarted",
     );
@@ -89,7 +108,7 @@ fn rollouts(kubectl: &Kubectl) {
     "#]]
     .assert_eq(&history);
     assert_prints(
-        kubectl,
+        &kubectl,
         &["rollout", "undo", "deployment/website", "--to-revision=1"],
         "deployment.apps/website rolled back",
     );
@@ -102,22 +121,23 @@ fn rollouts(kubectl: &Kubectl) {
         "jsonpath={.spec.template.spec.containers[0].env}",
     ]);
     assert_eq!(env.expect("no environment"), "");
-    assert_prints(kubectl, &["rollout", "pause", "deployment/website"], "deployment.apps/website paused");
+    assert_prints(&kubectl, &["rollout", "pause", "deployment/website"], "deployment.apps/website paused");
     assert_prints(
-        kubectl,
+        &kubectl,
         &["set", "image", "deployment/website", "httpd=xebec.local/busybox:none"],
         "deployment.apps/website image updated",
     );
     assert_prints(
-        kubectl,
+        &kubectl,
         &["set", "image", "deployment/website", "httpd=xebec.local/busybox:1"],
         "deployment.apps/website image updated",
     );
-    assert_prints(kubectl, &["rollout", "resume", "deployment/website"], "deployment.apps/website resumed");
+    assert_prints(&kubectl, &["rollout", "resume", "deployment/website"], "deployment.apps/website resumed");
     wait_for_rollout();
 }
 
-fn descriptions(kubectl: &Kubectl) {
+fn describe_shows_objects_and_events(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("pods");
     // A rollout is over while pods of before still go.
     let mut pods = pods["items"].as_array().expect("a list").iter().map(|pod| &pod["metadata"]);
@@ -146,8 +166,11 @@ fn descriptions(kubectl: &Kubectl) {
     assert!(reasons.contains(&&"Started".into()) && reasons.contains(&&"Scheduled".into()), "{reasons:?}");
 }
 
-fn drain(kubectl: &Kubectl) {
-    assert_prints(kubectl, &["cordon", "n1"], "node/n1 cordoned");
+fn drain_empties_a_node(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    // A drain refuses to evict pods that have no controller.
+    kubectl.run_with_input(&["delete", "-f", "-", "--timeout=60s"], PODS).expect("deletes");
+    assert_prints(&kubectl, &["cordon", "n1"], "node/n1 cordoned");
     let stdout = kubectl.run(&["get", "node", "n1"]).expect("a node");
     assert!(stdout.contains("Ready,SchedulingDisabled"), "{stdout}");
     let stdout =
@@ -159,8 +182,12 @@ fn drain(kubectl: &Kubectl) {
         ensure!(pods["items"] == Value::Array(Vec::new()), "{pods}");
         Ok(())
     });
-    assert_prints(kubectl, &["uncordon", "n1"], "node/n1 uncordoned");
-    assert_prints(kubectl, &["delete", "deployment", "website"], "deployment.apps \"website\" deleted");
+    assert_prints(&kubectl, &["uncordon", "n1"], "node/n1 uncordoned");
+}
+
+fn deleting_a_deployment_deletes_its_pods(demo: &Demo) {
+    let kubectl = demo.kubectl();
+    assert_prints(&kubectl, &["delete", "deployment", "website"], "deployment.apps \"website\" deleted");
     kubectl.run(&["wait", "--for=delete", "pod", "-l", "app=website", "--timeout=60s"]).expect("waits");
     let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("pods");
     assert_eq!(pods["items"], Value::Array(Vec::new()));

@@ -14,14 +14,17 @@ use xebec_tests::xctl::Xctl;
 /// Connections at once.
 const CONCURRENT_CONNECTIONS: usize = 8;
 
-pub(super) fn check(demo: &Demo, kubectl: &Kubectl) {
+pub(crate) fn concurrent_connections_are_served(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let expected = kubectl.run(&["exec", "box", "-c", "server", "--", "md5sum", "/www/some"]).expect("a sum");
     let expected = expected.split_whitespace().next().expect("a sum").to_owned();
     for target in [&["pod/box", ":web"], &["box", ":8080"], &["service/box", ":http"], &["svc/box", ":80"]] {
-        assert_concurrent_downloads(kubectl, target, &expected);
+        assert_concurrent_downloads(&kubectl, target, &expected);
     }
-    a_refused_port_says_so(kubectl);
-    a_refused_port_of_xctl_leaves_the_others(demo);
+}
+
+pub(crate) fn pending_pod_is_refused(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let error = kubectl.expect_failure(&["port-forward", "pod/placeless", ":80"]);
     assert_eq!(error, "error: unable to forward port because pod is not running. Current status=Pending");
 }
@@ -41,7 +44,8 @@ fn assert_concurrent_downloads(kubectl: &Kubectl, target: &[&str; 2], expected: 
     assert_eq!(download_checksum(port).expect("an answer"), expected, "it goes on: {target:?}");
 }
 
-fn a_refused_port_says_so(kubectl: &Kubectl) {
+pub(crate) fn closed_port_ends_kubectl_with_an_error(demo: &Demo) {
+    let kubectl = demo.kubectl();
     let uid = kubectl.run(&["get", "pod", "box", "-o", "jsonpath={.metadata.uid}"]).expect("a uid");
     let mut forward =
         PortForward::open(kubectl.command(&["port-forward", "pod/box", ":8080", ":9"])).expect("forwards");
@@ -58,7 +62,7 @@ fn a_refused_port_says_so(kubectl: &Kubectl) {
     assert!(stderr.ends_with("error: lost connection to pod\n"), "{stderr}");
 }
 
-fn a_refused_port_of_xctl_leaves_the_others(demo: &Demo) {
+pub(crate) fn closed_port_does_not_end_xctl(demo: &Demo) {
     let xctl = Xctl::new(&demo.kubeconfig());
     let mut forward =
         PortForward::open(xctl.command(&["port-forward", "box", ":8080", ":9"])).expect("forwards");

@@ -9,7 +9,8 @@ use xebec_tests::waiting::eventually;
 
 use super::{TIMEOUT, exec_shell, wait_for_event, wait_for_object};
 
-const PODS: &str = r#"
+/// Pods that fail, each in a different way. They are applied at boot, so that their delays overlap.
+pub(crate) const FAILING_PODS: &str = r#"
 apiVersion: v1
 kind: Pod
 metadata: {name: greedy}
@@ -60,22 +61,23 @@ fn container_status(pod: &Value) -> &Value {
     &pod["status"]["containerStatuses"][0]
 }
 
-pub(crate) fn containers_say_how_they_ended(demo: &Demo) {
-    demo.apply(PODS);
+pub(crate) fn container_over_its_memory_limit_is_oom_killed(demo: &Demo) {
     let greedy = wait_for_object(demo, "pod", "greedy", |pod| pod["status"]["phase"] == "Failed");
     let terminated = &container_status(&greedy)["state"]["terminated"];
     assert_eq!((&terminated["reason"], &terminated["exitCode"]), (&json!("OOMKilled"), &json!(137)));
     assert!(demo.xctl(&["get", "pod", "greedy"]).expect("the table").contains(" OOMKilled "));
+}
 
+pub(crate) fn termination_message_falls_back_to_the_log(demo: &Demo) {
     let talker = wait_for_object(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
     let terminated = &container_status(&talker)["state"]["terminated"];
     assert_eq!(
         (&terminated["reason"], &terminated["exitCode"], &terminated["message"]),
         (&json!("Error"), &json!(4), &json!("the last line\n"))
     );
+}
 
-    a_finished_pod_is_a_record_and_a_log(demo, &talker);
-
+pub(crate) fn pod_fails_after_its_active_deadline(demo: &Demo) {
     let late = wait_for_object(demo, "pod", "late", |pod| pod["status"]["phase"] == "Failed");
     assert_eq!(late["status"]["reason"], "DeadlineExceeded");
     wait_for_event(
@@ -83,17 +85,22 @@ pub(crate) fn containers_say_how_they_ended(demo: &Demo) {
         "late",
         "DeadlineExceeded Pod was active on the node longer than the specified deadline",
     );
+}
 
+pub(crate) fn missing_command_is_a_start_error(demo: &Demo) {
     let lost = wait_for_object(demo, "pod", "lost", |pod| {
         container_status(pod)["lastState"]["terminated"].is_object()
     });
     assert_eq!(container_status(&lost)["lastState"]["terminated"]["reason"], "StartError");
-    in_a_crash_loop(demo);
+}
+
+pub(crate) fn failed_pods_can_be_deleted(demo: &Demo) {
     demo.xctl(&["delete", "pod", "greedy", "talker", "late", "lost", "crash"]).expect("deletes");
 }
 
 /// Its shim, its address and its volumes are given back; what it said is still read.
-fn a_finished_pod_is_a_record_and_a_log(demo: &Demo, pod: &Value) {
+pub(crate) fn finished_pod_keeps_only_its_status_and_log(demo: &Demo) {
+    let pod = wait_for_object(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
     let uid = pod["metadata"]["uid"].as_str().expect("a uid");
     let data = demo.dir().join("single/data/node");
     eventually("the record alone is left", TIMEOUT, || {
@@ -111,7 +118,7 @@ fn a_finished_pod_is_a_record_and_a_log(demo: &Demo, pod: &Value) {
     assert_eq!((&status["phase"], &status["podIP"]), (&json!("Failed"), &pod["status"]["podIP"]));
 }
 
-fn in_a_crash_loop(demo: &Demo) {
+pub(crate) fn crashing_container_backs_off(demo: &Demo) {
     let crash = wait_for_object(demo, "pod", "crash", |pod| {
         container_status(pod)["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     });

@@ -7,6 +7,7 @@ mod rollouts;
 mod secrets;
 mod service_account;
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -14,23 +15,37 @@ use serde_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
 
 /// What a debug binary on a busy machine may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-#[test]
-fn workloads_are_as_people_know_them() {
-    let Some(demo) = Demo::up_single() else { return };
-    lifecycle::containers_say_how_they_ended(&demo);
-    lifecycle::sidecar_starts_first_and_keeps_running(&demo);
-    rollouts::deployment_rolls_out_and_back(&demo);
-    rollouts::paused_deployment_scales_but_does_not_roll_out(&demo);
-    rollouts::daemon_set_keeps_its_revisions(&demo);
-    configuration::volumes_belong_to_the_fs_group_and_follow_the_api(&demo);
-    configuration::immutable_config_map_cannot_be_changed(&demo);
-    secrets::values_reach_pods_and_appear_nowhere_else(&demo);
-    service_account::pod_calls_the_api_with_its_own_permissions(&demo);
-    demo.down();
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            lifecycle::container_over_its_memory_limit_is_oom_killed,
+            lifecycle::termination_message_falls_back_to_the_log,
+            lifecycle::finished_pod_keeps_only_its_status_and_log,
+            lifecycle::pod_fails_after_its_active_deadline,
+            lifecycle::missing_command_is_a_start_error,
+            lifecycle::crashing_container_backs_off,
+            lifecycle::failed_pods_can_be_deleted,
+            lifecycle::sidecar_starts_first_and_keeps_running,
+            rollouts::deployment_rolls_out_and_back,
+            rollouts::stalled_rollout_exceeds_its_deadline_and_stays_available,
+            rollouts::paused_deployment_scales_but_does_not_roll_out,
+            rollouts::daemon_set_keeps_its_revisions,
+            configuration::volumes_belong_to_the_fs_group_and_follow_the_api,
+            configuration::immutable_config_map_cannot_be_changed,
+            secrets::values_reach_pods_and_appear_nowhere_else,
+            service_account::pod_calls_the_api_with_its_own_permissions
+        ],
+    )
+}
+
+fn boot() -> Option<Demo> {
+    Demo::up_single().inspect(|demo| demo.apply(lifecycle::FAILING_PODS))
 }
 
 /// Waits for an object to be as the test wants it.

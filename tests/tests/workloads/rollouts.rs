@@ -69,10 +69,15 @@ fn replica_set_summaries(demo: &Demo) -> Vec<String> {
     lines
 }
 
+/// Applies a version of the Deployment with two replicas and waits for its rollout.
+fn roll_out(demo: &Demo, version: &str) {
+    demo.apply(&deployment(version, 2, false));
+    wait_for_object(demo, "deployment", "web", is_rolled_out);
+}
+
 pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
     for version in ["1", "2", "3"] {
-        demo.apply(&deployment(version, 2, false));
-        wait_for_object(demo, "deployment", "web", is_rolled_out);
+        roll_out(demo, version);
     }
     assert_eq!(replica_set_summaries(demo), ["1 version 1 1 0", "2 version 2 2 0", "3 version 3 3 2"]);
     demo.xctl(&["rollout", "undo", "deployment/web", "--to-revision=1"]).expect("goes back");
@@ -83,17 +88,20 @@ pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
         replica_set_summaries(demo).into_iter().filter(|line| line.ends_with(" 2")).collect();
     assert_eq!(versions.len(), 1, "{versions:?}");
     assert!(versions[0].starts_with("4 ") && versions[0].ends_with(" 1 2"), "{versions:?}");
+}
 
+pub(crate) fn stalled_rollout_exceeds_its_deadline_and_stays_available(demo: &Demo) {
+    roll_out(demo, "1");
     demo.apply(&deployment("broken", 2, false));
     let web =
         wait_for_object(demo, "deployment", "web", |web| condition(web, "Progressing")["status"] == "False");
     assert_eq!(condition(&web, "Progressing")["reason"], "ProgressDeadlineExceeded");
     assert_eq!(condition(&web, "Available")["status"], "True", "what was there serves on");
-    demo.apply(&deployment("2", 2, false));
-    wait_for_object(demo, "deployment", "web", is_rolled_out);
+    roll_out(demo, "2");
 }
 
 pub(crate) fn paused_deployment_scales_but_does_not_roll_out(demo: &Demo) {
+    roll_out(demo, "2");
     demo.apply(&deployment("paused", 3, true));
     let web = wait_for_object(demo, "deployment", "web", |web| web["status"]["availableReplicas"] == 3);
     assert_eq!(condition(&web, "Progressing")["reason"], "DeploymentPaused");

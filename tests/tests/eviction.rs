@@ -1,0 +1,182 @@
+//! Node-pressure eviction on the demo cluster. The tests do not exhaust the machine's memory: the node
+//! `n2` gets an eviction threshold that is higher than any machine's capacity.
+
+use std::fs;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use xebec_tests::demo::Demo;
+use xebec_tests::objects::{condition, is_ready, items};
+use xebec_tests::waiting::eventually;
+use xebec_tests::{suite, test_cases};
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// For what takes several looks of an agent, which are ten seconds apart.
+const EVICTION_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// It asks for nothing and holds 64 MiB.
+const HOG: &str = r#"
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: hog, namespace: default}
+spec:
+  selector: {matchLabels: {app: hog}}
+  template:
+    metadata: {labels: {app: hog}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      volumes: [{name: memory, emptyDir: {medium: Memory}}]
+      containers:
+        - name: hog
+          image: xebec.local/busybox:1
+          command: [/bin/sh, -c, "dd if=/dev/zero of=/memory/large bs=1M count=64 && exec /bin/busybox sleep 100000"]
+          readinessProbe: {exec: {command: [/bin/sh, -c, "test -s /memory/large"]}, periodSeconds: 1}
+          volumeMounts: [{name: memory, mountPath: /memory}]
+"#;
+
+const BEST_EFFORT_POD: &str = r#"
+apiVersion: v1
+kind: Pod
+metadata: {name: late, namespace: default}
+spec:
+  nodeName: n2
+  containers: [{name: late, image: "xebec.local/busybox:1", command: [/bin/busybox, sleep, "100000"]}]
+"#;
+
+fn main() -> ExitCode {
+    suite::run(
+        boot,
+        test_cases![
+            pod_most_over_its_request_is_evicted,
+            evicted_pod_is_replaced_on_another_node,
+            tainted_node_rejects_best_effort_pods,
+            system_pods_are_not_evicted,
+            condition_and_taint_end_with_the_pressure
+        ],
+    )
+}
+
+/// Boots the demo, starts [`HOG`] on `n2`, and puts that node under memory pressure.
+fn boot() -> Option<Demo> {
+    let demo = Demo::up()?;
+    demo.xctl(&["cordon", "n1"]).expect("cordons");
+    demo.apply(HOG);
+    eventually("the hog on n2", TIMEOUT, || check_hog_ready_on(&demo, "n2"));
+    demo.xctl(&["uncordon", "n1"]).expect("uncordons");
+    simulate_memory_pressure(&demo, "n2");
+    Some(demo)
+}
+
+fn pod_most_over_its_request_is_evicted(demo: &Demo) {
+    let pod = wait_for_evicted_hog(demo);
+    let (status, name) = (&pod["status"], text(&pod["metadata"]["name"]));
+    assert_eq!((text(&status["phase"]), text(&status["reason"])), ("Failed", "Evicted"), "{status:#}");
+    let message = text(&status["message"]);
+    for expected in ["Threshold quantity: 1000Gi, available: ", "Container hog was using ", "request is 0, "]
+    {
+        assert!(message.contains(expected), "no {expected:?} in {message:?}");
+    }
+    let target = condition(&pod, "DisruptionTarget");
+    assert_eq!((text(&target["status"]), text(&target["reason"])), ("True", "TerminationByKubelet"));
+    eventually("the event", TIMEOUT, || {
+        let events = demo.xctl_json(&["get", "events"])?;
+        let mut pod_events = items(&events).filter(|event| event["involvedObject"]["name"] == name);
+        ensure!(
+            pod_events.any(|event| event["reason"] == "Evicted" && event["type"] == "Warning"),
+            "{events:#}"
+        );
+        Ok(())
+    });
+}
+
+fn evicted_pod_is_replaced_on_another_node(demo: &Demo) {
+    wait_for_evicted_hog(demo);
+    eventually("the hog on n1", EVICTION_TIMEOUT, || check_hog_ready_on(demo, "n1"));
+}
+
+/// The pod names its node, so it bypasses the scheduler and the agent has to reject it.
+fn tainted_node_rejects_best_effort_pods(demo: &Demo) {
+    wait_for_pressure(demo);
+    demo.apply(BEST_EFFORT_POD);
+    let status = eventually("the refusal", TIMEOUT, || {
+        let pod = demo.xctl_json(&["get", "pod", "late"])?;
+        ensure!(pod["status"]["phase"] == "Failed", "{:#}", pod["status"]);
+        Ok(pod["status"].clone())
+    });
+    let expected = "Pod was rejected: The node had condition: [MemoryPressure]. ";
+    assert_eq!((text(&status["reason"]), text(&status["message"])), ("Evicted", expected));
+    demo.xctl(&["delete", "pod", "late"]).expect("deletes");
+}
+
+fn system_pods_are_not_evicted(demo: &Demo) {
+    wait_for_pressure(demo);
+    let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system"]).expect("pods");
+    let on_node = items(&pods).filter(|pod| pod["spec"]["nodeName"] == "n2");
+    let phases: Vec<(&str, &str)> =
+        on_node.map(|pod| (text(&pod["metadata"]["name"]), text(&pod["status"]["phase"]))).collect();
+    assert!(phases.iter().any(|(name, _)| name.starts_with("kube-proxy")), "{phases:?}");
+    assert!(phases.iter().all(|(_, phase)| *phase == "Running"), "{phases:?}");
+}
+
+fn condition_and_taint_end_with_the_pressure(demo: &Demo) {
+    wait_for_pressure(demo);
+    demo.kill_component("n2");
+    demo.run_up_script();
+    eventually("the pressure to end", TIMEOUT, || check_pressure(demo, "False", false));
+    demo.xctl(&["delete", "deployment", "hog"]).expect("deletes");
+}
+
+/// Starts a node's agent anew, with a threshold that no machine meets.
+fn simulate_memory_pressure(demo: &Demo, node: &str) {
+    let configs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters");
+    let original = fs::read_to_string(configs.join(format!("{node}.toml"))).expect("its configuration");
+    let starved = format!("{original}\"memory.available\" = \"1000Gi\"\n");
+    assert!(original.contains("[eviction.hard]"), "the threshold stands in the last table: {starved}");
+    let config = demo.dir().join("starved.toml");
+    fs::write(&config, starved).expect("the demo's folder is there");
+    demo.kill_component(node);
+    demo.start_node(node, &config);
+}
+
+fn wait_for_evicted_hog(demo: &Demo) -> Value {
+    eventually("the eviction", EVICTION_TIMEOUT, || {
+        let found = hogs(demo)?.into_iter().find(|pod| {
+            text(&pod["status"]["message"]).starts_with("The node was low on resource: memory. ")
+        });
+        found.context("no hog is evicted")
+    })
+}
+
+fn wait_for_pressure(demo: &Demo) {
+    wait_for_evicted_hog(demo);
+    eventually("the pressure condition and taint", TIMEOUT, || check_pressure(demo, "True", true));
+}
+
+fn check_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> {
+    let node = demo.xctl_json(&["get", "node", "n2"])?;
+    ensure!(condition(&node, "MemoryPressure")["status"] == status, "{:#}", node["status"]["conditions"]);
+    let mut taints = node["spec"]["taints"].as_array().into_iter().flatten();
+    let expected = ("node.kubernetes.io/memory-pressure", "NoSchedule");
+    let found = taints.any(|taint| (text(&taint["key"]), text(&taint["effect"])) == expected);
+    ensure!(found == is_tainted, "{:#}", node["spec"]);
+    Ok(())
+}
+
+fn hogs(demo: &Demo) -> Result<Vec<Value>> {
+    let pods = demo.xctl_json(&["get", "pods", "-l", "app=hog"])?;
+    Ok(items(&pods).cloned().collect())
+}
+
+fn check_hog_ready_on(demo: &Demo, node: &str) -> Result<()> {
+    let hogs = hogs(demo)?;
+    let found = hogs.iter().any(|pod| pod["spec"]["nodeName"] == node && is_ready(pod));
+    ensure!(found, "{hogs:#?}");
+    Ok(())
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
