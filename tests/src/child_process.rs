@@ -1,4 +1,4 @@
-//! What becomes of a program that is expected to refuse: it ends by itself, in time.
+//! Runs child processes that must succeed or must fail, and kills those that a test abandons.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -7,23 +7,24 @@ use anyhow::Context as _;
 
 use crate::waiting::eventually;
 
-/// What a refusal may take: longer than a joiner looks for a master that answers.
+/// How long a program may take to fail. It exceeds the time that a joining host searches for a master.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// What a program wrote to stderr, which ended by itself and not well.
+/// Runs a program that must exit with an error and returns its stderr.
 ///
 /// # Panics
-/// When it goes on running, or ends well.
+/// If it succeeds or does not exit in time.
 #[must_use]
 pub fn expect_failure(command: &mut Command) -> String {
     let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
     let mut child = KillOnDrop(child.expect("the program starts"));
-    let status =
-        eventually("the program's end", TIMEOUT, || child.0.try_wait()?.context("it goes on running"));
+    let status = eventually("the program to exit", TIMEOUT, || {
+        child.0.try_wait()?.context("the process is still running")
+    });
     let mut message = String::new();
-    let mut stderr = child.0.stderr.take().expect("piped");
-    std::io::Read::read_to_string(&mut stderr, &mut message).expect("text");
-    assert!(!status.success(), "it must fail, but said: {message}");
+    let mut stderr = child.0.stderr.take().expect("the stream is piped");
+    std::io::Read::read_to_string(&mut stderr, &mut message).expect("the output is UTF-8");
+    assert!(!status.success(), "the program succeeded unexpectedly: {message}");
     message
 }
 

@@ -1,4 +1,4 @@
-//! One demo cluster, from `scripts/up.sh` to `scripts/down.sh`.
+//! The demo cluster, booted by `scripts/up.sh` and removed by `scripts/down.sh`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ use crate::xctl::{Xctl, XctlWatch};
 /// The addresses of the nodes `n1` and `n2`.
 pub const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
 
-/// A running demo. Dropping it takes it down, also when the test failed.
+/// A running demo cluster. Dropping it removes the cluster.
 pub struct Demo {
     dir: PathBuf,
     topology: Topology,
@@ -30,18 +30,18 @@ pub struct Demo {
     _machine_lock: MachineLock,
 }
 
-/// The lines that `up.sh` closes with.
+/// How to reach the demo, from the last lines that `up.sh` prints.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DemoAccess {
-    /// Where the guestbook is.
+    /// The URL of the guestbook.
     pub url: String,
-    /// Where the ingress takes HTTP.
+    /// The HTTP URL of the ingress.
     pub ingress: String,
-    /// The admin kubeconfig.
+    /// The path of the admin kubeconfig.
     pub kubeconfig: String,
 }
 
-/// What `up.sh` boots.
+/// The kind of cluster that `up.sh` boots.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Topology {
     ThreeMasters,
@@ -52,16 +52,16 @@ impl Demo {
     /// Boots three masters, two nodes and the webshop, the guestbook included. `None` without root.
     ///
     /// # Panics
-    /// When the cluster does not come up; shows every host's log.
+    /// With the log of every host, if the cluster does not come up.
     #[must_use]
     pub fn up() -> Option<Self> {
         Self::boot(Topology::ThreeMasters)
     }
 
-    /// Boots the embedded form and the webshop. `None` without root.
+    /// Boots a single-process cluster (`xebec up`) and the webshop. `None` without root.
     ///
     /// # Panics
-    /// When the cluster does not come up; shows its log.
+    /// With its log, if the cluster does not come up.
     #[must_use]
     pub fn up_single() -> Option<Self> {
         Self::boot(Topology::Single)
@@ -76,21 +76,21 @@ impl Demo {
         let footprint_before = MachineFootprint::capture();
         let mut demo =
             Self { dir, topology, access: Default::default(), footprint_before, _machine_lock: machine_lock };
-        demo.run_script("down.sh", &[]).expect("down.sh works on nothing");
+        demo.run_script("down.sh", &[]).expect("down.sh succeeds without a cluster");
         demo.access = demo.run_up_script();
         Some(demo)
     }
 
-    /// What the first `up.sh` closed with.
+    /// Returns the addresses that the first run of `up.sh` printed.
     #[must_use]
     pub fn access(&self) -> &DemoAccess {
         &self.access
     }
 
-    /// Runs `up.sh` again, which mends what is down. Gives the lines that it closes with.
+    /// Runs `up.sh`, which starts every host that is down. Returns the addresses that it prints.
     ///
     /// # Panics
-    /// When it fails; shows every host's log.
+    /// With the log of every host, if the script fails.
     pub fn run_up_script(&self) -> DemoAccess {
         let args: &[&str] = if self.topology == Topology::Single { &["--single"] } else { &[] };
         match self.run_script("up.sh", args) {
@@ -98,7 +98,7 @@ impl Demo {
                 let mut lines_from_end = output.lines().rev();
                 let mut value = |key: &str| {
                     let line = lines_from_end.next().and_then(|line| line.strip_prefix(key));
-                    line.expect("up.sh closes with url=, ingress= and kubeconfig=").to_owned()
+                    line.expect("the output of up.sh ends with url=, ingress= and kubeconfig=").to_owned()
                 };
                 let kubeconfig = value("kubeconfig=");
                 let ingress = value("ingress=");
@@ -111,38 +111,38 @@ impl Demo {
     /// Cuts the power of one host.
     ///
     /// # Panics
-    /// When the script fails.
+    /// If the script fails.
     pub fn cut_power(&self, host: &str) {
-        self.run_script("down.sh", &[host]).expect("down.sh cuts one host");
+        self.run_script("down.sh", &[host]).expect("down.sh stops the host");
     }
 
-    /// Takes everything down and shows that nothing is left.
+    /// Removes the cluster and checks the machine for leaks.
     ///
     /// # Panics
-    /// When something is: names it.
+    /// With the leaked resources, if there are any.
     pub fn down(self) {
-        self.run_script("down.sh", &[]).expect("down.sh ends everything");
+        self.run_script("down.sh", &[]).expect("down.sh removes the cluster");
         self.footprint_before.assert_no_leaks();
     }
 
-    /// Kills one process of a host, by its pid file: the component, not its pods.
+    /// Kills the master or the agent of a host. Its pods keep running.
     ///
     /// # Panics
-    /// When the host has no running component.
+    /// If the host has no running component.
     pub fn kill_component(&self, host: &str) {
         let pid = self.pid(host).expect("the host runs");
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGKILL)
-            .expect("a live process can be killed");
+            .expect("the process is killed");
     }
 
-    /// Starts the agent of a host, whose component was killed, by another configuration than the demo's.
+    /// Starts the agent of a host with another configuration. The previous agent must have been killed.
     ///
     /// # Panics
-    /// When it cannot be started.
+    /// If it cannot be started.
     pub fn start_node(&self, host: &str, config: &Path) {
         let dir = self.dir.join(host);
         let log = || fs::File::options().append(true).open(dir.join("log")).expect("the host has run");
-        // As up.sh starts it, and with the mark that down.sh finds it by.
+        // Start it as up.sh does, with the environment variables that down.sh looks for.
         let script = format!("echo $$ >'{}'; exec \"$@\"", dir.join("pid").display());
         let started = Command::new("setsid")
             .args(["--fork", "ip", "netns", "exec", &format!("xeb-{host}"), "sh", "-c", &script, "sh"])
@@ -161,7 +161,7 @@ impl Demo {
     /// The pid of a host's component.
     ///
     /// # Errors
-    /// When the host never ran.
+    /// If the host never ran.
     pub fn pid(&self, host: &str) -> Result<i32> {
         Ok(fs::read_to_string(self.dir.join(host).join("pid"))?.trim().parse()?)
     }
@@ -200,10 +200,10 @@ impl Demo {
         });
     }
 
-    /// Runs `xctl` and gives its output.
+    /// Runs `xctl` and returns its stdout.
     ///
     /// # Errors
-    /// With what it wrote to stderr, when it fails.
+    /// With its stderr, if it fails.
     pub fn xctl(&self, args: &[&str]) -> Result<String> {
         Xctl::new(&self.kubeconfig()).run(args)
     }
@@ -227,37 +227,38 @@ impl Demo {
         self.xctl(&["apply", "-f", &path.display().to_string()])
     }
 
-    /// Runs `xctl … -w` beside everything else.
+    /// Starts `xctl … -w` in the background.
     #[must_use]
     pub fn watch(&self, args: &[&str]) -> XctlWatch {
         Xctl::new(&self.kubeconfig()).watch(args)
     }
 
-    /// Runs `xctl`, whatever becomes of it.
+    /// Runs `xctl` and returns its output regardless of the exit status.
     ///
     /// # Errors
-    /// When it cannot be started.
+    /// If it cannot be started.
     pub fn xctl_output(&self, args: &[&str]) -> Result<Output> {
         Xctl::new(&self.kubeconfig()).output(args)
     }
 
-    /// Runs `xctl … -o json` and parses what it prints.
+    /// Runs `xctl … -o json` and parses its output.
     ///
     /// # Errors
-    /// When it fails or prints no JSON.
+    /// If it fails or prints no JSON.
     pub fn xctl_json(&self, args: &[&str]) -> Result<Value> {
         Xctl::new(&self.kubeconfig()).json(args)
     }
 
-    /// The name of the master that leads now.
+    /// Returns the name of the leader.
     ///
     /// # Errors
-    /// When nobody answers or nobody leads.
+    /// If no master answers or there is no leader.
     pub fn leader(&self) -> Result<String> {
         Xctl::new(&self.kubeconfig()).leader()
     }
 
-    /// Runs commands of the manual in a shell, on this demo and the tested binary. Gives their output.
+    /// Runs shell commands from the documentation against this cluster and the binary under test. Returns
+    /// their stdout.
     ///
     /// # Errors
     /// With the output, when one of them fails.
@@ -285,7 +286,7 @@ impl Demo {
             .env("XEBEC_DEMO_DIR", &self.dir)
             .env("XEBEC_BIN", programs::xebec())
             .output()
-            .with_context(|| format!("{name} starts"))?;
+            .with_context(|| format!("cannot run {name}"))?;
         let stdout = String::from_utf8_lossy(&output.stdout);
         ensure!(output.status.success(), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
         Ok(stdout.into_owned())
@@ -293,7 +294,7 @@ impl Demo {
 }
 
 impl SharedCluster for Demo {
-    /// Every host's log, its last lines, for a failure's message.
+    /// Returns the last lines of every host's log.
     fn logs(&self) -> String {
         let tail = |host: &str| {
             let log = fs::read_to_string(self.dir.join(host).join("log")).unwrap_or_default();
@@ -310,7 +311,7 @@ impl SharedCluster for Demo {
 
 impl Drop for Demo {
     fn drop(&mut self) {
-        // Ok after `down()` too: down.sh changes nothing when nothing is there.
+        // This is harmless after `down()`: down.sh is idempotent.
         let _ = self.run_script("down.sh", &[]);
     }
 }

@@ -1,11 +1,11 @@
-//! grpcurl, installed when it is not there.
+//! Installs grpcurl on demand.
 
 use std::path::PathBuf;
 use std::process::Command;
 
 use crate::go;
 
-/// What `go install` takes.
+/// The package and version for `go install`.
 pub const PROGRAM: &str = "github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4";
 
 /// Installs grpcurl in [`go::bin_dir`] if it is missing, and returns its path.

@@ -1,5 +1,5 @@
-//! Hosts as network namespaces on a bridge of their own, for a test that parts them.
-//! Their names carry this process's id; dropping them removes them.
+//! Network namespaces on a private bridge, for tests of network partitions. Their names contain the ID of
+//! this process.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,17 +7,17 @@ use std::process::Command;
 use crate::child_process::{parse_command, run_command_line};
 use crate::skips::root_or_skip;
 
-/// Three hosts, numbered from 1.
+/// Simulated hosts, numbered from 1. Dropping the network removes them.
 pub struct HostNetwork {
     id: u32,
     count: u8,
 }
 
 impl HostNetwork {
-    /// Makes them. `None`, said loudly, without root.
+    /// Creates `count` hosts. Without root, skips the test and returns `None`.
     ///
     /// # Panics
-    /// When a command fails.
+    /// If a command fails.
     #[must_use]
     pub fn new(count: u8) -> Option<Self> {
         if !root_or_skip("network namespaces") {
@@ -46,20 +46,19 @@ impl HostNetwork {
         format!("10.98.{}.{number}", self.id % 250)
     }
 
-    /// A program to be started on the host at this place, counted from 0.
+    /// Returns a command that runs `program` on the host with this zero-based index.
     #[must_use]
     pub fn command(&self, index: usize, program: &Path) -> Command {
-        let number = u8::try_from(index + 1).expect("few hosts");
+        let number = u8::try_from(index + 1).expect("there are fewer than 256 hosts");
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.namespace(number)]).arg(program);
         command
     }
 
-    /// Packets between this host and the others vanish, without anybody being told; the
-    /// test still reaches every one.
+    /// Silently drops all packets between this host and the others. The test still reaches every host.
     ///
     /// # Panics
-    /// When nft fails.
+    /// If nft fails.
     pub fn isolate(&self, number: u8) {
         let others = (1..=self.count).filter(|other| *other != number);
         for other in others {
@@ -68,10 +67,10 @@ impl HostNetwork {
         }
     }
 
-    /// Takes back every [`Hosts::isolate`].
+    /// Undoes every [`HostNetwork::isolate`].
     ///
     /// # Panics
-    /// When nft fails.
+    /// If nft fails.
     pub fn heal(&self) {
         for number in 1..=self.count {
             run_command_line(&format!("ip netns exec {} nft flush ruleset", self.namespace(number)));
@@ -80,9 +79,11 @@ impl HostNetwork {
 
     fn drop_from(&self, receiver: u8, sender: u8) {
         let nft = format!("ip netns exec {} nft", self.namespace(receiver));
-        run_command_line(&format!("{nft} add table ip parted"));
-        run_command_line(&format!("{nft} add chain ip parted in {{ type filter hook input priority 0 ; }}"));
-        run_command_line(&format!("{nft} add rule ip parted in ip saddr {} drop", self.address(sender)));
+        run_command_line(&format!("{nft} add table ip partition"));
+        run_command_line(&format!(
+            "{nft} add chain ip partition in {{ type filter hook input priority 0 ; }}"
+        ));
+        run_command_line(&format!("{nft} add rule ip partition in ip saddr {} drop", self.address(sender)));
     }
 
     fn namespace(&self, number: u8) -> String {

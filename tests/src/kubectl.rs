@@ -1,5 +1,4 @@
-//! kubectl as a user of one kubeconfig runs it: the machine's, or one that is built where
-//! there is none.
+//! Runs kubectl with a given kubeconfig. If kubectl is not on the `PATH`, it is built from source.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -9,9 +8,9 @@ use serde_json::Value;
 
 use crate::go;
 
-/// The module that kubectl is built from where the machine has none.
+/// The Go module that kubectl is built from.
 const MODULE: &str = "k8s.io/kubectl@v0.32.4";
-/// kubectl has no main package in its own module; this is one.
+/// A main package for kubectl, whose module has none.
 const MAIN_GO: &str = r#"package main
 
 import (
@@ -35,27 +34,27 @@ pub struct Kubectl {
 }
 
 impl Kubectl {
-    /// With this kubeconfig.
+    /// Creates a client that uses `kubeconfig`.
     ///
     /// # Panics
-    /// When there is no kubectl and none can be built.
+    /// If there is no kubectl and none can be built.
     #[must_use]
     pub fn new(kubeconfig: &Path) -> Self {
         Self { program: find_or_build(), kubeconfig: kubeconfig.to_owned() }
     }
 
-    /// Gives what it prints.
+    /// Runs kubectl and returns its stdout.
     ///
     /// # Errors
-    /// With what it wrote to stderr, when it fails.
+    /// With its stderr, if it fails.
     pub fn run(&self, args: &[&str]) -> Result<String> {
         self.run_with_input(args, "")
     }
 
-    /// As [`Kubectl::run`], with something to read.
+    /// Like [`Kubectl::run`], with `input` on stdin.
     ///
     /// # Errors
-    /// With what it wrote to stderr, when it fails.
+    /// With its stderr, if it fails.
     pub fn run_with_input(&self, args: &[&str], input: &str) -> Result<String> {
         let output = self.output(args, input)?;
         let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
@@ -65,31 +64,31 @@ impl Kubectl {
         Ok(String::from_utf8(output.stdout)?)
     }
 
-    /// Whatever becomes of it.
+    /// Runs kubectl and returns its output regardless of the exit status.
     ///
     /// # Errors
-    /// When it cannot be started.
+    /// If it cannot be started.
     pub fn output(&self, args: &[&str], input: &str) -> Result<Output> {
         use std::io::Write as _;
-        let mut child = self.command(args).stdin(Stdio::piped()).spawn().context("kubectl starts")?;
-        // It may have ended without reading.
-        let _ = child.stdin.take().context("piped")?.write_all(input.as_bytes());
-        child.wait_with_output().context("kubectl ends")
+        let mut child = self.command(args).stdin(Stdio::piped()).spawn().context("cannot run kubectl")?;
+        // kubectl may exit without reading its input.
+        let _ = child.stdin.take().context("stdin is not piped")?.write_all(input.as_bytes());
+        child.wait_with_output().context("cannot wait for kubectl")
     }
 
-    /// Runs `kubectl … -o json` and parses what it prints.
+    /// Runs `kubectl … -o json` and parses its output.
     ///
     /// # Errors
-    /// When it fails or prints no JSON.
+    /// If it fails or prints no JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
         let args = [args, &["-o", "json"]].concat();
         Ok(serde_json::from_str(&self.run(&args)?)?)
     }
 
-    /// What it refuses with, on stderr.
+    /// Runs a command that must fail and returns its stderr.
     ///
     /// # Panics
-    /// When it does not fail.
+    /// If it does not fail.
     #[must_use]
     pub fn expect_failure(&self, args: &[&str]) -> String {
         let output = self.output(args, "").expect("kubectl starts");
@@ -97,12 +96,12 @@ impl Kubectl {
         String::from_utf8_lossy(&output.stderr).trim().to_owned()
     }
 
-    /// The command, for who wants to hold it.
+    /// Returns the command without starting it. Its stdout and stderr are piped.
     #[must_use]
     pub fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.arg("--kubeconfig").arg(&self.kubeconfig).args(args);
-        // Its cache of discovery lies beside the kubeconfig, so that tests share nothing.
+        // Keep the discovery cache next to the kubeconfig, so that clusters do not share it.
         command.env("KUBECACHEDIR", self.kubeconfig.with_extension("cache"));
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -115,17 +114,17 @@ fn find_or_build() -> PathBuf {
     found.unwrap_or_else(build)
 }
 
-/// Builds it once, into Go's own folder of programs.
+/// Builds kubectl into [`go::bin_dir`], unless it is already there.
 fn build() -> PathBuf {
     let folder = go::bin_dir();
     let program = folder.join("kubectl");
     if program.exists() {
         return program;
     }
-    std::fs::create_dir_all(&folder).expect("a folder for programs");
-    let source = tempfile::tempdir().expect("a folder for the source");
-    std::fs::write(source.path().join("main.go"), MAIN_GO).expect("a source");
-    // Beside its place, and moved: two tests may build at once.
+    std::fs::create_dir_all(&folder).expect("the directory is created");
+    let source = tempfile::tempdir().expect("the directory is created");
+    std::fs::write(source.path().join("main.go"), MAIN_GO).expect("the file is written");
+    // Build elsewhere and rename into place, because two tests may build concurrently.
     let built = source.path().join("kubectl");
     for args in [
         &["mod", "init", "kubectl"][..],
@@ -133,11 +132,11 @@ fn build() -> PathBuf {
         &["build", "-ldflags", "-s -w", "-o", "kubectl", "."],
     ] {
         let status = Command::new("go").args(args).current_dir(source.path()).status();
-        assert!(status.expect("go").success(), "go {}", args.join(" "));
+        assert!(status.expect("go starts").success(), "go {}", args.join(" "));
     }
     let partial = program.with_extension(std::process::id().to_string());
     std::fs::copy(built, &partial)
         .and_then(|_| std::fs::rename(&partial, &program))
-        .expect("kubectl is kept");
+        .expect("kubectl is installed");
     program
 }

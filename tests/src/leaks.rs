@@ -1,14 +1,14 @@
-//! What the machine holds that a cluster could leave behind, before and after.
+//! Detects resources that a cluster leaves behind, by comparing the machine before and after.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 
-/// Everything that a cluster makes on a machine, as text, one line each.
+/// The machine's cluster processes, mounts, cgroups and network configuration, one line per item.
 pub struct MachineFootprint(BTreeSet<String>);
 
 impl MachineFootprint {
-    /// Reads the machine as it is now.
+    /// Records the current state of the machine.
     #[must_use]
     pub fn capture() -> Self {
         let mut lines = BTreeSet::new();
@@ -29,7 +29,7 @@ impl MachineFootprint {
     }
 
     /// # Panics
-    /// Names everything that is there now and was not when this was read.
+    /// With every item that has appeared since this footprint was captured.
     pub fn assert_no_leaks(&self) {
         let now = Self::capture();
         let new: Vec<&String> = now.0.difference(&self.0).collect();
@@ -38,7 +38,7 @@ impl MachineFootprint {
 }
 
 fn processes() -> Vec<String> {
-    let entries = fs::read_dir("/proc").expect("/proc is there").filter_map(Result::ok);
+    let entries = fs::read_dir("/proc").expect("/proc is readable").filter_map(Result::ok);
     let names = entries.filter_map(|entry| {
         let line = fs::read(entry.path().join("cmdline")).ok()?;
         let line = String::from_utf8_lossy(&line).replace('\0', " ");

@@ -1,8 +1,8 @@
-//! The harness of the end-to-end tests: real processes, driven the way a user drives
-//! them, and the proof that they left nothing behind.
+//! The harness of the end-to-end tests. It starts real processes, drives them as a user does, and checks
+//! that they leave nothing behind.
 //!
-//! [`demo`] is the whole demo cluster that `scripts/up.sh` boots; it owns fixed names on
-//! the machine, so one test at a time holds it. [`masters`] is one or three masters only.
+//! [`demo`] is the full cluster that `scripts/up.sh` boots. It uses fixed names, so only one can run on a
+//! machine. [`masters`] is a control plane without nodes. [`suite`] runs several tests on one cluster.
 
 pub mod child_process;
 pub mod curl;

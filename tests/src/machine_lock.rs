@@ -1,37 +1,37 @@
-//! The one lock of the machine: a demo cluster has fixed names and a leak check, so it
-//! wants the machine alone; clusters with names of their own share it.
+//! A machine-wide lock for test clusters. The demo takes it exclusively, because it uses fixed names and
+//! checks for leaks. Clusters with unique names share it.
 
 use std::fs::File;
 use std::os::fd::OwnedFd;
 
 use nix::fcntl::{Flock, FlockArg};
 
-/// Held as long as a test's processes live.
+/// The held lock. Keep it as long as the cluster's processes run.
 pub struct MachineLock {
     _lock: Option<Flock<OwnedFd>>,
 }
 
 impl MachineLock {
-    /// Nobody else runs anything of ours meanwhile.
+    /// Waits until no other test cluster runs, and keeps others from starting.
     ///
     /// # Panics
-    /// When the lock cannot be taken.
+    /// If the lock cannot be taken.
     #[must_use]
     pub fn exclusive() -> Self {
         Self::acquire(FlockArg::LockExclusive)
     }
 
-    /// Others may run what does not get into our way.
+    /// Waits until no cluster holds the lock exclusively.
     ///
     /// # Panics
-    /// When the lock cannot be taken.
+    /// If the lock cannot be taken.
     #[must_use]
     pub fn shared() -> Self {
         Self::acquire(FlockArg::LockShared)
     }
 
     fn acquire(mode: FlockArg) -> Self {
-        // Without root there is no demo cluster to keep out of the way of.
+        // Only root can open the file, and only root can run a demo cluster.
         let Ok(file) = File::options().create(true).truncate(false).write(true).open("/run/xebec-demo.lock")
         else {
             return Self { _lock: None };

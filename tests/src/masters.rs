@@ -1,5 +1,5 @@
-//! One or three real masters without nodes, in a folder of their own: on loopback
-//! addresses that no other test has, or each on a host of [`HostNetwork`].
+//! One or three masters without nodes, in a temporary directory. They listen on unique loopback
+//! addresses, or each on a host of a [`HostNetwork`].
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -23,10 +23,10 @@ use crate::suite::SharedCluster;
 use crate::waiting::eventually;
 use crate::xctl::Xctl;
 
-/// How long a master may take to answer, or to get a vote.
+/// How long a master may take to respond, to become a voter or to exit.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Running masters. Dropping them ends them.
+/// Running masters. Dropping this kills them.
 pub struct Masters {
     masters: Vec<MasterProcess>,
     hosts: Option<HostNetwork>,
@@ -34,7 +34,7 @@ pub struct Masters {
     _machine_lock: MachineLock,
 }
 
-/// One of them.
+/// One master, with its process if it is running.
 struct MasterProcess {
     name: String,
     address: String,
@@ -45,7 +45,7 @@ impl Masters {
     /// One master on loopback.
     ///
     /// # Panics
-    /// When it does not come up; shows its log.
+    /// With its log, if it does not come up.
     #[must_use]
     pub fn one() -> Self {
         Self::boot(MachineLock::shared(), 1, None)
@@ -54,16 +54,16 @@ impl Masters {
     /// Three masters on loopback.
     ///
     /// # Panics
-    /// When they do not come up; shows their logs.
+    /// With their logs, if they do not come up.
     #[must_use]
     pub fn three() -> Self {
         Self::boot(MachineLock::shared(), 3, None)
     }
 
-    /// Three masters on three hosts. `None`, said loudly, without root.
+    /// Three masters on three hosts. Without root, skips the test and returns `None`.
     ///
     /// # Panics
-    /// When they do not come up; shows their logs.
+    /// With their logs, if they do not come up.
     #[must_use]
     pub fn on_hosts() -> Option<Self> {
         let machine_lock = MachineLock::shared();
@@ -71,7 +71,7 @@ impl Masters {
     }
 
     fn boot(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>) -> Self {
-        let dir = tempfile::tempdir().expect("a folder for the masters");
+        let dir = tempfile::tempdir().expect("the directory is created");
         let loopback = unique_loopback_addresses();
         let master = |number| MasterProcess {
             name: format!("m{number}"),
@@ -86,17 +86,19 @@ impl Masters {
         cluster
     }
 
-    /// Starts a master for the first time: the first makes the cluster, the others join.
+    /// Starts a master for the first time. The first one bootstraps the cluster, and the others join it.
     fn add_master(&mut self, index: usize) {
         let name = self.masters[index].name.clone();
-        fs::create_dir_all(self.master_dir(&name)).expect("a folder");
-        fs::write(self.master_dir(&name).join("master.toml"), self.config(index)).expect("a configuration");
+        fs::create_dir_all(self.master_dir(&name)).expect("the directory is accessible");
+        fs::write(self.master_dir(&name).join("master.toml"), self.config(index))
+            .expect("the file is written");
         if index > 0 {
-            let token = self.xctl().run(&["token", "create", "--master", "--ttl", "10m"]).expect("a token");
+            let token =
+                self.xctl().run(&["token", "create", "--master", "--ttl", "10m"]).expect("a token is issued");
             write_private(&self.master_dir(&name).join("token"), &token);
         }
         self.start(&name);
-        self.eventually(&format!("{name} is a voter"), || {
+        self.eventually(&format!("{name} to become a voter"), || {
             let status = self.xctl().json(&["cluster", "status"])?;
             ensure!(voters(&status).contains(&name), "the voters are {:?}", voters(&status));
             Ok(())
@@ -120,13 +122,13 @@ impl Masters {
         text
     }
 
-    /// Starts a master that does not run.
+    /// Starts a stopped master.
     ///
     /// # Panics
-    /// When it runs, or cannot be started.
+    /// If it is already running or cannot be started.
     pub fn start(&mut self, name: &str) {
         let log = File::options().create(true).append(true).open(self.master_dir(name).join("log"));
-        let log = log.expect("a log");
+        let log = log.expect("the log is available");
         let mut command = match &self.hosts {
             Some(hosts) => hosts.command(self.index(name), &programs::xebec()),
             None => Command::new(programs::xebec()),
@@ -134,71 +136,72 @@ impl Masters {
         command.args(["master", "--config"]).arg(self.master_dir(name).join("master.toml"));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         let index = self.index(name);
-        assert!(self.masters[index].child.is_none(), "{name} runs already");
+        assert!(self.masters[index].child.is_none(), "{name} is already running");
         self.masters[index].child = Some(command.spawn().expect("xebec starts"));
     }
 
-    /// Ends a master with no chance to say goodbye.
+    /// Kills a master with SIGKILL.
     ///
     /// # Panics
-    /// When it does not run.
+    /// If it is not running.
     pub fn kill(&mut self, name: &str) {
         let index = self.index(name);
         let mut child = self.masters[index].child.take().expect("the master runs");
-        child.kill().expect("a live process can be killed");
-        child.wait().expect("it is gone");
+        child.kill().expect("the process is killed");
+        child.wait().expect("the process exits");
     }
 
-    /// Stops a master where it stands: its connections stay, and it does nothing until [`Masters::thaw`].
+    /// Suspends a master with SIGSTOP until [`Masters::thaw`]. Its connections stay open.
     ///
     /// # Panics
-    /// When it does not run.
+    /// If it is not running.
     pub fn freeze(&self, name: &str) {
         self.signal(name, Signal::SIGSTOP);
     }
 
-    /// Lets a frozen master go on.
+    /// Resumes a frozen master.
     ///
     /// # Panics
-    /// When it does not run.
+    /// If it is not running.
     pub fn thaw(&self, name: &str) {
         self.signal(name, Signal::SIGCONT);
     }
 
     fn signal(&self, name: &str, signal: Signal) {
-        let pid = i32::try_from(self.pid(name)).expect("a pid");
-        kill(Pid::from_raw(pid), signal).expect("a live process takes signals");
+        let pid = i32::try_from(self.pid(name)).expect("the PID is valid");
+        kill(Pid::from_raw(pid), signal).expect("the signal is sent");
     }
 
-    /// Waits until a master has ended by itself, and says how.
+    /// Waits for a master to exit on its own and returns its exit status.
     ///
     /// # Panics
-    /// When it does not run, or goes on running.
+    /// If it was not started or does not exit in time.
     pub fn wait_for_exit(&mut self, name: &str) -> ExitStatus {
         let index = self.index(name);
         let child = self.masters[index].child.as_mut().expect("the master runs");
-        let description = format!("{name} ends");
-        let status = eventually(&description, TIMEOUT, || child.try_wait()?.context("it goes on running"));
+        let description = format!("{name} to exit");
+        let status =
+            eventually(&description, TIMEOUT, || child.try_wait()?.context("the process is still running"));
         self.masters[index].child = None;
         status
     }
 
-    /// The client with the admin's kubeconfig, which names every master.
+    /// Returns `xctl` with the admin kubeconfig, which lists every master.
     #[must_use]
     pub fn xctl(&self) -> Xctl {
         Xctl::new(&self.kubeconfig())
     }
 
-    /// kubectl with the admin's kubeconfig as it is.
+    /// Returns kubectl with the admin kubeconfig.
     #[must_use]
     pub fn kubectl(&self) -> Kubectl {
         Kubectl::new(&self.kubeconfig())
     }
 
-    /// The client with a kubeconfig of the admin that names this master only.
+    /// Returns `xctl` with an admin kubeconfig that lists only this master.
     ///
     /// # Panics
-    /// When there is no kubeconfig yet.
+    /// If there is no kubeconfig yet.
     #[must_use]
     pub fn xctl_for(&self, name: &str) -> Xctl {
         let mut config = self.admin_config();
@@ -210,14 +213,14 @@ impl Masters {
         Xctl::new(&path)
     }
 
-    /// The admin's kubeconfig, read.
+    /// Returns the parsed admin kubeconfig.
     ///
     /// # Panics
-    /// When there is none yet.
+    /// If there is none yet.
     #[must_use]
     pub fn admin_config(&self) -> Value {
-        let text = fs::read_to_string(self.kubeconfig()).expect("the admin's kubeconfig");
-        serde_json::from_str(&text).expect("JSON")
+        let text = fs::read_to_string(self.kubeconfig()).expect("the file is readable");
+        serde_json::from_str(&text).expect("the JSON is valid")
     }
 
     /// Writes `ca.crt`, `admin.crt` and `admin.key` to [`Masters::dir`], for curl and grpcurl.
@@ -238,16 +241,16 @@ impl Masters {
         }
     }
 
-    /// Where the admin's kubeconfig lies.
+    /// The path of the admin kubeconfig.
     #[must_use]
     pub fn kubeconfig(&self) -> PathBuf {
         self.dir.path().join("admin.kubeconfig")
     }
 
-    /// The process of a master.
+    /// The process ID of a master.
     ///
     /// # Panics
-    /// When it does not run.
+    /// If it is not running.
     #[must_use]
     pub fn pid(&self, name: &str) -> u32 {
         self.masters[self.index(name)].child.as_ref().expect("the master runs").id()
@@ -259,7 +262,7 @@ impl Masters {
         format!("{}:6443", self.masters[self.index(name)].address)
     }
 
-    /// host:port that a master talks with the others by.
+    /// host:port of a master's Raft endpoint.
     #[must_use]
     pub fn peer_address(&self, name: &str) -> String {
         format!("{}:6444", self.masters[self.index(name)].address)
@@ -271,34 +274,34 @@ impl Masters {
         self.masters.iter().map(|master| master.name.clone()).collect()
     }
 
-    /// The folder of everything.
+    /// The directory that contains all files of the cluster.
     #[must_use]
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    /// A master's own folder: its configuration, its log, its data.
+    /// The directory with a master's configuration, log and data.
     #[must_use]
     pub fn master_dir(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    /// What a master has logged.
+    /// Returns a master's log.
     #[must_use]
     pub fn log(&self, name: &str) -> String {
         fs::read_to_string(self.master_dir(name).join("log")).unwrap_or_default()
     }
 
-    /// The hosts that they run on.
+    /// The network that the masters run on.
     ///
     /// # Panics
-    /// When they run on loopback.
+    /// If they run on loopback.
     #[must_use]
     pub fn hosts(&self) -> &HostNetwork {
         self.hosts.as_ref().expect("these masters are on hosts")
     }
 
-    /// As [`eventually`], and shows every log when it gives up.
+    /// Like [`eventually`], but prints every master's log on a timeout.
     pub fn eventually<T>(&self, description: &str, probe: impl FnMut() -> Result<T>) -> T {
         let guard = LogsOnPanic(self);
         let value = eventually(description, TIMEOUT, probe);
@@ -306,9 +309,9 @@ impl Masters {
         value
     }
 
-    /// The place of a master in the list, from 0.
+    /// Returns the index of a master in `masters`.
     fn index(&self, name: &str) -> usize {
-        self.masters.iter().position(|master| master.name == name).expect("one of the masters")
+        self.masters.iter().position(|master| master.name == name).expect("a master has this name")
     }
 }
 
@@ -333,13 +336,13 @@ impl Drop for Masters {
 struct LogsOnPanic<'a>(&'a Masters);
 
 impl Drop for LogsOnPanic<'_> {
-    #[allow(clippy::print_stderr, reason = "a failure shows what the masters said")]
+    #[allow(clippy::print_stderr, reason = "a timeout prints the masters' logs")]
     fn drop(&mut self) {
         eprint!("{}", self.0.logs());
     }
 }
 
-/// The names of the voters in what `xctl cluster status` says.
+/// Returns the names of the voters in the output of `xctl cluster status`.
 #[must_use]
 pub fn voters(status: &Value) -> Vec<String> {
     let masters = status["masters"].as_array().into_iter().flatten();
@@ -347,7 +350,8 @@ pub fn voters(status: &Value) -> Vec<String> {
     voters.map(|master| master["name"].as_str().unwrap_or_default().to_owned()).collect()
 }
 
-/// A /29 of 127.0.0.0/8 that nobody else uses, without its last number.
+/// Picks a /29 of 127.0.0.0/8 from the process ID and a counter. Returns a function from a master's
+/// number to its address.
 fn unique_loopback_addresses() -> impl Fn(u8) -> String {
     static CLUSTERS: AtomicU8 = AtomicU8::new(0);
     let first = u16::from(CLUSTERS.fetch_add(1, Ordering::Relaxed) % 31) * 8;

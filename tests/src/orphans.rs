@@ -1,5 +1,5 @@
-//! What a host of the demo holds for pods, beside the pods that it should run: whatever
-//! belongs to no such pod was left behind.
+//! Detects orphaned pod resources on a node of the demo: directories, shims, cgroups, processes, routes,
+//! links and mounts.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,14 +11,14 @@ use serde_json::Value;
 
 use crate::demo::Demo;
 
-/// Fails as long as a host holds more, or less, than its pods explain.
+/// Checks that the resources on a node match exactly the pods that are bound to it.
 ///
 /// # Errors
-/// What is there and what was expected.
+/// With the first mismatch.
 pub fn check_no_orphans(demo: &Demo, host: &str) -> Result<()> {
     let pods =
         demo.xctl_json(&["get", "pods", "-A", "--field-selector", &format!("spec.nodeName={host}")])?;
-    let pods: Vec<&Value> = pods["items"].as_array().context("a list")?.iter().collect();
+    let pods: Vec<&Value> = pods["items"].as_array().context("the result is not a list")?.iter().collect();
     let uids: BTreeSet<String> = pods.iter().map(|pod| string_at(pod, "/metadata/uid")).collect();
     let routed = pods.iter().filter(|pod| pod["spec"]["hostNetwork"] != true);
     let addresses: BTreeSet<String> = routed.map(|pod| string_at(pod, "/status/podIP")).collect();
@@ -27,7 +27,7 @@ pub fn check_no_orphans(demo: &Demo, host: &str) -> Result<()> {
         ("folders of running pods", entry_names(&data.join("run"))),
         ("shims", pods_with_shims(&data.join("run"))),
         ("cgroups", pods_with_cgroups(host)),
-        ("pods that processes belong to", pods_with_processes(host)),
+        ("pods with processes", pods_with_processes(host)),
     ] {
         ensure!(found == uids, "{host}: {resource}: {found:?}, but its pods are {uids:?}");
     }
@@ -50,7 +50,7 @@ fn entry_names(dir: &Path) -> BTreeSet<String> {
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
-/// The pods of the shims that live.
+/// Returns the UIDs of the pods that have a running shim.
 fn pods_with_shims(run: &Path) -> BTreeSet<String> {
     let prefix = format!("{}/", run.display());
     let lines = process_dirs().filter_map(|dir| fs::read(dir.join("cmdline")).ok());
@@ -62,11 +62,11 @@ fn pods_with_shims(run: &Path) -> BTreeSet<String> {
 }
 
 fn process_dirs() -> impl Iterator<Item = std::path::PathBuf> {
-    let entries = fs::read_dir("/proc").expect("/proc is there").filter_map(Result::ok);
+    let entries = fs::read_dir("/proc").expect("/proc is readable").filter_map(Result::ok);
     entries.map(|entry| entry.path()).filter(|path| path.join("cgroup").exists())
 }
 
-/// The pods that have a cgroup, in any hierarchy.
+/// Returns the UIDs of the pods that have a cgroup in any hierarchy.
 fn pods_with_cgroups(host: &str) -> BTreeSet<String> {
     let pods_under = |root: &Path| pod_uids(entry_names(&root.join("xebec").join(host)));
     let root = Path::new("/sys/fs/cgroup");
@@ -79,7 +79,7 @@ fn pod_uids(folders: BTreeSet<String>) -> BTreeSet<String> {
     folders.iter().filter_map(|name| name.strip_prefix("pod")).map(str::to_owned).collect()
 }
 
-/// The pods by whose cgroups processes run.
+/// Returns the UIDs of the pods whose cgroups contain a process.
 fn pods_with_processes(host: &str) -> BTreeSet<String> {
     let marker = format!("/xebec/{host}/pod");
     let texts = process_dirs().filter_map(|dir| fs::read_to_string(dir.join("cgroup")).ok());
@@ -105,12 +105,12 @@ fn run_on_host(host: &str, command: &str) -> Result<Vec<String>> {
     Ok(String::from_utf8(output.stdout)?.lines().map(|line| line.trim().to_owned()).collect())
 }
 
-/// Whether every mount below the data folder, as the agent sees them, is of a pod.
+/// Checks that every mount under the data directory, in the agent's mount namespace, belongs to a pod.
 fn check_mounts(uids: &BTreeSet<String>, demo: &Demo, host: &str, data: &Path) -> Result<()> {
     let mounts = fs::read_to_string(format!("/proc/{}/mounts", demo.pid(host)?))?;
     let data = data.display().to_string();
     for mount in mounts.lines().filter(|line| line.contains(&data)) {
-        ensure!(uids.iter().any(|uid| mount.contains(uid)), "{host}: a mount of no pod: {mount}");
+        ensure!(uids.iter().any(|uid| mount.contains(uid)), "{host}: orphaned mount: {mount}");
     }
     Ok(())
 }

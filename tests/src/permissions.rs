@@ -5,13 +5,13 @@ use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Writes a file that only its owner reads.
+/// Writes a file with mode 0600.
 ///
 /// # Panics
-/// When it cannot be written.
+/// If it cannot be written.
 pub fn write_private(path: &Path, text: &str) {
     let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
-    file.and_then(|mut file| file.write_all(text.as_bytes())).expect("a private file");
+    file.and_then(|mut file| file.write_all(text.as_bytes())).expect("the file is written");
 }
 
 /// Returns the permission bits of a file or directory.

@@ -1,5 +1,4 @@
-//! A port-forward as a user has one open beside their work: `xctl` or `kubectl`, in a
-//! process of its own. Dropping it ends it.
+//! A `port-forward` of `xctl` or `kubectl` that runs in the background.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{ChildStdout, Command, Stdio};
@@ -8,7 +7,7 @@ use anyhow::{Context as _, Result};
 
 use crate::child_process::KillOnDrop;
 
-/// A program that forwards, and the port of ours that it chose first.
+/// A running `port-forward` process. Dropping it kills the process.
 pub struct PortForward {
     child: KillOnDrop,
     stdout: BufReader<ChildStdout>,
@@ -19,44 +18,44 @@ impl PortForward {
     /// Runs a command that ends in `:REMOTE`, and waits until it listens.
     ///
     /// # Errors
-    /// It ends before.
+    /// If the process exits before it listens.
     pub fn open(mut command: Command) -> Result<Self> {
-        let mut child = command.stdout(Stdio::piped()).spawn().context("it starts")?;
-        // It goes on to write a line a connection, which a pipe has room for.
-        let stdout = BufReader::new(child.stdout.take().context("its stdout is ours")?);
+        let mut child = command.stdout(Stdio::piped()).spawn().context("cannot start port-forward")?;
+        // The process prints one more line per connection, which fits into the pipe's buffer.
+        let stdout = BufReader::new(child.stdout.take().context("stdout is not piped")?);
         let mut forward = Self { child: KillOnDrop(child), stdout, port: 0 };
         forward.port = forward.next_port()?;
         Ok(forward)
     }
 
-    /// Our end.
+    /// The local port of the first `:REMOTE` argument.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Our end of the next `:REMOTE`, where the command has several.
+    /// Waits for the local port of the next `:REMOTE` argument.
     ///
     /// # Errors
-    /// It forwards nothing more.
+    /// If the process announces no further port.
     pub fn next_port(&mut self) -> Result<u16> {
         loop {
             let mut line = String::new();
             self.stdout.read_line(&mut line)?;
-            // `Forwarding from 127.0.0.1:40000 -> 80`, and kubectl says the same of [::1].
+            // The line is `Forwarding from 127.0.0.1:40000 -> 80`. kubectl repeats it for [::1].
             if line.contains("[::1]") {
                 continue;
             }
             let port = line.split(" -> ").next().and_then(|from| from.rsplit(':').next());
             let port = port.and_then(|port| port.parse().ok());
-            return port.with_context(|| format!("it does not forward: {line:?}"));
+            return port.with_context(|| format!("unexpected output of port-forward: {line:?}"));
         }
     }
 
-    /// Waits until it ends by itself: what it says on stderr, where that is a pipe, and whether all was well.
+    /// Waits for the process to exit. Returns its stderr, if piped, and whether it succeeded.
     ///
     /// # Errors
-    /// It cannot be waited for.
+    /// If reading or waiting fails.
     pub fn wait_for_exit(&mut self) -> Result<(String, bool)> {
         let mut stderr = String::new();
         if let Some(pipe) = &mut self.child.0.stderr {

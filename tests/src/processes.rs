@@ -1,15 +1,15 @@
-//! Processes of this machine, found by their command lines: those in containers too.
+//! Finds processes by their command line, including those in containers.
 
 use std::fs;
 
-/// The pids of the processes whose command line, with a NUL behind each word, is this one.
+/// Returns the PIDs of the processes with exactly this command line, in which a NUL ends each argument.
 ///
 /// # Panics
 /// Without `/proc`.
 #[must_use]
 pub fn pids_with_command_line(command_line: &[u8]) -> Vec<i32> {
     let pids = fs::read_dir("/proc")
-        .expect("/proc")
+        .expect("/proc is readable")
         .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
     pids.filter(|pid: &i32| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line == command_line))
         .collect()

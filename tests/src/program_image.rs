@@ -1,5 +1,5 @@
-//! An image of one of this machine's own programs, with the libraries that it needs and a
-//! shell beside it, put into a node's store.
+//! Packs a program of this machine, its shared libraries and a shell into an image, and imports the image
+//! into a node.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,14 +12,14 @@ use crate::programs;
 /// Packs a program as `xebec.local/NAME:1` and imports it into the node with this data folder.
 ///
 /// # Errors
-/// When the program or one of its libraries is not here, or the node does not take it.
+/// If the program or one of its libraries is missing, or the import fails.
 pub fn import(name: &str, program: &Path, data_dir: &Path) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let root = dir.path().join("root");
     let busybox = [PathBuf::from("/bin/busybox")];
     for file in libraries(program)?.iter().chain(&busybox).map(PathBuf::as_path).chain([program]) {
-        let inside = root.join(file.strip_prefix("/").context("an absolute path")?);
-        fs::create_dir_all(inside.parent().context("a folder")?)?;
+        let inside = root.join(file.strip_prefix("/").context("the path is not absolute")?);
+        fs::create_dir_all(inside.parent().context("the path has no parent")?)?;
         fs::copy(file, &inside).with_context(|| file.display().to_string())?;
     }
     fs::create_dir_all(root.join("bin"))?;
@@ -39,9 +39,9 @@ fn run(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// What `ldd` names, the loader among it.
+/// Returns the shared libraries that `ldd` lists, including the dynamic loader.
 fn libraries(program: &Path) -> Result<Vec<PathBuf>> {
-    let output = Command::new("ldd").arg(program).output().context("ldd")?;
+    let output = Command::new("ldd").arg(program).output().context("cannot run ldd")?;
     let text = String::from_utf8(output.stdout)?;
     Ok(text.split_whitespace().filter(|word| word.starts_with('/')).map(PathBuf::from).collect())
 }

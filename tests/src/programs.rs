@@ -1,4 +1,4 @@
-//! The programs under test, as cargo built them beside the tests.
+//! Locates the binaries under test in Cargo's target directory.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -7,21 +7,21 @@ use std::process::Command;
 /// The folder of the binaries under test.
 ///
 /// # Panics
-/// When this is no test of cargo's.
+/// If the test does not run from Cargo's target directory.
 #[must_use]
 pub fn profile_dir() -> PathBuf {
     let test = std::env::current_exe().expect("a test has a path");
-    let deps = test.parent().expect("a test lies in deps/");
-    deps.parent().expect("deps/ lies in the profile's folder").to_owned()
+    let deps = test.parent().expect("the test binary is in deps/");
+    deps.parent().expect("deps/ is in the profile's directory").to_owned()
 }
 
-/// The binary.
+/// The path of the `xebec` binary.
 #[must_use]
 pub fn xebec() -> PathBuf {
     profile_dir().join("xebec")
 }
 
-/// The command line client: the same file by its other name.
+/// Returns a command that runs the `xebec` binary under the name `xctl`.
 #[must_use]
 pub fn xctl() -> Command {
     let mut command = Command::new(xebec());

@@ -1,15 +1,16 @@
-//! Tests that cannot run everywhere. One that is skipped says so, and why, on the process's own
-//! stderr: what a test prints by macros is shown only when it fails. Where nothing may be skipped it fails.
+//! Skips tests that cannot run on this machine, or fails them if [`NO_SKIPS`] is set. The reason is
+//! written directly to stderr, because libtest hides the `eprintln!` output of passing tests.
 
 use std::io::Write as _;
 
-/// Set, and not empty, where every test must run: by `scripts/test.sh` as root, and by `.ci/run`.
+/// The environment variable that turns skips into failures if it is not empty. `.ci/run` sets it, and so
+/// does `scripts/test.sh` as root.
 pub const NO_SKIPS: &str = "XEBEC_TEST_NO_SKIPS";
 
-/// Whether this process is root. If not, the test that asks is to end: it is skipped, and that is said.
+/// Whether this process runs as root. If not, reports a skip, and the calling test should return.
 ///
 /// # Panics
-/// When it is not, where nothing may be skipped.
+/// Without root, if [`NO_SKIPS`] is set.
 #[must_use]
 pub fn root_or_skip(needed_for: &str) -> bool {
     let root = nix::unistd::geteuid().is_root();
@@ -19,28 +20,28 @@ pub fn root_or_skip(needed_for: &str) -> bool {
     root
 }
 
-/// Says that the test that asks is skipped.
+/// Reports that the calling test is skipped.
 ///
 /// # Panics
-/// Where nothing may be skipped.
+/// If [`NO_SKIPS`] is set.
 pub fn skip(reason: &str) {
     let thread = std::thread::current();
-    // libtest names a thread after its test, unless all of them run on the first one.
+    // libtest names each thread after its test, unless all tests run on the main thread.
     let test = thread.name().filter(|name| *name != "main").unwrap_or("a test");
     let no_skips = std::env::var_os(NO_SKIPS).is_some_and(|value| !value.is_empty());
     match skip_message(no_skips, test, reason) {
         Ok(line) => {
-            // Where stderr is closed there is nobody to tell.
+            // A closed stderr must not fail the test.
             let _ = std::io::stderr().write_all(line.as_bytes());
         }
         Err(line) => panic!("{line}"),
     }
 }
 
-/// What is said of a test that cannot run; an error where it must.
+/// Returns the message for a test that cannot run, as an error if skips are forbidden.
 fn skip_message(no_skips: bool, test: &str, reason: &str) -> Result<String, String> {
     if no_skips {
-        return Err(format!("{test} cannot run, and {NO_SKIPS} says that every test must: {reason}"));
+        return Err(format!("{test} cannot run, and {NO_SKIPS} forbids skipping it: {reason}"));
     }
     Ok(format!("SKIPPED {test}: {reason}\n"))
 }
@@ -56,7 +57,7 @@ mod tests {
             skip_message(false, "volumes::mounts", reason),
             Ok(format!("SKIPPED volumes::mounts: {reason}\n"))
         );
-        let failure = "volumes::mounts cannot run, and XEBEC_TEST_NO_SKIPS says that every test must: root is needed for mounts";
+        let failure = "volumes::mounts cannot run, and XEBEC_TEST_NO_SKIPS forbids skipping it: root is needed for mounts";
         assert_eq!(skip_message(true, "volumes::mounts", reason), Err(failure.to_owned()));
     }
 }

@@ -1,5 +1,5 @@
-//! One master of a given binary that can be watched from its first system call on and
-//! killed at any moment: nothing is waited for.
+//! A single master from a given binary, optionally under `strace`. Starting it does not wait for
+//! readiness, so a test can observe or kill it at any point of its startup.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::machine_lock::MachineLock;
 use crate::xctl::Xctl;
 
-/// Its folder and what runs in it. Dropping it ends it.
+/// The master's directory and process. Dropping it kills the process.
 pub struct StandaloneMaster {
     binary: PathBuf,
     dir: TempDir,
@@ -19,13 +19,13 @@ pub struct StandaloneMaster {
 }
 
 impl StandaloneMaster {
-    /// An empty folder for a master on this loopback address.
+    /// Prepares a directory and a configuration for a master on this loopback address.
     ///
     /// # Panics
-    /// When it cannot be made.
+    /// If they cannot be written.
     #[must_use]
     pub fn new(binary: &Path, address: &str) -> Self {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("the directory is accessible");
         let path = |name: &str| dir.path().join(name);
         let config = format!(
             "name = \"m1\"\nbootstrap = true\ndata_dir = {:?}\nadmin_kubeconfig = {:?}\n\
@@ -33,15 +33,15 @@ impl StandaloneMaster {
             path("data"),
             path("admin.kubeconfig"),
         );
-        fs::write(path("master.toml"), config).expect("a configuration");
+        fs::write(path("master.toml"), config).expect("the file is written");
         let _machine_lock = MachineLock::shared();
         Self { binary: binary.to_owned(), dir, child: None, _machine_lock }
     }
 
-    /// Starts it, under `strace` with these arguments unless there are none.
+    /// Starts the master, under `strace` with these arguments unless they are empty.
     ///
     /// # Panics
-    /// When it cannot be started.
+    /// If it cannot be started.
     pub fn start(&mut self, strace: &[&str]) {
         let mut command = if strace.is_empty() {
             Command::new(&self.binary)
@@ -52,41 +52,41 @@ impl StandaloneMaster {
         };
         let log = File::options().create(true).append(true).open(self.dir.path().join("log"));
         command.args(["master", "--config"]).arg(self.dir.path().join("master.toml"));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log.expect("a log"));
-        self.child = Some(command.spawn().expect("it starts (packages: strace)"));
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log.expect("the log is available"));
+        self.child = Some(command.spawn().expect("the master starts (package: strace)"));
     }
 
-    /// Ends it with no chance to say goodbye.
+    /// Kills the master with SIGKILL.
     ///
     /// # Panics
-    /// When it does not run.
+    /// If it is not running.
     pub fn kill(&mut self) {
-        let mut child = self.child.take().expect("it runs");
-        // Under strace it is strace's child, and survives it.
+        let mut child = self.child.take().expect("the process is running");
+        // Under strace, the master is a child of strace and would outlive it.
         let children_path = format!("/proc/{0}/task/{0}/children", child.id());
         for pid in fs::read_to_string(children_path).unwrap_or_default().split_whitespace() {
-            let pid = nix::unistd::Pid::from_raw(pid.parse().expect("a pid"));
-            // It may have ended by itself.
+            let pid = nix::unistd::Pid::from_raw(pid.parse().expect("the PID is valid"));
+            // It may have exited already.
             let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
         }
-        // strace ends with what it traces; else this is the master itself.
+        // The child is either the master or strace, which may have exited with the master.
         let _ = child.kill();
-        child.wait().expect("it is gone");
+        child.wait().expect("the process exits");
     }
 
-    /// What `strace` has seen so far.
+    /// Returns the output of `strace` so far.
     #[must_use]
     pub fn trace(&self) -> String {
         fs::read_to_string(self.trace_path()).unwrap_or_default()
     }
 
-    /// The client with its admin's kubeconfig.
+    /// Returns `xctl` with the admin kubeconfig.
     #[must_use]
     pub fn xctl(&self) -> Xctl {
         Xctl::new(&self.dir.path().join("admin.kubeconfig"))
     }
 
-    /// What it has logged.
+    /// Returns the master's log.
     #[must_use]
     pub fn log(&self) -> String {
         fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()

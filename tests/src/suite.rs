@@ -1,5 +1,5 @@
 //! Runs the tests of one binary on a shared cluster. The binary sets `harness = false` in `Cargo.toml`
-//! and calls [`run`] from `main`; its command line is that of any Rust test.
+//! and calls [`run`] from `main`; it takes the usual test options and at most one name filter.
 //!
 //! - Tests run one at a time, in the order in which they are listed.
 //! - The first selected test boots the cluster. A failed test discards it, and the next boots a new one.

@@ -1,5 +1,5 @@
-//! A terminal of its own for a program that talks with a person: a real pseudo-terminal, whose size a test sets and
-//! changes, on which it types, and whose screen it reads.
+//! Runs an interactive program on a pseudo-terminal. A test can type, resize the terminal and read its
+//! output.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -15,13 +15,13 @@ use nix::pty::{Winsize, openpty};
 use crate::child_process::KillOnDrop;
 use crate::waiting::eventually;
 
-/// What a program may take to show or to do something.
+/// How long a program may take to print the expected text or to exit.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A program on a terminal. Dropping it ends the program.
 pub struct Terminal {
     child: KillOnDrop,
-    /// The program's end. As long as it is open here, the screen does not go with the program.
+    /// The program's side of the terminal. Keeping it open preserves the output after the program exits.
     tty: OwnedFd,
     keyboard: File,
     screen: Arc<Mutex<Vec<u8>>>,
@@ -29,17 +29,17 @@ pub struct Terminal {
 }
 
 impl Terminal {
-    /// Starts a program on a terminal of so many rows and columns, which is its controlling one.
+    /// Starts a program with a new controlling terminal of the given size.
     ///
     /// # Panics
-    /// When it cannot be started.
+    /// If it cannot be started.
     #[must_use]
     pub fn run(command: &Command, rows: u16, columns: u16) -> Self {
         let size = Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
-        let pair = openpty(&size, None).expect("a terminal");
+        let pair = openpty(&size, None).expect("a pseudo-terminal opens");
         let original_settings = stty(&pair.slave, &["-g"]);
-        let copy = || Stdio::from(pair.slave.try_clone().expect("a file descriptor"));
-        // A session of its own, so that a change of size is told to the program.
+        let copy = || Stdio::from(pair.slave.try_clone().expect("the descriptor is duplicated"));
+        // The program needs its own session to receive SIGWINCH.
         let mut session = Command::new("setsid");
         session.arg("--ctty").arg(command.get_program()).args(command.get_args());
         for (name, value) in command.get_envs() {
@@ -48,7 +48,7 @@ impl Terminal {
         let child = session.stdin(copy()).stdout(copy()).stderr(copy()).spawn();
         let screen = Arc::default();
         let keyboard = File::from(pair.master);
-        let reader = keyboard.try_clone().expect("a file descriptor");
+        let reader = keyboard.try_clone().expect("the descriptor is duplicated");
         let shared_screen = Arc::clone(&screen);
         thread::spawn(move || copy_to_screen(reader, &shared_screen));
         Self {
@@ -60,64 +60,64 @@ impl Terminal {
         }
     }
 
-    /// Types something; a line ends with `\n`.
+    /// Types text. `\n` stands for the Enter key.
     ///
     /// # Panics
-    /// When the terminal is gone.
+    /// If the terminal is gone.
     pub fn type_text(&mut self, text: &str) {
-        self.keyboard.write_all(text.replace('\n', "\r").as_bytes()).expect("the terminal is there");
+        self.keyboard.write_all(text.replace('\n', "\r").as_bytes()).expect("the terminal is open");
     }
 
-    /// Gives the terminal another size.
+    /// Resizes the terminal.
     ///
     /// # Panics
-    /// When it cannot have it.
+    /// If `stty` fails.
     pub fn resize(&self, rows: u16, columns: u16) {
         stty(&self.tty, &["rows", &rows.to_string(), "cols", &columns.to_string()]);
     }
 
-    /// Whether the terminal is set as it was before the program: what is typed is shown, lines are edited.
+    /// Whether the terminal's settings, such as echo and line editing, are as before the program started.
     #[must_use]
     pub fn has_original_settings(&self) -> bool {
         stty(&self.tty, &["-g"]) == self.original_settings
     }
 
-    /// Everything that was shown so far.
+    /// Returns all output so far.
     #[must_use]
     pub fn screen(&self) -> String {
         String::from_utf8_lossy(&self.screen.lock().unwrap_or_else(PoisonError::into_inner)).into_owned()
     }
 
-    /// Waits until this was shown.
+    /// Waits until the output contains `text`.
     ///
     /// # Panics
-    /// When it never is; tells what was.
+    /// With the output, on a timeout.
     pub fn wait_for_text(&self, text: &str) {
         eventually(&format!("{text:?} on the terminal"), TIMEOUT, || {
             let screen = self.screen();
-            ensure!(screen.contains(text), "it shows {screen:?}");
+            ensure!(screen.contains(text), "the output is {screen:?}");
             Ok(())
         });
     }
 
-    /// Waits for the program's end.
+    /// Waits for the program to exit.
     ///
     /// # Panics
-    /// When it does not end; tells what it showed.
+    /// With the output, on a timeout.
     pub fn wait_for_exit(&mut self) -> ExitStatus {
         eventually("the program to exit", TIMEOUT, || self.child.0.try_wait()?.with_context(|| self.screen()))
     }
 }
 
-/// What `stty` says of a terminal.
+/// Runs `stty` on a terminal and returns its stdout.
 fn stty(tty: &OwnedFd, args: &[&str]) -> String {
-    let tty = tty.try_clone().expect("a file descriptor");
+    let tty = tty.try_clone().expect("the descriptor is duplicated");
     let output = Command::new("stty").args(args).stdin(tty).output().expect("stty (packages: coreutils)");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Ends with the last end of the terminal.
+/// Appends the terminal's output to `screen` until the other side is closed.
 fn copy_to_screen(mut terminal: File, screen: &Mutex<Vec<u8>>) {
     let mut chunk = [0; 4096];
     while let Ok(length @ 1..) = terminal.read(&mut chunk) {

@@ -1,12 +1,12 @@
-//! Waiting for a condition with a bound, instead of sleeping for a guess.
+//! Polls for a condition with a timeout, so that tests need no fixed sleeps.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Polls until `probe` gives a value.
+/// Calls `probe` until it succeeds and returns its value.
 ///
 /// # Panics
-/// When `within` has passed, with the last reason that `probe` gave.
+/// With the last error of `probe`, after `timeout`.
 pub fn eventually<T>(
     description: &str,
     timeout: Duration,

@@ -1,4 +1,4 @@
-//! `xctl` as a user of one kubeconfig runs it.
+//! Runs `xctl` with a given kubeconfig.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -11,20 +11,20 @@ use serde_json::Value;
 use crate::child_process::KillOnDrop;
 use crate::programs;
 
-/// An `xctl get -w` that somebody looks at. Dropping it ends it.
+/// An `xctl get -w` that runs in the background. Dropping it kills the process.
 pub struct XctlWatch {
     _child: KillOnDrop,
     lines: Arc<Mutex<Vec<String>>>,
 }
 
 impl XctlWatch {
-    /// What it has shown so far, a row each.
+    /// Returns the lines printed so far.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// What it has shown since it had shown so many rows.
+    /// Returns the lines printed after the first `rows`.
     #[must_use]
     pub fn lines_after(&self, rows: usize) -> Vec<String> {
         self.lines().split_off(rows)
@@ -38,16 +38,16 @@ pub struct Xctl {
 }
 
 impl Xctl {
-    /// With this kubeconfig, which need not be there yet.
+    /// Creates a client that uses `kubeconfig`, which need not exist yet.
     #[must_use]
     pub fn new(kubeconfig: &Path) -> Self {
         Self { kubeconfig: kubeconfig.to_owned() }
     }
 
-    /// Gives what it prints.
+    /// Runs `xctl` and returns its stdout.
     ///
     /// # Errors
-    /// With what it wrote to stderr, when it fails.
+    /// With its stderr, if it fails.
     pub fn run(&self, args: &[&str]) -> Result<String> {
         let output = self.output(args)?;
         if !output.status.success() {
@@ -56,15 +56,15 @@ impl Xctl {
         Ok(String::from_utf8(output.stdout)?)
     }
 
-    /// Whatever becomes of it.
+    /// Runs `xctl` and returns its output regardless of the exit status.
     ///
     /// # Errors
-    /// When it cannot be started.
+    /// If it cannot be started.
     pub fn output(&self, args: &[&str]) -> Result<Output> {
-        self.command(args).output().context("xctl starts")
+        self.command(args).output().context("cannot run xctl")
     }
 
-    /// The command itself, for who wants its streams.
+    /// Returns the command without starting it.
     #[must_use]
     pub fn command(&self, args: &[&str]) -> Command {
         let mut command = programs::xctl();
@@ -72,17 +72,17 @@ impl Xctl {
         command
     }
 
-    /// Runs `xctl … -w` beside everything else.
+    /// Starts `xctl … -w` in the background.
     ///
     /// # Panics
-    /// When it cannot be started.
+    /// If it cannot be started.
     #[must_use]
     pub fn watch(&self, args: &[&str]) -> XctlWatch {
         let mut command = self.command(&[args, &["-w"]].concat());
         let mut child = command.stdout(Stdio::piped()).spawn().expect("xctl starts");
         let lines: Arc<Mutex<Vec<String>>> = Arc::default();
-        let (stdout, shared_lines) = (child.stdout.take().expect("it is piped"), Arc::clone(&lines));
-        // Ends with the child.
+        let (stdout, shared_lines) = (child.stdout.take().expect("the stream is piped"), Arc::clone(&lines));
+        // The thread ends when the child exits.
         std::thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {
                 shared_lines.lock().unwrap_or_else(PoisonError::into_inner).push(line);
@@ -91,10 +91,10 @@ impl Xctl {
         XctlWatch { _child: KillOnDrop(child), lines }
     }
 
-    /// Runs `xctl … -o json` and parses what it prints.
+    /// Runs `xctl … -o json` and parses its output.
     ///
     /// # Errors
-    /// When it fails or prints no JSON.
+    /// If it fails or prints no JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
         let args = [args, &["-o", "json"]].concat();
         Ok(serde_json::from_str(&self.run(&args)?)?)
@@ -110,10 +110,10 @@ impl Xctl {
         Ok(leader.context("there is no leader")?.to_owned())
     }
 
-    /// What it refuses with: its last line on stderr.
+    /// Runs a command that must fail and returns its stderr.
     ///
     /// # Panics
-    /// When it does not fail.
+    /// If it does not fail.
     #[must_use]
     pub fn expect_failure(&self, args: &[&str]) -> String {
         let output = self.output(args).expect("xctl starts");

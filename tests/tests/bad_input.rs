@@ -1,5 +1,5 @@
-//! What a user gets wrong, and what is said: the field, the fix, in one line; never a
-//! panic, and never half of a change.
+//! Invalid manifests, requests and configurations. Each gets a one-line error that names the field and
+//! the fix, and none causes a panic or a partial change.
 
 use std::fs;
 use std::net::TcpListener;
@@ -12,7 +12,7 @@ use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::Masters;
 use xebec_tests::programs;
 
-/// A file with everything wrong that a document can be, between two good ones.
+/// Documents with all kinds of mistakes, between two valid ones.
 const MANIFESTS: &str = r#"
 apiVersion: v1
 kind: ConfigMap
@@ -118,7 +118,12 @@ fn invalid_documents_are_reported_and_valid_ones_applied() {
         configmap/good-two
         configmap/kube-root-ca.crt
     "#]]
-    .assert_eq(&masters.xctl().run(&["get", "configmaps,deployments,pods", "-o", "name"]).expect("a list"));
+    .assert_eq(
+        &masters
+            .xctl()
+            .run(&["get", "configmaps,deployments,pods", "-o", "name"])
+            .expect("the result is a list"),
+    );
     assert_master_is_healthy(&masters);
 }
 
@@ -175,11 +180,14 @@ fn empty_binary_and_oversized_manifests_are_rejected() {
     assert_master_is_healthy(&masters);
 }
 
-/// What a master would have died of, sent by somebody who may: each is answered, and it goes on.
+/// Without limits, each of these authorized requests would exhaust the master's memory or stack.
 #[test]
 fn small_requests_that_expand_beyond_the_limits_are_rejected() {
     let masters = Masters::one();
-    masters.xctl().run(&["create", "configmap", "settings", "--from-literal=a=b"]).expect("made");
+    masters
+        .xctl()
+        .run(&["create", "configmap", "settings", "--from-literal=a=b"])
+        .expect("the create succeeds");
     let collection = "/api/v1/namespaces/default/configmaps";
     let object_path = format!("{collection}/settings");
     let aliases = format!("a: &a {}\nb: [{}]\n", "x".repeat(1 << 20), "*a, ".repeat(500_000));
@@ -217,12 +225,12 @@ fn small_requests_that_expand_beyond_the_limits_are_rejected() {
         400 the object has more than 100 lists and maps within each other
     "#]]
     .assert_eq(&responses);
-    let settings = masters.xctl().json(&["get", "configmap", "settings"]).expect("it is there");
-    assert_eq!(settings["data"], json!({"a": "b"}), "nothing is half done");
+    let settings = masters.xctl().json(&["get", "configmap", "settings"]).expect("the object exists");
+    assert_eq!(settings["data"], json!({"a": "b"}), "no patch is partially applied");
     assert_master_is_healthy(&masters);
 }
 
-/// The code and the body of an answer to the administrator.
+/// Sends a request as the admin. Returns the status code and the body.
 fn send_as_admin(
     masters: &Masters,
     method: &str,
@@ -233,25 +241,26 @@ fn send_as_admin(
     masters.write_admin_credentials();
     let (cert, key) = (masters.dir().join("admin.crt"), masters.dir().join("admin.key"));
     let body_file = masters.dir().join("body");
-    fs::write(&body_file, body).expect("a body");
+    fs::write(&body_file, body).expect("the file is accessible");
     let mut curl = Command::new("curl");
     curl.args(["--silent", "--show-error", "--write-out", "\n%{http_code}", "--request", method, "--cacert"]);
     curl.arg(masters.master_dir("m1").join("data/pki/ca.crt"));
     curl.arg("--cert").arg(cert).arg("--key").arg(key);
     curl.args(["--header", &format!("content-type: {content_type}"), "--data-binary"]);
     curl.arg(format!("@{}", body_file.display()));
-    let output = curl.arg(format!("https://{}{path}", masters.client_address("m1"))).output().expect("curl");
+    let output =
+        curl.arg(format!("https://{}{path}", masters.client_address("m1"))).output().expect("curl starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let responses = String::from_utf8(output.stdout).expect("text");
+    let responses = String::from_utf8(output.stdout).expect("the output is UTF-8");
     let (body, code) = responses.rsplit_once('\n').expect("the code comes last");
     (code.to_owned(), serde_json::from_str(body).unwrap_or_default())
 }
 
 #[test]
 fn invalid_configuration_is_reported_with_line_and_fix() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let occupied = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let occupied = occupied.local_addr().expect("an address");
+    let dir = tempfile::tempdir().expect("the directory is accessible");
+    let occupied = TcpListener::bind("127.0.0.1:0").expect("the socket is bound");
+    let occupied = occupied.local_addr().expect("an address is assigned");
     let master = format!(
         "name = \"m1\"\ndata_dir = \"{}/data\"\nclient_address = \"{occupied}\"\npeer_address = \"127.0.0.1:16444\"\n",
         dir.path().display()
@@ -280,7 +289,7 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
     let mut errors = String::new();
     for (role, text) in cases {
         let config = dir.path().join("config.toml");
-        fs::write(&config, text).expect("a configuration");
+        fs::write(&config, text).expect("the file is written");
         errors.push_str(&startup_error(role, &config));
     }
     for role in ["master", "node"] {
@@ -313,7 +322,7 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
     assert!(!errors.contains("panicked"), "{errors}");
     let data_files: Vec<PathBuf> =
         ["data/log", "data/state", "data/meta.json"].iter().map(|name| dir.path().join(name)).collect();
-    assert!(data_files.iter().all(|path| !path.exists()), "nothing half made: {data_files:?}");
+    assert!(data_files.iter().all(|path| !path.exists()), "a failed start left data behind: {data_files:?}");
 }
 
 fn startup_error(role: &str, config: &Path) -> String {
@@ -322,7 +331,7 @@ fn startup_error(role: &str, config: &Path) -> String {
 
 fn apply(masters: &Masters, name: &str, bytes: &[u8]) -> Output {
     let path = masters.dir().join(name);
-    fs::write(&path, bytes).expect("a manifest");
+    fs::write(&path, bytes).expect("the file is written");
     masters.xctl().output(&["apply", "-f", &path.display().to_string()]).expect("xctl starts")
 }
 
@@ -333,5 +342,5 @@ fn redact_dir(masters: &Masters, bytes: &[u8]) -> String {
 fn assert_master_is_healthy(masters: &Masters) {
     let log = masters.log("m1");
     assert!(!log.contains("panicked"), "{log}");
-    masters.xctl().run(&["cluster", "status"]).expect("the master goes on");
+    masters.xctl().run(&["cluster", "status"]).expect("the master still responds");
 }

@@ -1,5 +1,4 @@
-//! The binary as it is shipped, and the debug one that every other test runs: how it is
-//! linked, how large it is, and that every write it answers lies on the disk.
+//! The release and debug binaries: static linking, size, and durability of acknowledged writes.
 
 use std::fs;
 use std::path::PathBuf;
@@ -16,22 +15,22 @@ const WRITES: usize = 10;
 const BOOTSTRAP_ATTEMPTS: usize = 5;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The release binary lies beside the debug one; `scripts/test.sh` builds both.
+/// Returns the path of the release binary, which `scripts/test.sh` builds.
 fn release_binary() -> PathBuf {
     let path = programs::profile_dir().with_file_name("release").join("xebec");
-    assert!(path.exists(), "{} is not there: cargo build --release --package xebec", path.display());
+    assert!(path.exists(), "{} is missing: run cargo build --release --package xebec", path.display());
     path
 }
 
 #[test]
 fn the_binary_is_static_and_small() {
     for binary in [programs::xebec(), release_binary()] {
-        let output = Command::new("ldd").arg(&binary).output().expect("ldd");
+        let output = Command::new("ldd").arg(&binary).output().expect("ldd starts");
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let is_static = text.contains("statically linked") || text.contains("not a dynamic executable");
         assert!(is_static, "{}: {text}", binary.display());
     }
-    let size = fs::metadata(release_binary()).expect("there").len();
+    let size = fs::metadata(release_binary()).expect("the file exists").len();
     assert!(size < MAX_RELEASE_BYTES, "the release binary has {size} bytes");
 }
 
@@ -45,8 +44,8 @@ fn the_release_binary_syncs_before_it_answers() {
     assert_syncs_before_each_response(StandaloneMaster::new(&release_binary(), "127.77.2.1"));
 }
 
-/// The C library's `sync_file_range`, which sled calls and which promises nothing, must
-/// never run; and between two answers the log must have been synced.
+/// Asserts that the log is synced between any two write responses. The master must never use libc's
+/// `sync_file_range`, which sled calls but which does not guarantee durability.
 fn assert_syncs_before_each_response(mut master: StandaloneMaster) {
     master.start(&["-f", "-y", "-e", "trace=fdatasync,sync_file_range"]);
     let xctl = master.xctl();
@@ -55,15 +54,15 @@ fn assert_syncs_before_each_response(mut master: StandaloneMaster) {
     });
     for write in 0..WRITES {
         let before = count_log_syncs(&master.trace());
-        xctl.run(&["create", "configmap", &format!("w-{write}")]).expect("a write");
+        xctl.run(&["create", "configmap", &format!("w-{write}")]).expect("the create succeeds");
         let after = count_log_syncs(&master.trace());
-        assert!(after > before, "write {write} was answered, and the log not synced");
+        assert!(after > before, "write {write} was acknowledged before the log was synced");
     }
     let trace = master.trace();
-    assert!(!trace.contains("sync_file_range("), "the C library's own was linked");
+    assert!(!trace.contains("sync_file_range("), "libc's sync_file_range was linked");
 }
 
-/// How many syncs of the log have ended well.
+/// Counts the successful syncs of the log in the output of strace.
 fn count_log_syncs(trace: &str) -> usize {
     let is_completed_sync = |line: &&str| {
         line.trim_end().ends_with("= 0")
@@ -72,8 +71,8 @@ fn count_log_syncs(trace: &str) -> usize {
     trace.lines().filter(is_completed_sync).count()
 }
 
-/// A founding that is cut short is begun anew, so nothing may be answered before it is
-/// complete: whatever was answered is there after a kill -9, in the same cluster.
+/// An interrupted bootstrap starts over, so the master must not acknowledge a write before the bootstrap
+/// is complete.
 #[test]
 fn first_acknowledged_write_survives_a_kill() {
     for attempt in 0..BOOTSTRAP_ATTEMPTS {
@@ -82,13 +81,13 @@ fn first_acknowledged_write_survives_a_kill() {
         let xctl = master.xctl();
         eventually("the first write", TIMEOUT, || {
             let created = xctl.run(&["create", "configmap", "first", "--request-timeout=1s"]);
-            // An answer that got lost may belong to a write that did not.
+            // The write may have succeeded even if its response was lost.
             ensure!(created.is_ok() || xctl.run(&["get", "configmap", "first"]).is_ok(), "{}", master.log());
             Ok(())
         });
         master.kill();
         master.start(&[]);
-        eventually("the same cluster", TIMEOUT, || {
+        eventually("the write to be readable after the restart", TIMEOUT, || {
             xctl.run(&["get", "configmap", "first"]).with_context(|| master.log()).map(drop)
         });
     }

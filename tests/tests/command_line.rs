@@ -1,5 +1,5 @@
-//! What `xctl` does together with other programs: completion, as bash, zsh and fish do it, with
-//! the names of the cluster's own objects; `edit` with an editor; `diff` with diff.
+//! `xctl` together with other programs: completion in bash, zsh and fish, `edit` with an editor, and
+//! `diff`. Also the usage texts of the scripts.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -30,7 +30,7 @@ fn bash_completes_commands_kinds_and_object_names() {
     assert_eq!(completions("get configmaps pa"), ["paint", "paper"]);
     assert_eq!(completions("why configmap/pai"), ["configmap/paint"]);
     assert_eq!(completions("get -n sh"), ["shop"]);
-    assert_eq!(completions("get -n shop configmaps pa"), [""], "it has none of these");
+    assert_eq!(completions("get -n shop configmaps pa"), [""], "the namespace has no such ConfigMap");
     assert_eq!(completions("patch cm paint --type js"), ["json"]);
     assert_eq!(completions("apply --file"), ["--filename"]);
 }
@@ -47,7 +47,7 @@ fn fish_completes_commands_and_object_names() {
         command.args(["--no-config", "-c", &script]).env("KUBECONFIG", masters.kubeconfig());
         let output = command.output().expect("fish starts (packages: fish)");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let text = String::from_utf8(output.stdout).expect("text");
+        let text = String::from_utf8(output.stdout).expect("the output is UTF-8");
         text.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(completions("xctl wh"), ["why"]);
@@ -58,13 +58,13 @@ fn fish_completes_commands_and_object_names() {
     assert_eq!(completions("xctl apply --file"), ["--filename"]);
 }
 
-/// Who asks what a script does must not find a cluster booted, or ended.
+/// `--help` or a mistyped option must not boot or remove a cluster.
 #[test]
 fn scripts_print_their_usage() {
     let run = |script: &str, option: &str| {
         let path = format!("{}/../scripts/{script}", env!("CARGO_MANIFEST_DIR"));
         let output = Command::new("bash").arg(path).arg(option).output().expect("bash starts");
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is UTF-8");
         (output.status.success(), text)
     };
     let (succeeded, text) = run("up.sh", "--help");
@@ -78,7 +78,7 @@ fn scripts_print_their_usage() {
     assert!(succeeded && text.starts_with("Ends what up.sh began."), "{text}");
 }
 
-/// At a real prompt, with a real tabulator.
+/// Presses Tab at an interactive prompt.
 #[test]
 fn zsh_completes_commands_kinds_and_object_names() {
     let masters = master_with_sample_objects();
@@ -86,7 +86,8 @@ fn zsh_completes_commands_kinds_and_object_names() {
     command.args(["-f", "-i"]).env("KUBECONFIG", masters.kubeconfig()).env("TERM", "dumb");
     let mut terminal = Terminal::run(&command, 24, 200);
     let program = xctl_symlink(&masters).display().to_string();
-    // The script asks the program by its path, so that the command may say what it was given.
+    // The completion script calls the binary by its path, so a shell function named `xctl` can print the
+    // completed arguments.
     terminal.type_text(&format!(
         "autoload -U compinit && compinit -u -D; source <({program} completion zsh); xctl() {{ print \"got:$*.\" }}; \
          print rea''dy\n"
@@ -107,21 +108,21 @@ fn zsh_completes_commands_kinds_and_object_names() {
     assert!(terminal.wait_for_exit().success(), "{}", terminal.screen());
 }
 
-/// A master that has something to offer.
+/// Starts a master with objects whose names can be completed.
 fn master_with_sample_objects() -> Masters {
     let masters = Masters::one();
     for name in ["paint", "paper"] {
-        masters.xctl().run(&["create", "configmap", name]).expect("creates");
+        masters.xctl().run(&["create", "configmap", name]).expect("the create succeeds");
     }
-    masters.xctl().run(&["create", "namespace", "shop"]).expect("creates");
+    masters.xctl().run(&["create", "namespace", "shop"]).expect("the create succeeds");
     masters
 }
 
-/// The program by the name that its users run it by.
+/// Returns a symlink named `xctl` to the binary, creating it if needed.
 fn xctl_symlink(masters: &Masters) -> PathBuf {
     let link = masters.dir().join("xctl");
     if !link.exists() {
-        std::os::unix::fs::symlink(programs::xctl().get_program(), &link).expect("linked");
+        std::os::unix::fs::symlink(programs::xctl().get_program(), &link).expect("the symlink is created");
     }
     link
 }
@@ -129,37 +130,48 @@ fn xctl_symlink(masters: &Masters) -> PathBuf {
 #[test]
 fn edit_applies_valid_changes_and_saves_invalid_ones() {
     let masters = Masters::one();
-    masters.xctl().run(&["create", "configmap", "paint", "--from-literal", "color=red"]).expect("creates");
+    masters
+        .xctl()
+        .run(&["create", "configmap", "paint", "--from-literal", "color=red"])
+        .expect("the create succeeds");
     let edit = |editor: &str| {
         let mut command = programs::xctl();
         command.arg("--kubeconfig").arg(masters.kubeconfig()).args(["edit", "cm", "paint"]);
-        let output = command.env("KUBE_EDITOR", editor).output().expect("starts");
+        let output = command.env("KUBE_EDITOR", editor).output().expect("xctl starts");
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
     };
     assert_eq!(edit("sed -i s/red/blue/"), "configmap/paint edited\n");
     assert_eq!(edit("true"), "Edit cancelled, no changes made.\n");
     let error = edit("sed -i s/^data:/dta:/");
     assert!(error.contains("dta: unknown field (did you mean \"data\"?)"), "{error}");
-    let saved_path = error.trim_end().rsplit_once("your text is kept in ").expect("it is kept").1;
-    assert!(std::fs::read_to_string(saved_path).expect("a file").contains("\ndta:"), "{error}");
-    std::fs::remove_dir_all(std::path::Path::new(saved_path).parent().expect("its folder")).expect("removed");
+    let saved_path =
+        error.trim_end().rsplit_once("your text is kept in ").expect("the error names the saved file").1;
+    assert!(
+        std::fs::read_to_string(saved_path).expect("the file is accessible").contains("\ndta:"),
+        "{error}"
+    );
+    std::fs::remove_dir_all(std::path::Path::new(saved_path).parent().expect("the directory is accessible"))
+        .expect("the directory is removed");
     assert!(edit("false").contains("nothing was changed"));
 }
 
 #[test]
 fn diff_shows_changes_until_they_are_applied() {
     let masters = Masters::one();
-    masters.xctl().run(&["create", "configmap", "paint", "--from-literal", "color=blue"]).expect("creates");
+    masters
+        .xctl()
+        .run(&["create", "configmap", "paint", "--from-literal", "color=blue"])
+        .expect("the create succeeds");
     let manifest = masters.dir().join("paint.yaml");
     let text = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: paint}\ndata: {color: green}\n";
-    std::fs::write(&manifest, text).expect("written");
+    std::fs::write(&manifest, text).expect("the write succeeds");
     let file = manifest.display().to_string();
-    let diff = masters.xctl().output(&["diff", "-f", &file]).expect("runs");
+    let diff = masters.xctl().output(&["diff", "-f", &file]).expect("the command succeeds");
     let stdout = String::from_utf8_lossy(&diff.stdout).into_owned();
     assert_eq!(diff.status.code(), Some(1), "{stdout}");
     assert!(stdout.contains("-  color: blue\n+  color: green\n"), "{stdout}");
-    masters.xctl().run(&["apply", "-f", &file]).expect("applies");
-    let diff = masters.xctl().output(&["diff", "-f", &file]).expect("runs");
+    masters.xctl().run(&["apply", "-f", &file]).expect("the manifest is applied");
+    let diff = masters.xctl().output(&["diff", "-f", &file]).expect("the command succeeds");
     assert_eq!((diff.status.code(), diff.stdout.as_slice()), (Some(0), &b""[..]));
 }
 
@@ -168,5 +180,5 @@ fn bash_completions(masters: &Masters, line: &str) -> Vec<String> {
     command.args(["--norc", "-c", BASH_COMPLETION_DRIVER, "bash", line]).env("XCTL", xctl_symlink(masters));
     let output = command.env("KUBECONFIG", masters.kubeconfig()).output().expect("bash starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).expect("text").lines().map(str::to_owned).collect()
+    String::from_utf8(output.stdout).expect("the output is UTF-8").lines().map(str::to_owned).collect()
 }

@@ -1,5 +1,5 @@
-//! Names on a real cluster: every kind of record asked by dig on a node and by a pod's own
-//! tools, over UDP and TCP, while a name server and then every master is gone.
+//! Cluster DNS on the demo: every record type over UDP and TCP, from nodes and from a pod, and while a
+//! DNS server or all masters are down.
 
 use std::fs;
 use std::process::{Command, ExitCode};
@@ -71,8 +71,8 @@ fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     demo.apply(MANIFEST);
     eventually("two name servers", TIMEOUT, || check_two_servers_ready(&demo));
-    // A proxy learns of the name servers' endpoints a moment later than the API.
-    eventually("the pod's own name, on both nodes", TIMEOUT, || {
+    // The proxies see the endpoints of the DNS servers slightly later than the API does.
+    eventually("the pod's name to resolve on both nodes", TIMEOUT, || {
         for host in ["n1", "n2"] {
             let answer = dig(host, &["A", "first.peers.default.svc.cluster.local"])?;
             ensure!(!answer.is_empty(), "no address on {host}");
@@ -84,8 +84,8 @@ fn boot() -> Option<Demo> {
 }
 
 fn every_record_type_resolves(demo: &Demo) {
-    let ip = demo.xctl_json(&["get", "pod", "box"]).expect("the pod")["status"]["podIP"].clone();
-    let ip = ip.as_str().expect("an address");
+    let ip = demo.xctl_json(&["get", "pod", "box"]).expect("the get succeeds")["status"]["podIP"].clone();
+    let ip = ip.as_str().expect("an address is assigned");
     let mut parts: Vec<&str> = ip.split('.').collect();
     let dashed = format!("{}.default.pod.cluster.local", parts.join("-"));
     parts.reverse();
@@ -109,10 +109,10 @@ fn every_record_type_resolves(demo: &Demo) {
         ("A alias.default.svc.cluster.local", "shop.default.svc.cluster.local.\n10.43.7.7"),
         ("TXT dns-version.cluster.local", "\"1.1.0\""),
     ] {
-        let (kind, name) = question.split_once(' ').expect("a kind and a name");
+        let (kind, name) = question.split_once(' ').expect("the query has a type and a name");
         for transport in ["+notcp", "+tcp"] {
             for host in ["n1", "n2"] {
-                // Each name server learns of each object by itself.
+                // Each DNS server watches the API independently.
                 eventually(&format!("{question} {transport} on {host}"), TIMEOUT, || {
                     let answer = dig(host, &[transport, kind, name])?;
                     ensure!(answer == expected, "{answer:?}, not {expected:?}");
@@ -137,12 +137,13 @@ fn missing_records_get_negative_answers(_demo: &Demo) {
     assert!(answer.contains("status: NOERROR") && answer.contains("ANSWER: 0"), "{answer}");
 }
 
-/// A name server of another domain, whose pod has the cluster's own as its resolver.
+/// Starts a DNS server for another domain, which uses the cluster's DNS as its upstream.
 fn external_names_are_forwarded_upstream(demo: &Demo) {
     let get_kube_dns = ["get", "deployment", "kube-dns", "-n", "kube-system"];
-    let image = demo.xctl_json(&get_kube_dns).expect("it is there")["spec"]["template"]["spec"]["containers"]
-        [0]["image"]
-        .clone();
+    let image =
+        demo.xctl_json(&get_kube_dns).expect("the object exists")["spec"]["template"]["spec"]["containers"]
+            [0]["image"]
+            .clone();
     let value = |name: &str, value: &str| json!({"name": name, "value": value});
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "other", "namespace": "kube-system"},
@@ -160,7 +161,7 @@ fn external_names_are_forwarded_upstream(demo: &Demo) {
     let address = eventually("the other server", TIMEOUT, || {
         let pod = demo.xctl_json(&["get", "pod", "other", "-n", "kube-system"])?;
         let address = pod["status"]["podIP"].as_str().context("no address yet")?.to_owned();
-        ensure!(dig_server(&address, "n1", &local_query)? == "10.43.0.1", "another answer");
+        ensure!(dig_server(&address, "n1", &local_query)? == "10.43.0.1", "unexpected answer");
         Ok(address)
     });
     for transport in ["+notcp", "+tcp"] {
@@ -177,40 +178,40 @@ fn external_names_are_forwarded_upstream(demo: &Demo) {
         let answer = dig_server(&address, "n2", &unknown_query).expect("dig answers");
         assert!(answer.contains("status: NXDOMAIN"), "{answer}");
     }
-    demo.xctl(&["delete", "pod", "other", "-n", "kube-system"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "other", "-n", "kube-system"]).expect("the delete succeeds");
 }
 
 fn short_names_work_in_a_pod(demo: &Demo) {
     let run = |command: &str| demo.xctl(&["exec", "box", "--", "/bin/sh", "-c", command]);
-    let file = run("cat /etc/resolv.conf").expect("runs");
+    let file = run("cat /etc/resolv.conf").expect("the command succeeds");
     assert!(file.contains("search default.svc.cluster.local svc.cluster.local cluster.local"), "{file}");
     assert!(file.contains("nameserver 10.43.0.10\n") && file.contains("ndots:5"), "{file}");
-    // This nslookup leaves names with a dot as they are.
+    // BusyBox's nslookup does not apply the search list to names that contain a dot.
     for name in ["shop", "shop.default.svc.cluster.local"] {
-        let answer = run(&format!("nslookup {name} 2>&1; true")).expect("runs");
+        let answer = run(&format!("nslookup {name} 2>&1; true")).expect("the command succeeds");
         assert!(answer.contains("10.43.7.7"), "{name}: {answer}");
     }
 }
 
-/// The other one answers, and the killed one comes back.
+/// The remaining server answers, and the killed one is restarted.
 fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
     let victim = *dns_server_pids().first().expect("a name server runs");
     let queries = demo.dir().join("queries");
-    fs::write(&queries, "shop.default.svc.cluster.local A\n").expect("the demo's folder is there");
+    fs::write(&queries, "shop.default.svc.cluster.local A\n").expect("the demo's directory is writable");
     let load = {
         let mut dnsperf = Command::new("ip");
         dnsperf.args(["netns", "exec", "xeb-n2", "dnsperf", "-s", CLUSTER_DNS, "-d"]).arg(&queries);
         dnsperf.args(["-l", "4", "-Q", "250", "-t", "1"]);
         thread::spawn(move || dnsperf.output().context("dnsperf (package: dnsperf)"))
     };
-    // The load runs for four seconds, of which the first are for its start.
+    // The load runs for four seconds. Give it one to start.
     thread::park_timeout(Duration::from_secs(1));
-    kill(Pid::from_raw(victim), Signal::SIGKILL).expect("a live process can be killed");
+    kill(Pid::from_raw(victim), Signal::SIGKILL).expect("the process is killed");
     for _ in 0..20 {
         let answer = dig("n2", &["A", "shop.default.svc.cluster.local"]).expect("dig answers");
         assert_eq!(answer, "10.43.7.7");
     }
-    let output = load.join().expect("it did not panic").expect("dnsperf starts");
+    let output = load.join().expect("the thread does not panic").expect("dnsperf starts");
     let report = String::from_utf8_lossy(&output.stdout);
     let count = |label: &str| {
         let line = report.lines().find_map(|line| line.trim().strip_prefix(label)).unwrap_or_default();
@@ -220,18 +221,18 @@ fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
             .unwrap_or_else(|| panic!("{report}"))
     };
     let (sent, lost) = (count("Queries sent:"), count("Queries lost:"));
-    // Those that were on their way, and those of the moment until every proxy knows.
+    // Queries may be lost while in flight, and until every proxy has dropped the endpoint.
     assert!(sent > 500 && lost * 10 < sent, "{report}");
     assert!(report.contains("NOERROR") && !report.contains("SERVFAIL"), "{report}");
     eventually("two name servers again", TIMEOUT, || {
-        ensure!(!dns_server_pids().contains(&victim), "it still lives");
+        ensure!(!dns_server_pids().contains(&victim), "the killed server is still running");
         check_two_servers_ready(demo)
     });
 }
 
 fn names_resolve_while_all_masters_are_down(demo: &Demo) {
     let container_statuses = |demo: &Demo| {
-        let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("pods");
+        let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("the get succeeds");
         let all = items(&pods);
         all.map(|pod| pod["status"]["containerStatuses"].to_string()).collect::<Vec<_>>()
     };
@@ -246,9 +247,9 @@ fn names_resolve_while_all_masters_are_down(demo: &Demo) {
         }
     }
     demo.run_up_script();
-    assert_eq!(container_statuses(demo), before, "no pod notices that every master is gone");
-    demo.xctl(&["delete", "service", "shop"]).expect("deletes");
-    eventually("a name that is gone", TIMEOUT, || {
+    assert_eq!(container_statuses(demo), before, "the outage of the masters affects no pod");
+    demo.xctl(&["delete", "service", "shop"]).expect("the delete succeeds");
+    eventually("the deleted Service to stop resolving", TIMEOUT, || {
         let answer = dig("n1", &["A", "shop.default.svc.cluster.local"])?;
         ensure!(answer.is_empty(), "{answer}");
         Ok(())
@@ -272,12 +273,12 @@ fn dns_server_pids() -> Vec<i32> {
     pids_with_command_line(b"/xebec\0dns\0")
 }
 
-/// What dig prints on a host when it asks the cluster's name servers.
+/// Queries the cluster's DNS Service from a host.
 fn dig(host: &str, args: &[&str]) -> Result<String> {
     dig_server(CLUSTER_DNS, host, args)
 }
 
-/// What dig prints on a host when it asks a server, without the newline at its end.
+/// Queries `server` from a host. Returns the output of dig without the trailing newline.
 fn dig_server(server: &str, host: &str, args: &[&str]) -> Result<String> {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &format!("xeb-{host}"), "dig", &format!("@{server}")]);
@@ -285,7 +286,7 @@ fn dig_server(server: &str, host: &str, args: &[&str]) -> Result<String> {
     let output = command.output().context("dig (package: dnsutils)")?;
     let text = String::from_utf8(output.stdout)?;
     ensure!(output.status.success(), "{text}");
-    // A try that the next one made good is told of, too.
+    // dig reports failed attempts even if a retry succeeds.
     let lines = text.lines().filter(|line| !line.starts_with(";; communications error"));
     Ok(lines.collect::<Vec<_>>().join("\n").trim_end().to_owned())
 }

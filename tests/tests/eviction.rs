@@ -14,10 +14,10 @@ use xebec_tests::waiting::eventually;
 use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// For what takes several looks of an agent, which are ten seconds apart.
+/// Covers several runs of the agent's eviction check, which are ten seconds apart.
 const EVICTION_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// It asks for nothing and holds 64 MiB.
+/// A Deployment whose pod requests no memory and uses 64 MiB.
 const HOG: &str = r#"
 apiVersion: apps/v1
 kind: Deployment
@@ -62,10 +62,10 @@ fn main() -> ExitCode {
 /// Boots the demo, starts [`HOG`] on `n2`, and puts that node under memory pressure.
 fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
-    demo.xctl(&["cordon", "n1"]).expect("cordons");
+    demo.xctl(&["cordon", "n1"]).expect("the patch succeeds");
     demo.apply(HOG);
     eventually("the hog on n2", TIMEOUT, || check_hog_ready_on(&demo, "n2"));
-    demo.xctl(&["uncordon", "n1"]).expect("uncordons");
+    demo.xctl(&["uncordon", "n1"]).expect("the patch succeeds");
     simulate_memory_pressure(&demo, "n2");
     Some(demo)
 }
@@ -108,12 +108,12 @@ fn tainted_node_rejects_best_effort_pods(demo: &Demo) {
     });
     let expected = "Pod was rejected: The node had condition: [MemoryPressure]. ";
     assert_eq!((text(&status["reason"]), text(&status["message"])), ("Evicted", expected));
-    demo.xctl(&["delete", "pod", "late"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "late"]).expect("the delete succeeds");
 }
 
 fn system_pods_are_not_evicted(demo: &Demo) {
     wait_for_pressure(demo);
-    let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system"]).expect("pods");
+    let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system"]).expect("the get succeeds");
     let on_node = items(&pods).filter(|pod| pod["spec"]["nodeName"] == "n2");
     let phases: Vec<(&str, &str)> =
         on_node.map(|pod| (text(&pod["metadata"]["name"]), text(&pod["status"]["phase"]))).collect();
@@ -126,17 +126,17 @@ fn condition_and_taint_end_with_the_pressure(demo: &Demo) {
     demo.kill_component("n2");
     demo.run_up_script();
     eventually("the pressure to end", TIMEOUT, || check_pressure(demo, "False", false));
-    demo.xctl(&["delete", "deployment", "hog"]).expect("deletes");
+    demo.xctl(&["delete", "deployment", "hog"]).expect("the delete succeeds");
 }
 
-/// Starts a node's agent anew, with a threshold that no machine meets.
+/// Restarts a node's agent with a memory threshold that no machine can meet.
 fn simulate_memory_pressure(demo: &Demo, node: &str) {
     let configs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters");
-    let original = fs::read_to_string(configs.join(format!("{node}.toml"))).expect("its configuration");
+    let original = fs::read_to_string(configs.join(format!("{node}.toml"))).expect("the file is readable");
     let starved = format!("{original}\"memory.available\" = \"1000Gi\"\n");
-    assert!(original.contains("[eviction.hard]"), "the threshold stands in the last table: {starved}");
+    assert!(original.contains("[eviction.hard]"), "the threshold must land in [eviction.hard]: {starved}");
     let config = demo.dir().join("starved.toml");
-    fs::write(&config, starved).expect("the demo's folder is there");
+    fs::write(&config, starved).expect("the demo's directory is writable");
     demo.kill_component(node);
     demo.start_node(node, &config);
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use xebec_tests::masters::Masters;
 use xebec_tests::{go, grpcurl, suite, test_cases};
 
-/// What comes after the manual's commands: how numbers fare.
+/// Commands that check that integers survive `google.protobuf.Struct`, which has only doubles.
 const NUMBER_COMMANDS: &str = r#"
 xg -d '{"target": {"resource": "services", "namespace": "default"}, "object": {"struct": {
           "metadata": {"name": "web"}, "spec": {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}}}}' \
@@ -24,7 +24,7 @@ fn documented_commands_work(masters: &Masters) {
     let manual = documented_commands();
     assert!(
         manual.contains(&format!("go install {}\n", grpcurl::PROGRAM)),
-        "the manual installs what is tested"
+        "the manual installs the tested version"
     );
     let commands: Vec<&str> = manual.lines().filter(|line| !line.starts_with("go ")).collect();
     let stdout = run(masters, &commands.join("\n"));
@@ -45,13 +45,13 @@ fn integers_stay_integers(masters: &Masters) {
 /// The block of commands under "With grpcurl".
 fn documented_commands() -> String {
     let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/api.md");
-    let manual = std::fs::read_to_string(manual).expect("the manual");
-    let (_, section) = manual.split_once("\n## With grpcurl\n").expect("a section on grpcurl");
-    let (_, block) = section.split_once("```sh\n").expect("commands");
-    block.split_once("```").expect("their end").0.to_owned()
+    let manual = std::fs::read_to_string(manual).expect("the file is readable");
+    let (_, section) = manual.split_once("\n## With grpcurl\n").expect("the manual has a section on grpcurl");
+    let (_, block) = section.split_once("```sh\n").expect("the section has a shell block");
+    block.split_once("```").expect("the block is closed").0.to_owned()
 }
 
-/// Runs commands as the manual's reader does, but against these masters.
+/// Runs commands from the manual, with the demo's addresses replaced by those of these masters.
 fn run(masters: &Masters, commands: &str) -> String {
     let commands = masters.names().iter().fold(commands.to_owned(), |text, name| {
         let demo_address = format!("10.99.0.1{}:6443", name.trim_start_matches('m'));
@@ -65,18 +65,18 @@ fn run(masters: &Masters, commands: &str) -> String {
         .env("KUBECONFIG", masters.kubeconfig())
         .env("PATH", format!("{}:{path}", go::bin_dir().display()))
         .output()
-        .expect("bash");
-    let stdout = String::from_utf8(output.stdout).expect("text");
+        .expect("bash starts");
+    let stdout = String::from_utf8(output.stdout).expect("the output is UTF-8");
     assert!(output.status.success(), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
     stdout
 }
 
-/// The answers without what differs from run to run: text as it is, objects one a line.
+/// Prints each JSON response on one line and redacts the fields that differ between runs.
 fn normalize(stdout: &str) -> String {
-    let start = stdout.find("\n{\n").expect("answers after the descriptions") + 1;
+    let start = stdout.find("\n{\n").expect("JSON follows the descriptions") + 1;
     let (mut text, answers) = (stdout[..start].to_owned(), &stdout[start..]);
     for answer in serde_json::Deserializer::from_str(answers).into_iter::<Value>() {
-        let mut answer = answer.expect("JSON");
+        let mut answer = answer.expect("the JSON is valid");
         redact_volatile_fields(&mut answer);
         text.push_str(&format!("{answer}\n"));
     }

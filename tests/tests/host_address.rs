@@ -1,5 +1,5 @@
-//! `xebec up` on a host whose network comes late and then gets another address: the cluster waits for the one and
-//! follows the other, with everything that runs on it.
+//! `xebec up` on a host whose network comes up late and then changes its address. The cluster waits for
+//! the first address and moves to the second with all its pods.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use xebec_tests::suite::SharedCluster;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{programs, suite, test_cases};
 
-/// In the environment of everything that the host runs.
+/// An environment variable that identifies the host's processes.
 const ENV_MARKER: &str = "XEBEC_TEST_HOST=host-address";
 const NAMESPACE: &str = "xebt-address";
 
@@ -29,11 +29,14 @@ fn main() -> ExitCode {
 }
 
 fn cluster_waits_for_the_host_to_get_an_address(host: &mut IsolatedHost) {
-    eventually("it says that it waits", Duration::from_secs(10), || {
+    eventually("the log to report the missing network", Duration::from_secs(10), || {
         ensure!(host.logs().contains("waiting for its network"), "{}", host.logs());
         Ok(())
     });
-    assert!(!host.dir.path().join("data/master").exists(), "nothing is made with an address that is none");
+    assert!(
+        !host.dir.path().join("data/master").exists(),
+        "no data is created before the host has an address"
+    );
     host.ensure_connected();
     host.wait_until_ready_at("10.97.0.5");
 }
@@ -44,13 +47,17 @@ fn cluster_follows_an_address_change(host: &mut IsolatedHost) {
     let uids = |pods: Vec<Value>| -> Vec<String> {
         pods.iter().map(|pod| pod["metadata"]["uid"].to_string()).collect()
     };
-    let before = uids(host.get(&["pods", "-n", "kube-system"]).expect("pods"));
+    let before = uids(host.get(&["pods", "-n", "kube-system"]).expect("the get succeeds"));
 
     ip("addr del 10.97.0.5/24 dev eth0");
     ip("addr add 10.97.0.9/24 dev eth0");
     ip("route replace default via 10.97.0.1");
     host.wait_until_ready_at("10.97.0.9");
-    assert_eq!(uids(host.get(&["pods", "-n", "kube-system"]).expect("pods")), before, "no pod was replaced");
+    assert_eq!(
+        uids(host.get(&["pods", "-n", "kube-system"]).expect("the get succeeds")),
+        before,
+        "no pod was replaced"
+    );
 }
 
 /// Runs `ip` in the host's network namespace.
@@ -58,7 +65,7 @@ fn ip(args: &str) {
     run_command_line(&format!("ip -n {NAMESPACE} {args}"));
 }
 
-/// A network namespace with nothing but loopback, and the cluster in it.
+/// A network namespace that initially has only loopback, with `xebec up` running in it.
 struct IsolatedHost {
     dir: TempDir,
     child: Child,
@@ -72,15 +79,18 @@ impl IsolatedHost {
             return None;
         }
         let _machine_lock = MachineLock::exclusive();
-        let dir = tempfile::Builder::new().prefix("xbaddr").tempdir_in("/var/tmp").expect("a folder");
+        let dir = tempfile::Builder::new()
+            .prefix("xbaddr")
+            .tempdir_in("/var/tmp")
+            .expect("the directory is accessible");
         run_command_line(&format!("ip netns add {NAMESPACE}"));
         ip("link set lo up");
-        let log = File::create(dir.path().join("log")).expect("a log");
-        let (name, value) = ENV_MARKER.split_once('=').expect("a variable");
+        let log = File::create(dir.path().join("log")).expect("the log is available");
+        let (name, value) = ENV_MARKER.split_once('=').expect("the marker has a value");
         let mut command = command_in_namespace(&programs::xebec());
         command.arg("up").arg("--data-dir").arg(dir.path().join("data")).env(name, value);
         let child =
-            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("it starts");
+            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("xebec starts");
         Some(Self { dir, child, is_connected: false, _machine_lock })
     }
 
@@ -104,24 +114,25 @@ impl IsolatedHost {
         let output = command.output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let list: Value = serde_json::from_slice(&output.stdout)?;
-        Ok(list["items"].as_array().context("a list")?.clone())
+        Ok(list["items"].as_array().context("the result is not a list")?.clone())
     }
 
-    /// The same, with what the cluster logged where it is not.
+    /// Waits until [`Self::check_ready_at`] succeeds.
     fn wait_until_ready_at(&self, address: &str) {
         eventually(&format!("the cluster at {address}"), Duration::from_secs(90), || {
             self.check_ready_at(address).with_context(|| self.logs())
         });
     }
 
-    /// Whether the node and all that every cluster runs are ready, and the masters and the node at this address.
+    /// Checks that the system pods are ready, and that they, the node and the API server have this
+    /// address.
     fn check_ready_at(&self, address: &str) -> Result<()> {
-        let node = self.get(&["nodes"])?.pop().context("a node")?;
+        let node = self.get(&["nodes"])?.pop().context("there is no node")?;
         ensure!(node["status"]["addresses"][0]["address"] == address, "{}", node["status"]["addresses"]);
         let slices = self.get(&["endpointslices", "-n", "default"])?;
         ensure!(slices[0]["endpoints"][0]["addresses"][0] == address, "{}", slices[0]["endpoints"]);
         let pods = self.get(&["pods", "-n", "kube-system"])?;
-        ensure!(pods.len() >= 4, "the proxy, DNS and the ingress: {}", pods.len());
+        ensure!(pods.len() >= 4, "expected the proxy, DNS and ingress pods, found {}", pods.len());
         for pod in &pods {
             ensure!(is_ready(pod), "{} is not ready: {}", pod["metadata"]["name"], pod["status"]);
             ensure!(pod["status"]["hostIP"] == address, "{}", pod["status"]["hostIP"]);
@@ -138,7 +149,7 @@ impl SharedCluster for IsolatedHost {
 
 impl Drop for IsolatedHost {
     fn drop(&mut self) {
-        // Pods outlive their agent: whatever has the mark goes, also what was being started during the first look.
+        // Pods outlive the agent, so kill every marked process. Repeat to catch those started meanwhile.
         for _ in 0..3 {
             for pid in marked_pids() {
                 let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
@@ -147,9 +158,9 @@ impl Drop for IsolatedHost {
         }
         let trees = fs::read_dir("/sys/fs/cgroup").into_iter().flatten().flatten().map(|entry| entry.path());
         for tree in trees.chain([PathBuf::from("/sys/fs/cgroup")]) {
-            let remove = || remove_cgroup(&tree.join("xebec/n1")).context("processes are still in it");
+            let remove = || remove_cgroup(&tree.join("xebec/n1")).context("the cgroup still has processes");
             if tree.join("xebec/n1").exists() {
-                eventually("the cgroups are gone", Duration::from_secs(10), remove);
+                eventually("the cgroups to be removed", Duration::from_secs(10), remove);
             }
         }
         let _ = Command::new("ip").args(["netns", "del", NAMESPACE]).output();
@@ -166,7 +177,7 @@ fn marked_pids() -> Vec<nix::unistd::Pid> {
     pids.filter(has_mark).map(nix::unistd::Pid::from_raw).collect()
 }
 
-/// With those below it.
+/// Removes a cgroup and its descendants.
 fn remove_cgroup(folder: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(folder)?.flatten().filter(|entry| entry.path().is_dir()) {
         remove_cgroup(&entry.path())?;

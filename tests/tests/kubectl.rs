@@ -1,4 +1,4 @@
-//! kubectl as it is, with the admin's kubeconfig as it is, on real masters.
+//! Unmodified kubectl against a master, with the admin kubeconfig.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
@@ -26,7 +26,7 @@ spec:
   ports: [{name: http, port: 80, targetPort: 8080}]
 "#;
 
-/// What kubectl prints, with ages and addresses taken out.
+/// Collapses whitespace in kubectl's output and replaces ages and cluster IPs with placeholders.
 fn normalize(text: &str) -> String {
     let cell = |word: &str| {
         let number = word.trim_end_matches(['s', 'm', 'h', 'd']);
@@ -44,13 +44,16 @@ fn normalize(text: &str) -> String {
 }
 
 fn assert_prints(kubectl: &Kubectl, args: &[&str], expected: Expect) {
-    expected.assert_eq(&normalize(&kubectl.run(args).expect("kubectl")));
+    expected.assert_eq(&normalize(&kubectl.run(args).expect("the command succeeds")));
 }
 
 /// Starts a master that has the objects of [`MANIFEST`].
 fn master_with_objects() -> Masters {
     let masters = Masters::one();
-    masters.kubectl().run_with_input(&["apply", "--validate=false", "-f", "-"], MANIFEST).expect("applied");
+    masters
+        .kubectl()
+        .run_with_input(&["apply", "--validate=false", "-f", "-"], MANIFEST)
+        .expect("the manifest is applied");
     masters
 }
 
@@ -65,7 +68,7 @@ fn apply_reports_created_unchanged_and_configured() {
         (MANIFEST.replace("green", "blue"), "configmap/settings configured\nservice/web unchanged\n"),
         (MANIFEST.to_owned(), "configmap/settings configured\nservice/web unchanged\n"),
     ] {
-        assert_eq!(kubectl.run_with_input(apply, &text).expect("applied"), expected);
+        assert_eq!(kubectl.run_with_input(apply, &text).expect("the manifest is applied"), expected);
     }
 }
 
@@ -114,9 +117,9 @@ fn get_prints_tables_and_structured_output() {
         default settings 1 AGE app=web
     "#]],
     );
-    let yaml = kubectl.run(&["get", "cm", "settings", "-o", "yaml"]).expect("YAML");
+    let yaml = kubectl.run(&["get", "cm", "settings", "-o", "yaml"]).expect("the get succeeds");
     assert!(yaml.starts_with("apiVersion: v1\ndata:\n  color: green\nkind: ConfigMap\n"), "{yaml}");
-    let list = kubectl.json(&["get", "cm", "-l", "app=web"]).expect("JSON");
+    let list = kubectl.json(&["get", "cm", "-l", "app=web"]).expect("the JSON is valid");
     assert_eq!((&list["kind"], &list["items"][0]["kind"]), (&"List".into(), &"ConfigMap".into()));
 }
 
@@ -126,8 +129,12 @@ fn watch_shows_every_change_and_the_deletion() {
     let kubectl = masters.kubectl();
     let mut watch = kubectl.command(&["get", "cm", "-w", "--output-watch-events", "-l", "app=web"]);
     let mut watch = watch.stdin(Stdio::null()).spawn().expect("kubectl starts");
-    let mut lines = BufReader::new(watch.stdout.take().expect("piped")).lines();
-    let mut line = || normalize(&lines.next().expect("a line").expect("text")).trim_end().to_owned();
+    let mut lines = BufReader::new(watch.stdout.take().expect("the stream is piped")).lines();
+    let mut line = || {
+        normalize(&lines.next().expect("the watch prints a line").expect("the output is UTF-8"))
+            .trim_end()
+            .to_owned()
+    };
     assert_eq!((line(), line()), ("EVENT NAME DATA AGE".into(), "ADDED settings 1 AGE".into()));
     for (args, expected) in [
         (&["label", "cm", "settings", "tier=front"][..], "configmap/settings labeled\n"),
@@ -142,7 +149,7 @@ fn watch_shows_every_change_and_the_deletion() {
         ),
         (&["delete", "cm", "settings"], "configmap \"settings\" deleted\n"),
     ] {
-        assert_eq!(kubectl.run(args).expect("kubectl"), expected, "{args:?}");
+        assert_eq!(kubectl.run(args).expect("the command succeeds"), expected, "{args:?}");
     }
     let events: Vec<String> = (0..5).map(|_| line()).collect();
     assert_eq!(
@@ -155,7 +162,7 @@ fn watch_shows_every_change_and_the_deletion() {
             "DELETED settings 1 AGE"
         ]
     );
-    watch.kill().and_then(|()| watch.wait()).expect("it is gone");
+    watch.kill().and_then(|()| watch.wait()).expect("the process exits");
     assert_eq!(
         kubectl.expect_failure(&["get", "cm", "settings"]),
         "Error from server (NotFound): configmaps \"settings\" not found"
@@ -195,7 +202,7 @@ fn discovery_lists_every_group_and_resource() {
         v1
     "#]],
     );
-    let resources = kubectl.run(&["api-resources", "-o", "name", "--verbs=list"]).expect("resources");
+    let resources = kubectl.run(&["api-resources", "-o", "name", "--verbs=list"]).expect("the get succeeds");
     let rows = xebec_api::resource_table::all();
     let measured = xebec_api::resource_table::measured();
     assert_eq!(resources.lines().count(), rows.len() + measured.len(), "{resources}");
@@ -211,9 +218,9 @@ fn discovery_lists_every_group_and_resource() {
         statefulsets sts apps/v1 true StatefulSet
     "#]],
     );
-    let version = kubectl.json(&["version"]).expect("a version");
+    let version = kubectl.json(&["version"]).expect("the version is available");
     assert_eq!(version["serverVersion"]["minor"], "35");
-    assert_eq!(kubectl.run(&["get", "--raw", "/readyz"]).expect("ready"), "ok");
+    assert_eq!(kubectl.run(&["get", "--raw", "/readyz"]).expect("the request succeeds"), "ok");
 }
 
 #[test]
@@ -257,7 +264,7 @@ fn verbs_of_typed_clients_work() {
         (&["scale", "deployment/web", "--replicas=3"], "deployment.apps/web scaled"),
         (&["set", "image", "deployment/web", "i=j"], "deployment.apps/web image updated"),
     ] {
-        assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), expected, "{args:?}");
+        assert_eq!(kubectl.run(args).expect("the command succeeds").trim_end(), expected, "{args:?}");
     }
 }
 
@@ -269,30 +276,30 @@ fn dry_run_drain_evicts_no_pod() {
         {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n9"}},
         {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "lone"},
          "spec": {"nodeName": "n9", "containers": [{"name": "a", "image": "b"}]}}]}"#;
-    kubectl.run_with_input(&["create", "-f", "-"], objects).expect("made");
-    let before = kubectl.json(&["get", "pod", "lone"]).expect("a pod");
-    let stdout = kubectl.run(&["drain", "n9", "--dry-run=server", "--force"]).expect("tried out");
+    kubectl.run_with_input(&["create", "-f", "-"], objects).expect("the create succeeds");
+    let before = kubectl.json(&["get", "pod", "lone"]).expect("the get succeeds");
+    let stdout = kubectl.run(&["drain", "n9", "--dry-run=server", "--force"]).expect("the command succeeds");
     assert_eq!(stdout.lines().last(), Some("node/n9 drained (server dry run)"), "{stdout}");
-    let after = kubectl.json(&["get", "pod", "lone"]).expect("it is left alone");
+    let after = kubectl.json(&["get", "pod", "lone"]).expect("the object exists");
     assert_eq!(after["metadata"]["uid"], before["metadata"]["uid"]);
     assert_eq!(after["metadata"].get("deletionTimestamp"), None);
 }
 
 /// A token of the ServiceAccount `default`.
 fn default_account_token(kubectl: &Kubectl) -> String {
-    kubectl.run(&["create", "token", "default"]).expect("a token").trim().to_owned()
+    kubectl.run(&["create", "token", "default"]).expect("a token is issued").trim().to_owned()
 }
 
-/// The code and the body that curl gets over HTTP/1.1.
+/// Sends a request over HTTP/1.1. Returns the status code and the body.
 fn curl(masters: &Masters, args: &[&str]) -> (String, Value) {
     let ca = masters.master_dir("m1").join("data/pki/ca.crt");
     let mut command = std::process::Command::new("curl");
     command.args(["--http1.1", "--silent", "--show-error", "--write-out", "\n%{http_code} %{http_version}"]);
-    let output = command.arg("--cacert").arg(ca).args(args).output().expect("curl");
-    let stdout = String::from_utf8(output.stdout).expect("text");
+    let output = command.arg("--cacert").arg(ca).args(args).output().expect("curl starts");
+    let stdout = String::from_utf8(output.stdout).expect("the output is UTF-8");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let (body, end) = stdout.rsplit_once('\n').expect("the code comes last");
-    let (code, version) = end.split_once(' ').expect("a code and a version");
+    let (code, version) = end.split_once(' ').expect("curl prints the code and the version");
     assert_eq!(version, "1.1");
     (code.to_owned(), serde_json::from_str(body).unwrap_or_default())
 }

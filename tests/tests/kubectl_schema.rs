@@ -1,5 +1,5 @@
-//! kubectl on what it learns of the schema: apply with validation, diff, replace, explain,
-//! strategic merge patches and bodies in protobuf, on one real master. No pods run: the objects are what is looked at.
+//! The kubectl features that depend on the schema: validated apply, diff, replace, explain, strategic
+//! merge patches and protobuf bodies. The cluster has one master and no nodes.
 
 use std::process::ExitCode;
 
@@ -80,7 +80,7 @@ fn apply_rejects_unknown_fields(masters: &Masters) {
     let error = String::from_utf8_lossy(&error.stderr);
     let expected = r#"Deployment in version "v1" cannot be handled as a Deployment: strict decoding error: unknown field "spec.replcas", unknown field "spec.template.spec.containers[1].imag""#;
     assert!(error.contains("Error from server (BadRequest)") && error.contains(expected), "{error}");
-    assert!(kubectl.run(&["get", "deployment", "web"]).is_err(), "nothing was made");
+    assert!(kubectl.run(&["get", "deployment", "web"]).is_err(), "nothing was created");
 }
 
 fn apply_is_idempotent(masters: &Masters) {
@@ -94,7 +94,7 @@ fn diff_shows_changes_inside_lists(masters: &Masters) {
     apply_manifest(&kubectl, WEB);
     let diff = kubectl.output(&["diff", "-f", "-"], WEB_CHANGED).expect("kubectl runs");
     assert_eq!(diff.status.code(), Some(1), "{}", String::from_utf8_lossy(&diff.stderr));
-    let diff = String::from_utf8(diff.stdout).expect("text");
+    let diff = String::from_utf8(diff.stdout).expect("the output is UTF-8");
     for line in [
         "+        image: web:2",
         "-        image: web:1",
@@ -108,13 +108,13 @@ fn diff_shows_changes_inside_lists(masters: &Masters) {
 fn apply_merges_three_ways(masters: &Masters) {
     let kubectl = masters.kubectl();
     apply_manifest(&kubectl, WEB);
-    // What others set stays through an apply: three ways meet.
-    kubectl.run(&["scale", "deployment/web", "--replicas=5"]).expect("scaled");
-    kubectl.run(&["annotate", "deployment/web", "by=hand"]).expect("annotated");
+    // The three-way merge keeps changes to fields that the manifest does not set.
+    kubectl.run(&["scale", "deployment/web", "--replicas=5"]).expect("the scale succeeds");
+    kubectl.run(&["annotate", "deployment/web", "by=hand"]).expect("the patch succeeds");
 
     assert_eq!(apply_manifest(&kubectl, WEB_CHANGED), "deployment.apps/web configured\n");
     assert_eq!(apply_manifest(&kubectl, WEB_CHANGED), "deployment.apps/web unchanged\n");
-    let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
+    let web = kubectl.json(&["get", "deployment", "web"]).expect("the object exists");
     assert_eq!(web["spec"]["replicas"], 2);
     assert_eq!(web["metadata"]["annotations"]["by"], "hand");
     assert_eq!(web["metadata"]["labels"], Value::Null);
@@ -124,7 +124,7 @@ fn apply_merges_three_ways(masters: &Masters) {
 }
 
 fn apply_manifest(kubectl: &Kubectl, manifest: &str) -> String {
-    kubectl.run_with_input(&["apply", "-f", "-"], manifest).expect("applied")
+    kubectl.run_with_input(&["apply", "-f", "-"], manifest).expect("the manifest is applied")
 }
 
 fn names(items: &Value) -> Vec<&str> {
@@ -136,9 +136,11 @@ fn strategic_merge_patch_merges_lists_by_key(masters: &Masters) {
     apply_manifest(&kubectl, WEB_CHANGED);
     let patch = r#"{"spec": {"template": {"spec": {"containers": [
         {"name": "side", "$patch": "delete"}, {"name": "web", "env": [{"name": "C", "value": "3"}]}]}}}}"#;
-    kubectl.run(&["patch", "deployment", "web", "--type=strategic", "-p", patch]).expect("patched");
-    kubectl.run(&["set", "image", "deployment/web", "third=third:2"]).expect("set");
-    let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
+    kubectl
+        .run(&["patch", "deployment", "web", "--type=strategic", "-p", patch])
+        .expect("the patch succeeds");
+    kubectl.run(&["set", "image", "deployment/web", "third=third:2"]).expect("the command succeeds");
+    let web = kubectl.json(&["get", "deployment", "web"]).expect("the object exists");
     let containers = &web["spec"]["template"]["spec"]["containers"];
     assert_eq!(names(containers), ["web", "third"]);
     assert_eq!(containers[1]["image"], "third:2");
@@ -153,17 +155,17 @@ fn strategic_merge_patch_merges_lists_by_key(masters: &Masters) {
 fn replace_and_create_take_whole_objects(masters: &Masters) {
     let kubectl = masters.kubectl();
     apply_manifest(&kubectl, WEB_CHANGED);
-    let replaced = kubectl.run_with_input(&["replace", "-f", "-"], WEB).expect("replaced");
+    let replaced = kubectl.run_with_input(&["replace", "-f", "-"], WEB).expect("the replace succeeds");
     assert_eq!(replaced, "deployment.apps/web replaced\n");
-    let web = kubectl.json(&["get", "deployment", "web"]).expect("it is there");
+    let web = kubectl.json(&["get", "deployment", "web"]).expect("the object exists");
     assert_eq!(names(&web["spec"]["template"]["spec"]["containers"]), ["web", "side"]);
     let created = kubectl.run_with_input(&["create", "-f", "-"], &WEB.replace("name: web,", "name: other,"));
-    assert_eq!(created.expect("created"), "deployment.apps/other created\n");
+    assert_eq!(created.expect("the create succeeds"), "deployment.apps/other created\n");
 }
 
 fn explain_describes_fields(masters: &Masters) {
     let kubectl = masters.kubectl();
-    let port = kubectl.run(&["explain", "pod.spec.containers.ports"]).expect("explained");
+    let port = kubectl.run(&["explain", "pod.spec.containers.ports"]).expect("explain succeeds");
     for expected in [
         "KIND:       Pod\nVERSION:    v1\n\nFIELD: ports <[]ContainerPort>\n",
         "    A port that a container listens on.\n",
@@ -172,24 +174,25 @@ fn explain_describes_fields(masters: &Masters) {
     ] {
         assert!(port.contains(expected), "{expected} is not in\n{port}");
     }
-    let containers = kubectl.run(&["explain", "pod.spec.containers"]).expect("explained");
+    let containers = kubectl.run(&["explain", "pod.spec.containers"]).expect("explain succeeds");
     assert!(containers.contains("  name\t<string> -required-\n"), "{containers}");
-    let policy = kubectl.run(&["explain", "deployment.spec.template.spec.restartPolicy"]).expect("explained");
+    let policy =
+        kubectl.run(&["explain", "deployment.spec.template.spec.restartPolicy"]).expect("explain succeeds");
     assert!(policy.contains("ENUM:\n    Always\n    Never\n    OnFailure\n"), "{policy}");
     for kind in ["ingresses.spec.rules.http.paths", "crd.spec.versions", "networkpolicies.spec", "hpa.spec"] {
-        let stdout = kubectl.run(&["explain", kind]).expect("explained");
+        let stdout = kubectl.run(&["explain", kind]).expect("explain succeeds");
         assert!(stdout.contains("FIELDS:"), "{stdout}");
     }
     let unknown = kubectl.expect_failure(&["explain", "pod.spec.contianers"]);
     assert!(unknown.contains(r#"field "contianers" does not exist"#), "{unknown}");
 }
 
-/// What kubectl sends in protobuf.
+/// These kubectl commands send their requests as protobuf.
 fn protobuf_bodies_are_accepted(masters: &Masters) {
     let kubectl = masters.kubectl();
     for (args, expected) in [
         ("namespace shop", "namespace/shop"),
-        ("configmap colours --from-literal=sky=blue", "configmap/colours"),
+        ("configmap colors --from-literal=sky=blue", "configmap/colors"),
         ("secret generic password --from-literal=word=xyzzy", "secret/password"),
         ("serviceaccount robot", "serviceaccount/robot"),
         ("deployment front --image=front:1 --port=80 --replicas=2", "deployment.apps/front"),
@@ -203,9 +206,9 @@ fn protobuf_bodies_are_accepted(masters: &Masters) {
         ("quota small --hard=pods=3,cpu=1500m", "resourcequota/small"),
     ] {
         let args: Vec<&str> = ["create"].into_iter().chain(args.split(' ')).collect();
-        assert_eq!(kubectl.run(&args).expect("created"), format!("{expected} created\n"));
+        assert_eq!(kubectl.run(&args).expect("the create succeeds"), format!("{expected} created\n"));
     }
-    let get = |kind: &str, name: &str| kubectl.json(&["get", kind, name]).expect("it is there");
+    let get = |kind: &str, name: &str| kubectl.json(&["get", kind, name]).expect("the object exists");
     assert_eq!(get("secret", "password")["data"], json!({"word": "eHl6enk="}));
     let front = get("deployment", "front");
     let container = &front["spec"]["template"]["spec"]["containers"][0];
@@ -213,7 +216,7 @@ fn protobuf_bodies_are_accepted(masters: &Masters) {
     assert_eq!(container["ports"][0]["containerPort"], 80);
     assert_eq!(get("service", "front")["spec"]["ports"][0]["targetPort"], 8080);
     assert_eq!(get("quota", "small")["spec"]["hard"], json!({"cpu": "1500m", "pods": "3"}));
-    assert_eq!(kubectl.run(&["auth", "can-i", "list", "pods"]).expect("an answer"), "yes\n");
-    let token = kubectl.run(&["create", "token", "robot"]).expect("a token");
+    assert_eq!(kubectl.run(&["auth", "can-i", "list", "pods"]).expect("the request succeeds"), "yes\n");
+    let token = kubectl.run(&["create", "token", "robot"]).expect("a token is issued");
     assert_eq!(token.trim().split('.').count(), 3, "{token}");
 }

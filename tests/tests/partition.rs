@@ -1,5 +1,5 @@
-//! Masters that are parted from each other, and masters that are killed: there is one
-//! leader that commits, and what was acknowledged is there on every one of them.
+//! Three masters under a network partition and under kills. Only one leader commits, and every
+//! acknowledged write ends up on every master.
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -31,7 +31,7 @@ fn main() -> ExitCode {
 /// Asserts that every master has exactly the `acknowledged` ConfigMaps and has not panicked.
 fn assert_every_master_has(masters: &Masters, acknowledged: &BTreeSet<String>) {
     for name in masters.names() {
-        masters.eventually(&format!("every write by {name}"), || {
+        masters.eventually(&format!("every write on {name}"), || {
             let stored = config_maps(&masters.xctl_for(&name))?;
             ensure!(
                 stored == *acknowledged,
@@ -45,9 +45,9 @@ fn assert_every_master_has(masters: &Masters, acknowledged: &BTreeSet<String>) {
 }
 
 fn isolated_leader_commits_nothing(masters: &Masters) {
-    let leader = masters.xctl().leader().expect("a leader");
-    let number = leader.trim_start_matches('m').parse().expect("m1, m2 or m3");
-    let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
+    let leader = masters.xctl().leader().expect("there is a leader");
+    let number = leader.trim_start_matches('m').parse().expect("the name is m1, m2 or m3");
+    let other = masters.names().into_iter().find(|name| *name != leader).expect("there is a follower");
     let (majority, isolated) = (masters.xctl_for(&other), masters.xctl_for(&leader));
     apply_web(masters);
     eventually("the first pod", Duration::from_secs(10), || check_one_replica_set(&majority, 1));
@@ -64,21 +64,25 @@ fn isolated_leader_commits_nothing(masters: &Masters) {
         let name = format!("refused-{write}");
         let start = Instant::now();
         let error = isolated.expect_failure(&["create", "configmap", &name, "--request-timeout", "3s"]);
-        assert!(start.elapsed() < Duration::from_secs(5), "it says so in time: {:?}", start.elapsed());
-        // It takes a moment until it knows that nobody hears it; then it says so.
+        assert!(start.elapsed() < Duration::from_secs(5), "the error took {:?}", start.elapsed());
+        // The isolated leader needs a moment to notice its lost quorum, so the outcome of the first write
+        // may be unknown.
         let is_explained = error.contains(NO_MAJORITY) || (write == 0 && error.contains("not known whether"));
         assert!(is_explained, "{error}");
         majority.run(&["create", "configmap", &format!("kept-{write}")]).expect("the majority takes writes");
     }
     let error = isolated.expect_failure(&["get", "configmaps", "--request-timeout", "3s"]);
-    assert!(error.contains(NO_MAJORITY), "nothing stale: {error}");
+    assert!(error.contains(NO_MAJORITY), "a stale read is refused: {error}");
     let claimed = isolated.leader();
-    assert!(!matches!(&claimed, Ok(name) if *name == leader), "it claims to lead: {claimed:?}");
-    majority.run(&["scale", "deployment/web", "--replicas", "3"]).expect("scales");
+    assert!(
+        !matches!(&claimed, Ok(name) if *name == leader),
+        "the isolated master claims to lead: {claimed:?}"
+    );
+    majority.run(&["scale", "deployment/web", "--replicas", "3"]).expect("the scale succeeds");
     eventually("two more pods", Duration::from_secs(10), || check_one_replica_set(&majority, 3));
 
     masters.hosts().heal();
-    masters.eventually("the deposed leader follows", || {
+    masters.eventually("the deposed leader to follow the new one", || {
         let seen_by_isolated = isolated.leader()?;
         let seen_by_majority = majority.leader()?;
         ensure!(seen_by_isolated == seen_by_majority, "{seen_by_isolated} and {seen_by_majority}");
@@ -95,8 +99,8 @@ fn isolated_leader_commits_nothing(masters: &Masters) {
 
 fn apply_web(masters: &Masters) {
     let file = masters.dir().join("web.yaml");
-    std::fs::write(&file, WEB).expect("a manifest");
-    masters.xctl().run(&["apply", "-f", &file.display().to_string()]).expect("applies");
+    std::fs::write(&file, WEB).expect("the file is written");
+    masters.xctl().run(&["apply", "-f", &file.display().to_string()]).expect("the manifest is applied");
 }
 
 fn acknowledged_writes_survive_killing_each_master(masters: &mut Masters) {
@@ -106,7 +110,7 @@ fn acknowledged_writes_survive_killing_each_master(masters: &mut Masters) {
     thread::scope(|scope| {
         let _stop = StopOnDrop(&stop);
         scope.spawn(|| write_until(&stop, &xctl, &acknowledged));
-        let written = || acknowledged.lock().expect("no writer panics").len();
+        let written = || acknowledged.lock().expect("lock is not poisoned").len();
         for name in masters.names() {
             let before = written();
             masters.kill(&name);
@@ -115,43 +119,44 @@ fn acknowledged_writes_survive_killing_each_master(masters: &mut Masters) {
                 Ok(())
             });
             masters.start(&name);
-            masters
-                .eventually(&format!("{name} is back"), || config_maps(&masters.xctl_for(&name)).map(drop));
+            masters.eventually(&format!("{name} to respond again"), || {
+                config_maps(&masters.xctl_for(&name)).map(drop)
+            });
         }
     });
     assert_every_master_has(masters, &acknowledged.into_inner().expect("lock is not poisoned"));
 }
 
-/// Makes one ConfigMap after the other, and notes whatever was acknowledged. One whose
-/// fate is not known is asked for again under its name, until it is there.
+/// Creates ConfigMaps in sequence and records the acknowledged ones. A create with an unknown outcome is
+/// retried under the same name.
 fn write_until(stop: &AtomicBool, xctl: &Xctl, acknowledged: &Mutex<BTreeSet<String>>) {
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         let name = format!("write-{number}");
         let created = xctl.run(&["create", "configmap", &name, "--request-timeout", "10s"]);
         match created {
-            Ok(_) => drop(acknowledged.lock().expect("nobody panics").insert(name)),
+            Ok(_) => drop(acknowledged.lock().expect("lock is not poisoned").insert(name)),
             Err(error) if format!("{error:#}").contains("already exists") => {
-                acknowledged.lock().expect("nobody panics").insert(name);
+                acknowledged.lock().expect("lock is not poisoned").insert(name);
             }
-            // Tried again.
+            // Retry with the same name.
             Err(_) => continue,
         }
         number += 1;
     }
 }
 
-/// The ConfigMaps of the default namespace that the test made, as one master shows them.
+/// Returns the names of the ConfigMaps that the tests created.
 fn config_maps(xctl: &Xctl) -> anyhow::Result<BTreeSet<String>> {
     let list = xctl.run(&["get", "configmaps", "-o", "name"])?;
     let names = list.lines().filter_map(|line| line.strip_prefix("configmap/"));
     Ok(names.filter(|name| *name != "kube-root-ca.crt").map(str::to_owned).collect())
 }
 
-/// Whether the Deployment has exactly one ReplicaSet, and that exactly these pods.
+/// Checks that there is exactly one ReplicaSet and this number of pods.
 fn check_one_replica_set(xctl: &Xctl, pods: usize) -> anyhow::Result<()> {
     let list = xctl.run(&["get", "replicasets,pods", "-o", "name"])?;
     let count = |kind: &str| list.lines().filter(|line| line.starts_with(kind)).count();
-    ensure!((count("replicaset.apps/"), count("pod/")) == (1, pods), "there is {list}");
+    ensure!((count("replicaset.apps/"), count("pod/")) == (1, pods), "found {list}");
     Ok(())
 }

@@ -1,6 +1,5 @@
-//! What a pod sees of its volumes, its names and its probes, on a real node: contents that
-//! follow the API, memory that its containers share, and all of it over an agent's end. And
-//! what becomes of pods when their node is short of memory.
+//! A pod's volumes, name resolution files, environment and probes on the demo cluster, also across
+//! restarts of the agent and of a container.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -73,56 +72,67 @@ fn main() -> ExitCode {
 fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     demo.apply(MANIFEST);
-    eventually("the pod is ready", TIMEOUT, || check_pod_ready(&demo));
+    eventually("the pod to be ready", TIMEOUT, || check_pod_ready(&demo));
     Some(demo)
 }
 
 fn pod_sees_its_hosts_resolver_environment_and_token(demo: &Demo) {
-    assert!(exec_shell(demo, "one", "cat /etc/hosts").expect("runs").ends_with("192.0.2.7\tdb.test\n"));
+    assert!(
+        exec_shell(demo, "one", "cat /etc/hosts")
+            .expect("the command succeeds")
+            .ends_with("192.0.2.7\tdb.test\n")
+    );
     assert_eq!(
-        exec_shell(demo, "one", "cat /etc/resolv.conf").expect("runs"),
+        exec_shell(demo, "one", "cat /etc/resolv.conf").expect("the command succeeds"),
         "search a.test\nnameserver 192.0.2.53\n"
     );
-    assert_eq!(exec_shell(demo, "one", "echo $MEMORY").expect("runs"), "32\n");
-    assert_eq!(exec_shell(demo, "one", "cat /all/deep/color").expect("runs"), "red");
-    let token = exec_shell(demo, "one", "cat /all/token").expect("runs");
+    assert_eq!(exec_shell(demo, "one", "echo $MEMORY").expect("the command succeeds"), "32\n");
+    assert_eq!(exec_shell(demo, "one", "cat /all/deep/color").expect("the command succeeds"), "red");
+    let token = exec_shell(demo, "one", "cat /all/token").expect("the command succeeds");
     assert_eq!(token.split('.').count(), 3, "a JSON web token: {token}");
 }
 
 fn volume_contents_follow_the_api(demo: &Demo) {
     change_color_to_blue(demo);
-    demo.xctl(&["label", "pod", "box", "tier=test"]).expect("labels");
+    demo.xctl(&["label", "pod", "box", "tier=test"]).expect("the command succeeds");
     eventually("the new label", TIMEOUT, || {
         let found = exec_shell(demo, "one", "cat /all/labels")?;
         ensure!(found == "app=\"box\"\ntier=\"test\"", "{found}");
         Ok(())
     });
-    assert_eq!(exec_shell(demo, "one", "cat /fixed").expect("runs"), "red", "a subPath is not followed");
-    assert!(exec_shell(demo, "one", "echo x > /paint/color").is_err(), "nobody writes to what the API fills");
+    assert_eq!(
+        exec_shell(demo, "one", "cat /fixed").expect("the command succeeds"),
+        "red",
+        "a subPath mount is not updated"
+    );
+    assert!(exec_shell(demo, "one", "echo x > /paint/color").is_err(), "a ConfigMap volume is read-only");
 }
 
 fn memory_volume_is_shared_and_bounded(demo: &Demo) {
-    exec_shell(demo, "one", "echo kept > /cache/file").expect("writes");
-    assert_eq!(exec_shell(demo, "two", "cat /cache/file").expect("reads"), "kept\n");
+    exec_shell(demo, "one", "echo kept > /cache/file").expect("the command succeeds");
+    assert_eq!(exec_shell(demo, "two", "cat /cache/file").expect("the command succeeds"), "kept\n");
     exec_shell(demo, "two", "dd if=/dev/zero of=/cache/large bs=1k count=128")
-        .expect_err("64 KiB are its limit");
-    exec_shell(demo, "two", "rm /cache/large").expect("removes");
+        .expect_err("the volume is limited to 64 KiB");
+    exec_shell(demo, "two", "rm /cache/large").expect("the command succeeds");
 }
 
 fn memory_volume_survives_agent_and_container_restarts(demo: &Demo) {
     change_color_to_blue(demo);
-    exec_shell(demo, "one", "echo kept > /cache/file").expect("writes");
-    let pod = demo.xctl_json(&["get", "pod", "box"]).expect("the pod");
-    demo.kill_component(pod["spec"]["nodeName"].as_str().expect("a node"));
+    exec_shell(demo, "one", "echo kept > /cache/file").expect("the command succeeds");
+    let pod = demo.xctl_json(&["get", "pod", "box"]).expect("the get succeeds");
+    demo.kill_component(pod["spec"]["nodeName"].as_str().expect("the pod is scheduled"));
     demo.run_up_script();
-    assert_eq!(restart_counts(&demo.xctl_json(&["get", "pod", "box"]).expect("the pod")), [0, 0]);
-    eventually("the exec by the new agent", TIMEOUT, || exec_shell(demo, "one", "touch /die"));
+    assert_eq!(restart_counts(&demo.xctl_json(&["get", "pod", "box"]).expect("the get succeeds")), [0, 0]);
+    eventually("an exec through the new agent", TIMEOUT, || exec_shell(demo, "one", "touch /die"));
     eventually("a restart by the liveness probe", TIMEOUT, || {
         let found = restart_counts(&demo.xctl_json(&["get", "pod", "box"])?);
         ensure!(found == [1, 0], "{found:?}");
         check_pod_ready(demo)
     });
-    assert_eq!(exec_shell(demo, "one", "cat /cache/file /fixed").expect("reads"), "kept\nblue");
+    assert_eq!(
+        exec_shell(demo, "one", "cat /cache/file /fixed").expect("the command succeeds"),
+        "kept\nblue"
+    );
     wait_for_events(demo, &["Unhealthy", "Killing"]);
 }
 
@@ -131,7 +141,7 @@ fn startup_is_recorded_in_events(demo: &Demo) {
 }
 
 fn pod_with_volumes_can_be_deleted(demo: &Demo) {
-    demo.xctl(&["delete", "pod", "box"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "box"]).expect("the delete succeeds");
 }
 
 fn wait_for_events(demo: &Demo, expected_reasons: &[&str]) {
@@ -150,7 +160,7 @@ fn wait_for_events(demo: &Demo, expected_reasons: &[&str]) {
 
 /// Sets the ConfigMap's color to blue and waits until the pod's volumes show it.
 fn change_color_to_blue(demo: &Demo) {
-    demo.apply(&MANIFEST.split("---").next().expect("the ConfigMap").replace("red", "blue"));
+    demo.apply(&MANIFEST.split("---").next().expect("the ConfigMap comes first").replace("red", "blue"));
     eventually("the new color", TIMEOUT, || {
         let found = exec_shell(demo, "one", "cat /paint/color /all/deep/color")?;
         ensure!(found == "blueblue", "{found}");
@@ -158,7 +168,7 @@ fn change_color_to_blue(demo: &Demo) {
     });
 }
 
-/// A shell's output in a container; an error where it fails.
+/// Runs a shell command in a container of the pod and returns its stdout.
 fn exec_shell(demo: &Demo, container: &str, command: &str) -> Result<String> {
     demo.xctl(&["exec", "box", "-c", container, "--", "/bin/sh", "-c", command])
 }

@@ -1,5 +1,5 @@
-//! Every object that Kubernetes publishes in protobuf is read into the JSON that it is
-//! published in as well. The twins come with the module `k8s.io/api`, by Go's own client.
+//! Decodes every protobuf fixture of the Go module `k8s.io/api` and compares it with the JSON fixture of
+//! the same object.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +11,7 @@ use xebec_api::{facts, protobuf};
 
 const MODULE: &str = "k8s.io/api@v0.35.4";
 
-/// Stable kinds that the published description leaves out: nobody sends them in a body.
+/// Stable kinds that the published schema omits, because clients never send them in a request body.
 const NOT_SENT: &[&str] = &[
     "admission.k8s.io/v1 AdmissionReview",
     "apidiscovery.k8s.io/v2 APIGroupDiscovery",
@@ -35,8 +35,8 @@ const NOT_SENT: &[&str] = &[
 #[test]
 fn protobuf_and_json_are_the_same_object() {
     let mut compared = BTreeSet::new();
-    for file in fs::read_dir(fixture_dir()).expect("the folder of twins") {
-        let path = file.expect("a file").path();
+    for file in fs::read_dir(fixture_dir()).expect("the directory is accessible") {
+        let path = file.expect("the file is accessible").path();
         if path.extension().is_none_or(|extension| extension != "pb") {
             continue;
         }
@@ -48,7 +48,7 @@ fn protobuf_and_json_are_the_same_object() {
             assert!(unstable || NOT_SENT.contains(&name.as_str()), "{name} is not known");
             continue;
         }
-        let body = fs::read(&path).expect("a body");
+        let body = fs::read(&path).expect("the file is accessible");
         let decoded = protobuf::decode(&body).unwrap_or_else(|error| panic!("{name}: {error}"));
         let mut decoded = Value::Object(decoded);
         [&mut decoded, &mut expected].into_iter().for_each(strip_nulls);
@@ -58,26 +58,26 @@ fn protobuf_and_json_are_the_same_object() {
     assert!(compared.len() >= 71, "only {} kinds: {compared:?}", compared.len());
 }
 
-/// The folder with a file of each kind in each encoding.
+/// Downloads the module and returns its directory of fixtures, one per kind and encoding.
 fn fixture_dir() -> PathBuf {
     let mut go = Command::new("go");
     go.args(["mod", "download", "-json", MODULE]).current_dir(std::env::temp_dir());
     let output = go.output().expect("go (packages: golang-go)");
-    let download: Value = serde_json::from_slice(&output.stdout).expect("what go says");
+    let download: Value = serde_json::from_slice(&output.stdout).expect("the JSON is valid");
     let folder = download["Dir"].as_str().unwrap_or_else(|| panic!("go mod download {MODULE}: {download}"));
     Path::new(folder).join("testdata/HEAD")
 }
 
 fn read_json(path: &Path) -> Value {
-    let text = fs::read(path).expect("the twin in JSON");
-    serde_json::from_slice(&text).expect("JSON")
+    let text = fs::read(path).expect("the file is readable");
+    serde_json::from_slice(&text).expect("the JSON is valid")
 }
 
 fn text(value: &Value, key: &str) -> String {
     value[key].as_str().unwrap_or_default().to_owned()
 }
 
-/// A null says nothing, and is not sent in protobuf.
+/// Removes null fields, which protobuf does not encode.
 fn strip_nulls(value: &mut Value) {
     match value {
         Value::Object(map) => {

@@ -1,4 +1,4 @@
-//! Runs the commands of the README in their order, as its reader does.
+//! Runs the commands of the README in order. They form one walkthrough, so this is one test.
 
 use xebec_tests::demo::Demo;
 
@@ -6,11 +6,14 @@ use xebec_tests::demo::Demo;
 fn the_readmes_commands_work_in_their_order() {
     let Some(demo) = Demo::up() else { return };
     let readme = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md"));
-    let readme = readme.expect("the README");
-    let blocks: Vec<&str> =
-        readme.split("```sh\n").skip(1).map(|rest| rest.split("```").next().expect("a block ends")).collect();
+    let readme = readme.expect("the file is readable");
+    let blocks: Vec<&str> = readme
+        .split("```sh\n")
+        .skip(1)
+        .map(|rest| rest.split("```").next().expect("the block is closed"))
+        .collect();
     let [boot, look_around, cut_power] = blocks[..] else {
-        panic!("other blocks than expected: {blocks:#?}")
+        panic!("expected three shell blocks: {blocks:#?}")
     };
     assert_eq!(boot, "scripts/up.sh\n");
 

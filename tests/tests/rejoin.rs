@@ -1,6 +1,5 @@
-//! Masters that lost what they had on their disk, or were taken out: they take no part, say
-//! how they come back, and come back by the very commands that they print. The others go on,
-//! and there is one cluster all the while.
+//! Masters that lost their data or were removed from the cluster. Each refuses to run, prints how to
+//! rejoin, and rejoins by exactly those commands. The other masters keep serving the same cluster.
 
 use std::fs;
 use std::path::Path;
@@ -49,9 +48,8 @@ impl ClusterBaseline {
     fn assert_preserved(&self, masters: &Masters, marker: &str) {
         let written: Vec<&str> = self.config_maps.iter().map(String::as_str).chain([marker]).collect();
         for name in MASTER_NAMES {
-            masters.eventually(&format!("{name} has every write"), || {
-                check_has_markers(masters, name, &written)
-            });
+            masters
+                .eventually(&format!("every write on {name}"), || check_has_markers(masters, name, &written));
             assert_eq!(cluster_id(masters, name), self.cluster_id, "{name}");
             assert!(!masters.log(name).contains("panicked"), "{}", masters.log(name));
             assert!(!masters.log(name).contains("did not stop in time"), "{}", masters.log(name));
@@ -85,13 +83,13 @@ fn damage_and_rejoin(masters: &mut Masters, marker: &str, damage: fn(&Path)) {
     assert_unsafe_removals_are_refused(masters);
     assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2", "xctl token create --master"]);
     run_suggested_commands(masters, "m2", &message);
-    fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
+    fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("the rename succeeds");
     start_and_wait_for_rejoin(masters, "m2", &[marker]);
-    assert_ne!(raft_id(masters, "m2"), before, "an id never comes back");
+    assert_ne!(raft_id(masters, "m2"), before, "a Raft ID is never reused");
     baseline.assert_preserved(masters, marker);
 }
 
-/// While m2 is away.
+/// While `m2` is down, removing a healthy master would lose the quorum. An unknown name is refused too.
 fn assert_unsafe_removals_are_refused(masters: &Masters) {
     let message = masters.xctl().expect_failure(&["cluster", "remove-master", "m3"]);
     assert!(message.contains("no majority") && message.contains("no answer from m2"), "{message}");
@@ -99,11 +97,11 @@ fn assert_unsafe_removals_are_refused(masters: &Masters) {
     assert_eq!(message, "error: there is no master \"m9\": the masters are m1, m2, m3");
 }
 
-/// The token that it has joined by is still good, but the name is taken.
+/// The master's join token is still valid, but its name is taken.
 fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
     let baseline = ClusterBaseline::capture(masters);
     masters.kill("m2");
-    fs::remove_dir_all(masters.master_dir("m2").join("data")).expect("emptied");
+    fs::remove_dir_all(masters.master_dir("m2").join("data")).expect("the directory is removed");
     let message = startup_error(masters, "m2");
     assert!(message.contains("a master named \"m2\" is a member already: take it out first"), "{message}");
     write_marker(masters, "empty-folder");
@@ -116,13 +114,13 @@ fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
 fn bootstrap_master_rejoins_without_creating_a_second_cluster(masters: &mut Masters) {
     let baseline = ClusterBaseline::capture(masters);
     masters.kill("m1");
-    fs::remove_dir_all(masters.master_dir("m1").join("data")).expect("emptied");
+    fs::remove_dir_all(masters.master_dir("m1").join("data")).expect("the directory is removed");
     let message = startup_error(masters, "m1");
     assert!(message.contains("a cluster was made before (its admin_kubeconfig is there, "), "{message}");
     let (kubeconfig, moved) = (masters.kubeconfig(), masters.dir().join("away.kubeconfig"));
-    fs::rename(&kubeconfig, &moved).expect("away");
+    fs::rename(&kubeconfig, &moved).expect("the rename succeeds");
     let without_kubeconfig = startup_error(masters, "m1");
-    fs::rename(&moved, &kubeconfig).expect("back");
+    fs::rename(&moved, &kubeconfig).expect("the rename succeeds");
     assert!(
         without_kubeconfig.contains("a cluster was made before (a master answers at "),
         "{without_kubeconfig}"
@@ -156,7 +154,7 @@ fn removed_leader_exits_and_rejoins(masters: &mut Masters) {
 /// Removes a running master from the cluster and follows the advice in its error.
 fn remove_and_rejoin(masters: &mut Masters, name: &str, marker: &str) {
     let baseline = ClusterBaseline::capture(masters);
-    masters.xctl().run(&["cluster", "remove-master", name]).expect("taken out");
+    masters.xctl().run(&["cluster", "remove-master", name]).expect("the master is removed");
     assert_eq!(masters.wait_for_exit(name).code(), Some(1));
     let message = last_error(masters, name);
     let data = masters.master_dir(name).join("data");
@@ -166,80 +164,80 @@ fn remove_and_rejoin(masters: &mut Masters, name: &str, marker: &str) {
         data.display()
     );
     assert!(message.starts_with(&prefix), "{message}");
-    assert_eq!(startup_error(masters, name), message, "it keeps it in mind");
+    assert_eq!(startup_error(masters, name), message, "the removal is remembered after a restart");
     write_marker(masters, marker);
     assert_eq!(suggested_commands(&message), ["xctl token create --master"]);
     run_suggested_commands(masters, name, &message);
-    fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("moved aside");
+    fs::rename(&data, data.with_file_name(format!("aside-{marker}"))).expect("the rename succeeds");
     start_and_wait_for_rejoin(masters, name, &[marker]);
     baseline.assert_preserved(masters, marker);
 }
 
 fn empty_the_log(data: &Path) {
-    fs::remove_dir_all(data.join("log")).expect("emptied");
-    fs::create_dir(data.join("log")).expect("a folder");
+    fs::remove_dir_all(data.join("log")).expect("the directory is removed");
+    fs::create_dir(data.join("log")).expect("the directory is accessible");
 }
 
-/// Eight bytes at each of sixteen places of what is in use.
+/// Inverts eight bytes at each of sixteen evenly spaced offsets in the used part of the log.
 fn damage_the_log(data: &Path) {
     let path = data.join("log/db");
-    let mut bytes = fs::read(&path).expect("the log's file");
-    let used = bytes.iter().rposition(|byte| *byte != 0).expect("something is written");
+    let mut bytes = fs::read(&path).expect("the file is readable");
+    let used = bytes.iter().rposition(|byte| *byte != 0).expect("the log is not empty");
     for index in 0..16 {
         let from = used * index / 16;
         bytes.iter_mut().skip(from).take(8).for_each(|byte| *byte ^= 0xff);
     }
-    fs::write(path, bytes).expect("damaged");
+    fs::write(path, bytes).expect("the file is written");
 }
 
 fn damage_the_identity(data: &Path) {
-    fs::write(data.join("meta.json"), "{").expect("damaged");
+    fs::write(data.join("meta.json"), "{").expect("the file is written");
 }
 
-/// The error that a master ends with which must not take part.
+/// Starts a master that must refuse to run and returns its error.
 fn startup_error(masters: &Masters, name: &str) -> String {
     let config = masters.master_dir(name).join("master.toml");
     let message = expect_failure(Command::new(programs::xebec()).args(["master", "--config"]).arg(config));
     let error = message.lines().find(|line| line.starts_with("error: "));
-    error.unwrap_or_else(|| panic!("it does not say why: {message}")).to_owned()
+    error.unwrap_or_else(|| panic!("no error line in: {message}")).to_owned()
 }
 
-/// The error that a master has ended with by itself.
+/// Returns the last error in a master's log.
 fn last_error(masters: &Masters, name: &str) -> String {
     let log = masters.log(name);
     let error = log.lines().rfind(|line| line.starts_with("error: "));
-    error.unwrap_or_else(|| panic!("it does not say why: {log}")).to_owned()
+    error.unwrap_or_else(|| panic!("no error line in: {log}")).to_owned()
 }
 
-/// The commands that an error prints.
+/// Returns the `xctl` commands that an error message quotes.
 fn suggested_commands(message: &str) -> Vec<&str> {
     message.split('`').filter(|part| part.starts_with("xctl ")).collect()
 }
 
-/// Runs them word for word, and puts a token where the master's configuration has it.
+/// Runs the suggested commands verbatim and saves a new token to the master's token file.
 fn run_suggested_commands(masters: &Masters, name: &str, message: &str) {
     for command in suggested_commands(message) {
         let words: Vec<&str> = command.split(' ').skip(1).collect();
-        let answer = masters.xctl().run(&words).expect("what a refusal prints can be run");
+        let answer = masters.xctl().run(&words).expect("the suggested command succeeds");
         if answer.starts_with("xbc1") {
             write_private(&masters.master_dir(name).join("token"), &answer);
         }
     }
 }
 
-/// Starts it, and waits until it has a vote and what was written.
+/// Starts a master and waits until it is a voter and has the `written` ConfigMaps.
 fn start_and_wait_for_rejoin(masters: &mut Masters, name: &str, written: &[&str]) {
     masters.start(name);
-    masters.eventually(&format!("{name} is a voter again"), || {
+    masters.eventually(&format!("{name} to be a voter again"), || {
         let status = masters.xctl_for(name).json(&["cluster", "status"])?;
         ensure!(voters(&status) == MASTER_NAMES, "the voters are {:?}", voters(&status));
         check_has_markers(masters, name, written)
     });
 }
 
-/// Makes a ConfigMap, whoever leads by then.
+/// Creates a ConfigMap, retrying across leader changes.
 fn write_marker(masters: &Masters, marker: &str) {
-    masters.eventually(&format!("{marker} is written"), || {
+    masters.eventually(&format!("{marker} to be written"), || {
         match masters.xctl().run(&["create", "configmap", marker]) {
             Err(error) if !format!("{error:#}").contains("already exists") => Err(error),
             _ => Ok(()),
@@ -247,7 +245,7 @@ fn write_marker(masters: &Masters, marker: &str) {
     });
 }
 
-/// Whether a master shows these ConfigMaps.
+/// Checks that a master has these ConfigMaps.
 fn check_has_markers(masters: &Masters, name: &str, written: &[&str]) -> anyhow::Result<()> {
     let list = masters.xctl_for(name).run(&["get", "configmaps", "-o", "name"])?;
     for marker in written {
@@ -257,11 +255,11 @@ fn check_has_markers(masters: &Masters, name: &str, written: &[&str]) -> anyhow:
 }
 
 fn cluster_id(masters: &Masters, name: &str) -> Value {
-    masters.xctl_for(name).json(&["cluster", "status"]).expect("a status")["clusterId"].clone()
+    masters.xctl_for(name).json(&["cluster", "status"]).expect("the status is available")["clusterId"].clone()
 }
 
 fn raft_id(masters: &Masters, name: &str) -> Value {
-    let status = masters.xctl_for(name).json(&["cluster", "status"]).expect("a status");
-    let members = status["masters"].as_array().expect("masters");
-    members.iter().find(|master| master["name"] == name).expect("a member")["raftId"].clone()
+    let status = masters.xctl_for(name).json(&["cluster", "status"]).expect("the status is available");
+    let members = status["masters"].as_array().expect("the result is a list");
+    members.iter().find(|master| master["name"] == name).expect("the master is a member")["raftId"].clone()
 }

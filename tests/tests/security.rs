@@ -1,5 +1,5 @@
-//! Whom a real master lets in, and what it says to the others: everybody without the
-//! right is refused in one line, the master logs it, and nothing has changed.
+//! Authentication and authorization on a master. A refused client gets a one-line error, the master logs
+//! the refusal, and nothing changes. Also file permissions and listening ports.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -23,7 +23,7 @@ use xebec_tests::xctl::Xctl;
 fn join_without_a_valid_token_is_refused() {
     let (masters, other) = (Masters::one(), Masters::one());
     let token = |masters: &Masters, args: &[&str]| {
-        let created = masters.xctl().run(&[&["token", "create"], args].concat()).expect("a token");
+        let created = masters.xctl().run(&[&["token", "create"], args].concat()).expect("a token is issued");
         created.trim().to_owned()
     };
     let expired = [token(&masters, &["--ttl", "1s"]), token(&masters, &["--master", "--ttl", "1s"])];
@@ -45,7 +45,7 @@ fn join_without_a_valid_token_is_refused() {
         ("expired", "master", expired[1].clone()),
     ];
     eventually("the expiry of two tokens", Duration::from_secs(3), || {
-        ensure!(created.elapsed() > Duration::from_secs(1), "they are good for one second");
+        ensure!(created.elapsed() > Duration::from_secs(1), "the tokens are valid for one second");
         Ok(())
     });
     let stderr: Vec<String> = cases
@@ -73,18 +73,18 @@ fn join_without_a_valid_token_is_refused() {
         refused a joining node: the token has expired: make a new one with `xctl token create` from=Some(CLIENT node="x1"
         refused a joining master: the token has expired: make a new one with `xctl token create` from=Some(CLIENT name="x1"
     "#]].assert_eq(&refusals_in_the_log(&masters));
-    assert_eq!(membership(&masters), before, "nobody came in, and nothing was written");
+    assert_eq!(membership(&masters), before, "no host joined and nothing was written");
 }
 
-/// A token whose last digits are others.
+/// Returns the token with its last four digits changed.
 fn with_another_secret(token: &str) -> String {
     let (prefix, last) = token.split_at(token.len() - 4);
     format!("{prefix}{}", if last == "0000" { "1111" } else { "0000" })
 }
 
-/// What a component says that tries to join with this token.
+/// Starts a master or a node that joins with this token, and returns its error.
 fn join_error(masters: &Masters, role: &str, token: &str) -> String {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("the directory is accessible");
     let (config, file) = (dir.path().join("config.toml"), dir.path().join("token"));
     write_private(&file, token);
     let address = masters.client_address("m1");
@@ -96,15 +96,16 @@ fn join_error(masters: &Masters, role: &str, token: &str) -> String {
     };
     let data = dir.path().join("data");
     fs::write(&config, format!("name = \"x1\"\ndata_dir = {data:?}\ntoken_file = {file:?}\n{role_config}"))
-        .expect("a configuration");
+        .expect("the file is written");
     let stderr = expect_failure(Command::new(programs::xebec()).args([role, "--config"]).arg(&config));
     stderr.replace(&dir.path().display().to_string(), "DIR").replace(&address, "MASTER")
 }
 
-/// What the cluster knows that a joiner would change.
+/// Returns the state that a successful join would change.
 fn membership(masters: &Masters) -> (Value, Value, Value) {
-    let status = masters.xctl().json(&["cluster", "status"]).expect("a status");
-    let read = |case: &str| masters.xctl().json(&["get", case]).expect("a list")["items"].clone();
+    let status = masters.xctl().json(&["cluster", "status"]).expect("the status is available");
+    let read =
+        |case: &str| masters.xctl().json(&["get", case]).expect("the result is a list")["items"].clone();
     (status["masters"][0]["name"].clone(), read("nodes"), read("certificatesigningrequests"))
 }
 
@@ -179,7 +180,8 @@ fn peer_port_admits_only_masters() {
     let masters = Masters::one();
     masters.write_admin_credentials();
     let pki = masters.master_dir("m1").join("data/pki");
-    let term = || masters.xctl().json(&["cluster", "status"]).expect("a status")["term"].clone();
+    let term =
+        || masters.xctl().json(&["cluster", "status"]).expect("the status is available")["term"].clone();
     let before = term();
 
     let admin = masters.admin_config()["users"][0]["user"].clone();
@@ -194,7 +196,7 @@ fn peer_port_admits_only_masters() {
         let stderr = Xctl::new(&path).expect_failure(&["get", "pods"]);
         assert!(stderr.contains(&format!("received fatal alert: {alert}")), "{stderr}");
     }
-    // The rule lets masters through: what this one says is wrong for another reason.
+    // A master's certificate is accepted: this call fails only because the request is empty.
     let stderr = peer_call_error(&masters, "Raft/Vote", &pki.join("peer.crt"), &pki.join("peer.key"));
     assert!(stderr.contains("Message: envelope: missing"), "{stderr}");
 
@@ -206,7 +208,7 @@ fn peer_port_admits_only_masters() {
     ] {
         assert!(log.contains(line), "{line}is not in:\n{log}");
     }
-    assert_eq!(term(), before, "nobody was heard");
+    assert_eq!(term(), before, "the Raft term is unchanged");
 }
 
 #[test]
@@ -219,26 +221,26 @@ fn running_master_issues_a_new_admin_kubeconfig() {
         command.args(["kubeconfig", "--config"]).arg(&config).arg("--output").arg(&next);
         command
     };
-    let output = kubeconfig_command().output().expect("xebec");
+    let output = kubeconfig_command().output().expect("xebec starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(String::from_utf8_lossy(&output.stdout), format!("{}\n", next.display()));
     assert_eq!(permission_bits(&next), 0o600);
-    let text = fs::read_to_string(&next).expect("written");
-    let created: Value = serde_json::from_str(&text).expect("JSON");
+    let text = fs::read_to_string(&next).expect("the file exists");
+    let created: Value = serde_json::from_str(&text).expect("the JSON is valid");
     let (old, new) = (masters.admin_config(), created);
     assert_eq!(new["clusters"], old["clusters"]);
     assert_ne!(new["users"][0]["user"]["client-key-data"], old["users"][0]["user"]["client-key-data"]);
     for xctl in [masters.xctl(), Xctl::new(&next)] {
-        xctl.run(&["token", "create", "--master"]).expect("both are the admin's");
+        xctl.run(&["token", "create", "--master"]).expect("both kubeconfigs have admin rights");
     }
     masters.kill("m1");
     let stderr = expect_failure(&mut kubeconfig_command());
     assert!(stderr.contains("error: the master m1 issued no certificate at peer_address = "), "{stderr}");
     assert!(stderr.contains(": it must run, on this host"), "{stderr}");
-    assert_eq!(fs::read_to_string(&next).expect("still there"), text);
+    assert_eq!(fs::read_to_string(&next).expect("the file exists"), text);
 }
 
-/// What grpcurl says of an empty request that must fail, to one of the masters' own services.
+/// Sends an empty request to the peer port with grpcurl and returns the error.
 fn peer_call_error(masters: &Masters, method: &str, certificate: &Path, key: &Path) -> String {
     let protos = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proto");
     let output = Command::new(grpcurl::install())
@@ -251,7 +253,7 @@ fn peer_call_error(masters: &Masters, method: &str, certificate: &Path, key: &Pa
         .args(["-d", "{}", &masters.peer_address("m1"), &format!("xebec.raft.v1.{method}")])
         .current_dir(masters.dir())
         .output()
-        .expect("grpcurl");
+        .expect("grpcurl starts");
     assert!(!output.status.success(), "{method} must fail");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
@@ -261,12 +263,12 @@ fn assert_config_map_absent(masters: &Masters, name: &str) {
     assert!(stderr.contains("not found"), "{stderr}");
 }
 
-/// A token of an account that nobody gave any right.
+/// Returns a token of a ServiceAccount that has no role bindings.
 fn unprivileged_token(masters: &Masters) -> String {
     let manifest = masters.dir().join("account.yaml");
     fs::write(&manifest, "{apiVersion: v1, kind: ServiceAccount, metadata: {name: poor}}")
-        .expect("a manifest");
-    masters.xctl().run(&["apply", "-f", &manifest.display().to_string()]).expect("an account");
+        .expect("the file is written");
+    masters.xctl().run(&["apply", "-f", &manifest.display().to_string()]).expect("the create succeeds");
     let request = json!({
         "target": {"resource": "serviceaccounts", "namespace": "default", "name": "poor", "subresource": "token"},
         "object": {"struct": {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}}},
@@ -277,13 +279,13 @@ fn unprivileged_token(masters: &Masters) -> String {
         .args([&masters.client_address("m1"), "xebec.v1.Resources/Create"])
         .current_dir(masters.dir())
         .output()
-        .expect("grpcurl");
+        .expect("grpcurl starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let answer: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    answer["object"]["struct"]["status"]["token"].as_str().expect("a token").to_owned()
+    let answer: Value = serde_json::from_slice(&output.stdout).expect("the JSON is valid");
+    answer["object"]["struct"]["status"]["token"].as_str().expect("a token is issued").to_owned()
 }
 
-/// The client as somebody else, who trusts the right CA.
+/// Returns `xctl` with the credentials of `user`. It still trusts the cluster's CA.
 fn xctl_as(masters: &Masters, user: Value) -> Xctl {
     let mut config = masters.admin_config();
     config["users"][0]["user"] = user;
@@ -292,7 +294,7 @@ fn xctl_as(masters: &Masters, user: Value) -> Xctl {
     Xctl::new(&path)
 }
 
-/// What the master says about whom it refused, without time and ports; each line once.
+/// Returns the distinct refusals in the master's log, without timestamps, ports and audit IDs.
 fn refusals_in_the_log(masters: &Masters) -> String {
     let log = masters.log("m1");
     let mut lines = Vec::new();
@@ -321,15 +323,15 @@ fn data_files_are_private() {
     for name in masters.names() {
         collect_files_of_private_dirs(&masters.master_dir(&name).join("data"), &mut files);
     }
-    assert!(files.len() > 3 * 8, "keys and databases: {files:?}");
+    assert!(files.len() > 3 * 8, "expected keys and databases: {files:?}");
     assert_private(&files);
 }
 
-/// The files below a folder, every folder of which is private.
+/// Collects all files under `dir` and asserts that every directory has mode 0700.
 fn collect_files_of_private_dirs(dir: &Path, files: &mut Vec<std::path::PathBuf>) {
     assert_eq!(permission_bits(dir), 0o700, "{}", dir.display());
-    for entry in fs::read_dir(dir).expect("a folder") {
-        let path = entry.expect("an entry").path();
+    for entry in fs::read_dir(dir).expect("the directory is accessible") {
+        let path = entry.expect("the entry is readable").path();
         if path.is_dir() { collect_files_of_private_dirs(&path, files) } else { files.push(path) }
     }
 }
@@ -338,8 +340,8 @@ fn collect_files_of_private_dirs(dir: &Path, files: &mut Vec<std::path::PathBuf>
 fn a_master_listens_on_two_ports_and_both_speak_tls_only() {
     let masters = Masters::one();
     let ports = [masters.client_address("m1"), masters.peer_address("m1")];
-    let sockets = Command::new("ss").args(["-Hltnp"]).output().expect("ss");
-    let sockets = String::from_utf8(sockets.stdout).expect("text");
+    let sockets = Command::new("ss").args(["-Hltnp"]).output().expect("ss starts");
+    let sockets = String::from_utf8(sockets.stdout).expect("the output is UTF-8");
     let pid = format!("pid={},", masters.pid("m1"));
     let mut open: Vec<&str> = sockets
         .lines()
@@ -347,11 +349,11 @@ fn a_master_listens_on_two_ports_and_both_speak_tls_only() {
         .filter_map(|line| line.split_whitespace().nth(3))
         .collect();
     open.sort_unstable();
-    assert_eq!(open, ports, "nothing else listens");
+    assert_eq!(open, ports, "the master listens on no other port");
     for port in ports {
-        let mut plain = TcpStream::connect(&port).expect("it listens");
-        plain.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout");
-        plain.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").expect("sent");
+        let mut plain = TcpStream::connect(&port).expect("the connection opens");
+        plain.set_read_timeout(Some(Duration::from_secs(10))).expect("the timeout is set");
+        plain.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").expect("the write succeeds");
         let mut answer = Vec::new();
         // The connection may be reset once the alert is sent.
         let _ = plain.read_to_end(&mut answer);

@@ -1,6 +1,5 @@
-//! Services as users rely on them, on the demo cluster: several and named ports, UDP to
-//! endpoints of one's own, readiness, session affinity, headless ones, and a rolling
-//! update of the backend under load.
+//! Services on the demo cluster: multiple and named ports, UDP, manually managed endpoints, readiness,
+//! session affinity, headless Services, and backends that are killed or replaced under load.
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
@@ -23,7 +22,7 @@ use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Two Deployments of the same label: each gives the named port `page` another number.
+/// Three Services for two pods, which give the named port `page` different numbers.
 const PAGES: &str = r#"
 apiVersion: v1
 kind: Service
@@ -138,7 +137,7 @@ fn named_and_multiple_ports_reach_every_pod(demo: &Demo) {
             Ok(())
         });
     }
-    let slices = endpoint_slices(demo, "pages").expect("slices");
+    let slices = endpoint_slices(demo, "pages").expect("the get succeeds");
     let mut numbers: Vec<u64> =
         slices.iter().filter_map(|slice| slice["ports"][0]["port"].as_u64()).collect();
     numbers.sort_unstable();
@@ -147,16 +146,16 @@ fn named_and_multiple_ports_reach_every_pod(demo: &Demo) {
 
 fn session_affinity_pins_a_client_to_one_pod(_demo: &Demo) {
     for node in NODE_ADDRESSES {
-        // The proxies learn of each Service by itself.
+        // The proxies may see this Service later than the others.
         let first = eventually("the sticky Service", TIMEOUT, || serving_hostname(node, 31082));
         let reached: BTreeSet<String> =
-            (0..30).map(|_| serving_hostname(node, 31082).expect("answers")).collect();
+            (0..30).map(|_| serving_hostname(node, 31082).expect("the request succeeds")).collect();
         assert_eq!(reached, BTreeSet::from([first]));
     }
 }
 
 fn headless_slices_have_hostnames(demo: &Demo) {
-    let service = demo.xctl_json(&["get", "service", "inner"]).expect("the Service");
+    let service = demo.xctl_json(&["get", "service", "inner"]).expect("the get succeeds");
     assert_eq!(service["spec"]["clusterIP"], "None");
     let slices = eventually("both hostnames", TIMEOUT, || {
         let slices = endpoint_slices(demo, "inner")?;
@@ -171,22 +170,26 @@ fn headless_slices_have_hostnames(demo: &Demo) {
     assert!(slices.iter().all(headless));
 }
 
-/// A Service without a selector has the endpoints that its user gave it, and speaks UDP.
+/// A Service without a selector uses the EndpointSlice that the user created.
 fn udp_reaches_manually_managed_endpoints(demo: &Demo) {
     let echo = UdpEchoServer::start();
     demo.apply(&ECHO_SERVICE.replace("ECHO", &echo.port.to_string()));
     for node in NODE_ADDRESSES {
         eventually("an echo", TIMEOUT, || check_udp_echo(&format!("{node}:31007")));
     }
-    let service = demo.xctl_json(&["get", "service", "echo"]).expect("the Service");
+    let service = demo.xctl_json(&["get", "service", "echo"]).expect("the get succeeds");
     assert_eq!(service["spec"]["ports"][0]["protocol"], "UDP");
-    assert_eq!(endpoint_slices(demo, "echo").expect("slices").len(), 1, "nobody adds to them");
-    demo.xctl(&["delete", "service", "echo"]).expect("deletes");
+    assert_eq!(
+        endpoint_slices(demo, "echo").expect("the get succeeds").len(),
+        1,
+        "no controller adds a slice"
+    );
+    demo.xctl(&["delete", "service", "echo"]).expect("the delete succeeds");
 }
 
 fn unready_pod_gets_no_traffic(demo: &Demo) {
-    demo.xctl(&["exec", "low", "--", "rm", "/tmp/ready"]).expect("runs");
-    eventually("the one pod that is ready, alone", TIMEOUT, || {
+    demo.xctl(&["exec", "low", "--", "rm", "/tmp/ready"]).expect("the command succeeds");
+    eventually("traffic to reach only the ready pod", TIMEOUT, || {
         for node in NODE_ADDRESSES {
             let reached: BTreeSet<String> =
                 (0..12).map(|_| serving_hostname(node, 31080)).collect::<Result<_>>()?;
@@ -207,8 +210,8 @@ fn unready_pod_gets_no_traffic(demo: &Demo) {
     });
 }
 
-/// A pod's process is killed while both nodes are asked: a request fails that the pod had, and
-/// none once its end is known.
+/// Kills a backend under load through both nodes. Requests in flight may fail, but none after the
+/// endpoint is removed.
 fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
     let victim = *pids_with_command_line(b"/guestbook\0").first().expect("a guestbook runs");
     let (done, start) = (AtomicBool::new(false), Instant::now());
@@ -225,12 +228,12 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
     thread::scope(|scope| {
         let stop = StopOnDrop(&done);
         let clients = NODE_ADDRESSES.map(|node| scope.spawn(move || send_requests(node)));
-        kill(Pid::from_raw(victim), Signal::SIGKILL).expect("a live process can be killed");
+        kill(Pid::from_raw(victim), Signal::SIGKILL).expect("the process is killed");
         let killed = start.elapsed();
-        eventually("its successor", TIMEOUT, || {
+        eventually("the container to restart", TIMEOUT, || {
             ensure!(
                 pids_with_command_line(b"/guestbook\0").iter().filter(|pid| **pid != victim).count() == 2,
-                "not yet"
+                "fewer than two guestbooks run"
             );
             let deployment = demo.xctl_json(&["get", "deployment", "guestbook"])?;
             ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
@@ -238,15 +241,15 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
         });
         drop(stop);
         for client in clients {
-            let (failed, answered) = client.join().expect("it did not panic");
-            assert!(answered > 10, "{answered} requests are no load");
+            let (failed, answered) = client.join().expect("the thread does not panic");
+            assert!(answered > 10, "too little load: {answered} requests");
             let late = failed.iter().filter(|at| **at > killed + Duration::from_secs(3)).count();
-            assert!(late == 0 && failed.len() < 20, "killed after {killed:?}, refused after {failed:?}");
+            assert!(late == 0 && failed.len() < 20, "killed at {killed:?}, requests failed at {failed:?}");
         }
     });
 }
 
-/// Requests by new connections and by kept ones, on both nodes, while all pods are replaced.
+/// Sends requests over new and keep-alive connections through both nodes while all pods are replaced.
 fn rolling_update_loses_no_request(demo: &Demo) {
     let (done, answered) = (AtomicBool::new(false), AtomicU32::new(0));
     let send_requests = |node: &'static str, keep_alive: bool| {
@@ -257,7 +260,7 @@ fn rolling_update_loses_no_request(demo: &Demo) {
             } else {
                 request(node, 30080, "/entries")
             };
-            let response = response.with_context(|| format!("through {node}, kept: {keep_alive}"))?;
+            let response = response.with_context(|| format!("through {node}, keep-alive: {keep_alive}"))?;
             ensure!(response.starts_with("HTTP/1.1 200"), "{response}");
             answered.fetch_add(1, Ordering::Relaxed);
         }
@@ -271,9 +274,10 @@ fn rolling_update_loses_no_request(demo: &Demo) {
             .map(|(node, keep_alive)| scope.spawn(move || send_requests(node, keep_alive)))
             .collect();
         for _ in 0..2 {
-            demo.xctl(&["rollout", "restart", "deployment/guestbook"]).expect("restarts");
-            demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"]).expect("rolls out");
-            eventually("the old pods are gone", TIMEOUT, || {
+            demo.xctl(&["rollout", "restart", "deployment/guestbook"]).expect("the restart succeeds");
+            demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"])
+                .expect("the rollout completes");
+            eventually("the old pods to terminate", TIMEOUT, || {
                 let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
                 let count = pods["items"].as_array().map_or(0, Vec::len);
                 ensure!(count == 2, "{count} pods");
@@ -282,25 +286,25 @@ fn rolling_update_loses_no_request(demo: &Demo) {
         }
         drop(stop);
         for client in clients {
-            client.join().expect("it did not panic").expect("every request is answered");
+            client.join().expect("the thread does not panic").expect("every request is answered");
         }
     });
     let answered = answered.into_inner();
-    assert!(answered > 500, "{answered} requests are no load");
+    assert!(answered > 500, "too little load: {answered} requests");
 }
 
 fn services_and_their_pods_can_be_deleted(demo: &Demo) {
-    demo.xctl(&["delete", "pod", "low", "high"]).expect("deletes");
-    demo.xctl(&["delete", "service", "pages", "sticky", "inner"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "low", "high"]).expect("the delete succeeds");
+    demo.xctl(&["delete", "service", "pages", "sticky", "inner"]).expect("the delete succeeds");
 }
 
 fn endpoint_slices(demo: &Demo, service: &str) -> Result<Vec<Value>> {
     let label = format!("kubernetes.io/service-name={service}");
     let list = demo.xctl_json(&["get", "endpointslices", "-l", &label])?;
-    list["items"].as_array().cloned().context("a list")
+    list["items"].as_array().cloned().context("the result is not a list")
 }
 
-/// The host name that a page consists of.
+/// Returns the hostname of the pod that serves a request.
 fn serving_hostname(node: &str, port: u16) -> Result<String> {
     let response = request(node, port, "/")?;
     ensure!(response.contains(" 200 "), "{response}");
@@ -314,7 +318,7 @@ fn connect(node: &str, port: u16) -> Result<TcpStream> {
     Ok(stream)
 }
 
-/// One request on a connection of its own.
+/// Sends one request on a new connection.
 fn request(node: &str, port: u16, path: &str) -> Result<String> {
     let mut stream = connect(node, port)?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n")?;
@@ -323,8 +327,8 @@ fn request(node: &str, port: u16, path: &str) -> Result<String> {
     Ok(response)
 }
 
-/// One request on a connection that is kept until the server closes it, as every client of
-/// HTTP does it: a request on a connection that was closed before is asked again on a new one.
+/// Sends one request on a keep-alive connection. Like any HTTP client, retries on a new connection if the
+/// server had already closed the old one.
 fn keep_alive_request(node: &str, keep_alive: &mut Option<TcpStream>) -> Result<String> {
     let (mut stream, is_reused) = match keep_alive.take() {
         Some(stream) => (stream, true),
@@ -339,13 +343,13 @@ fn keep_alive_request(node: &str, keep_alive: &mut Option<TcpStream>) -> Result<
             }
             Ok(response)
         }
-        // Closed before it could know of the request: nothing came back.
+        // Nothing was received, so the server closed the connection before it read the request.
         Err(_) if is_reused && response.is_empty() => request(node, 30080, "/entries"),
         Err(error) => Err(error),
     }
 }
 
-/// Reads a head and as much as its Content-Length says.
+/// Reads a response head and a body of its Content-Length.
 fn read_response(stream: &mut TcpStream, response: &mut Vec<u8>) -> Result<String> {
     let mut buffer = [0; 4096];
     loop {
@@ -358,7 +362,7 @@ fn read_response(stream: &mut TcpStream, response: &mut Vec<u8>) -> Result<Strin
             let (name, value) = line.split_once(':')?;
             name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse::<usize>().ok())?
         });
-        if body.len() >= length.context("no length")? {
+        if body.len() >= length.context("the response has no Content-Length")? {
             return Ok(text.into_owned());
         }
     }
@@ -378,7 +382,7 @@ fn check_udp_echo(address: &str) -> Result<()> {
     Ok(())
 }
 
-/// Says every datagram again, on the machine that the nodes are guests of.
+/// Echoes datagrams on the demo's bridge, outside the cluster.
 struct UdpEchoServer {
     port: u16,
     stop: std::sync::Arc<AtomicBool>,
@@ -387,9 +391,9 @@ struct UdpEchoServer {
 
 impl UdpEchoServer {
     fn start() -> Self {
-        let socket = UdpSocket::bind("10.99.0.1:0").expect("the bridge's address");
-        let port = socket.local_addr().expect("bound").port();
-        socket.set_read_timeout(Some(Duration::from_millis(100))).expect("a timeout");
+        let socket = UdpSocket::bind("10.99.0.1:0").expect("the socket is bound");
+        let port = socket.local_addr().expect("the socket is bound").port();
+        socket.set_read_timeout(Some(Duration::from_millis(100))).expect("the timeout is set");
         let stop = std::sync::Arc::new(AtomicBool::new(false));
         let stopping = std::sync::Arc::clone(&stop);
         let thread = thread::spawn(move || {

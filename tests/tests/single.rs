@@ -1,5 +1,4 @@
-//! The embedded form, `scripts/up.sh --single`: one process, one node, the same guestbook,
-//! and nothing left afterwards.
+//! The single-process cluster of `scripts/up.sh --single`: one master, one node and the guestbook.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -36,7 +35,7 @@ fn up_prints_urls_and_kubeconfig(demo: &Demo) {
 fn guestbook_stores_entries(demo: &Demo) {
     let url = &demo.access().url;
     eventually("a post", Duration::from_secs(20), || curl(&["-d", "entry=alone", &format!("{url}/entries")]));
-    assert!(curl(&[&format!("{url}/entries")]).expect("answers").contains("alone"));
+    assert!(curl(&[&format!("{url}/entries")]).expect("the request succeeds").contains("alone"));
 }
 
 fn second_up_changes_nothing(demo: &Demo) {
@@ -46,8 +45,8 @@ fn second_up_changes_nothing(demo: &Demo) {
     assert_eq!(process_and_pod_identities(demo), before, "a second up.sh restarts nothing");
 }
 
-/// The master's and the node's folder, the keys, and what the containers were configured by, which
-/// has the Secrets of their environment.
+/// Covers the data directories, the keys, and the containers' OCI configurations, whose environment may
+/// contain Secrets.
 fn files_with_secrets_are_private(demo: &Demo) {
     let data = demo.dir().join("single/data");
     for folder in ["master", "master/pki", "node", "node/pki"] {
@@ -61,30 +60,32 @@ fn files_with_secrets_are_private(demo: &Demo) {
     let containers = pods.filter(|path| path.is_dir()).flat_map(|path| dir_entries(&path));
     let configurations: Vec<PathBuf> =
         containers.map(|path| path.join("config.json")).filter(|path| path.exists()).collect();
-    assert!(!configurations.is_empty(), "the guestbook runs");
+    assert!(!configurations.is_empty(), "no container configuration was found");
     files.extend(configurations);
     assert_private(&files);
 }
 
 fn dir_entries(dir: &Path) -> Vec<PathBuf> {
-    fs::read_dir(dir).expect("a folder").map(|entry| entry.expect("an entry").path()).collect()
+    fs::read_dir(dir)
+        .expect("the directory is accessible")
+        .map(|entry| entry.expect("the entry is readable").path())
+        .collect()
 }
 
-/// By `top`: the node, and each container of the guestbook's pods. The guestbook itself may hold
-/// less than a MiB, which is shown as 0 as kubectl does; redis never does.
+/// The guestbook may use less than 1 MiB, which is printed as 0, as in kubectl. Redis always uses more.
 fn top_shows_node_and_container_usage(demo: &Demo) {
-    let nodes = demo.xctl(&["top", "nodes"]).expect("measures");
+    let nodes = demo.xctl(&["top", "nodes"]).expect("the command succeeds");
     assert!(nodes.starts_with("NAME") && nodes.contains('%') && nodes.lines().count() == 2, "{nodes}");
-    eventually("what the pods use", Duration::from_secs(30), || {
+    eventually("the usage of the pods", Duration::from_secs(30), || {
         let pods = demo.xctl(&["top", "pods", "--containers", "--no-headers", "--sort-by", "memory"])?;
         let mut usage = Vec::new();
         for line in pods.lines() {
             let [pod, container, cpu, memory] = line.split_whitespace().collect::<Vec<_>>()[..] else {
-                anyhow::bail!("four columns: {line}")
+                anyhow::bail!("expected four columns: {line}")
             };
             let (cpu, memory) = (cpu.strip_suffix('m'), memory.strip_suffix("Mi"));
-            let _: u64 = cpu.context("millicores")?.parse()?;
-            let memory_mib: u64 = memory.context("mebibytes")?.parse()?;
+            let _: u64 = cpu.context("CPU is not in millicores")?.parse()?;
+            let memory_mib: u64 = memory.context("memory is not in MiB")?.parse()?;
             ensure!(pod.contains('-') && memory_mib < 64, "{line}");
             usage.push((container.to_owned(), memory_mib));
         }
@@ -99,11 +100,11 @@ fn top_shows_node_and_container_usage(demo: &Demo) {
     });
 }
 
-/// What a user would see change: the process, and the pods with their restarts.
+/// Returns the cluster's PID and each pod's UID and restart count.
 fn process_and_pod_identities(demo: &Demo) -> (i32, Vec<String>) {
-    let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("pods");
-    let pods = pods["items"].as_array().expect("a list").iter().map(|pod| {
+    let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("the get succeeds");
+    let pods = pods["items"].as_array().expect("the result is a list").iter().map(|pod| {
         format!("{} {}", pod["metadata"]["uid"], pod["status"]["containerStatuses"][0]["restartCount"])
     });
-    (demo.pid("single").expect("a pid"), pods.collect())
+    (demo.pid("single").expect("the PID is valid"), pods.collect())
 }

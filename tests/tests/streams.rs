@@ -1,6 +1,5 @@
-//! Streams to and from pods, as a user has them open: commands with and without a terminal,
-//! a container's own streams, its logs, and ports. Through every master, of which one at
-//! most holds the session of the pod's node.
+//! `xctl exec`, `attach`, `logs -f`, `cp`, `run` and `port-forward` on the demo cluster. Streams must
+//! work through every master, although at most one holds the session of the pod's node.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
@@ -22,7 +21,7 @@ use xebec_tests::{programs, suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
-/// What goes through a port-forward and through an exec, and must come out the same.
+/// The size of the file that is downloaded by port-forward and uploaded by exec.
 const LARGE_FILE_BYTES: usize = 100 << 20;
 
 const PODS: &str = r#"
@@ -76,7 +75,7 @@ fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     demo.apply(PODS);
     for pod in ["box", "short"] {
-        eventually("the pod runs", TIMEOUT, || check_running(&demo, pod));
+        eventually("the pod to run", TIMEOUT, || check_running(&demo, pod));
     }
     Some(demo)
 }
@@ -88,20 +87,22 @@ fn check_running(demo: &Demo, pod: &str) -> Result<()> {
     Ok(())
 }
 
-/// The client of each master alone.
+/// Returns one client per master, each with a kubeconfig that lists only that master.
 fn client_per_master(demo: &Demo) -> Vec<Xctl> {
-    let text = fs::read_to_string(demo.kubeconfig()).expect("a kubeconfig");
-    let mut config: Value = serde_json::from_str(&text).expect("it is JSON");
+    let text = fs::read_to_string(demo.kubeconfig()).expect("the file is readable");
+    let mut config: Value = serde_json::from_str(&text).expect("the JSON is valid");
     let cluster = config["clusters"][0]["cluster"].take();
-    let others =
-        cluster["extensions"][0]["extension"]["servers"].as_array().expect("further masters").clone();
+    let others = cluster["extensions"][0]["extension"]["servers"]
+        .as_array()
+        .expect("the kubeconfig lists more masters")
+        .clone();
     let servers: Vec<Value> = [cluster["server"].clone()].into_iter().chain(others).collect();
     assert_eq!(servers.len(), 3, "{servers:?}");
     let client = |(number, server): (usize, Value)| {
         let authority = &cluster["certificate-authority-data"];
         config["clusters"][0]["cluster"] = json!({"server": server, "certificate-authority-data": authority});
         let path: PathBuf = demo.dir().join(format!("m{number}.kubeconfig"));
-        fs::write(&path, config.to_string()).expect("the demo's folder is there");
+        fs::write(&path, config.to_string()).expect("the demo's directory is writable");
         Xctl::new(&path)
     };
     servers.into_iter().enumerate().map(client).collect()
@@ -115,10 +116,11 @@ fn exec_works_through_every_master(demo: &Demo) {
 
 fn assert_exec_results(xctl: &Xctl) {
     let exec = |words: &[&str]| {
-        xctl.output(&[&["exec", "box", "-c", "server", "--"], words].concat()).expect("xctl")
+        xctl.output(&[&["exec", "box", "-c", "server", "--"], words].concat()).expect("xctl starts")
     };
     let output = exec(&["sh", "-c", "echo out; echo err >&2; exit 7"]);
-    let texts = [output.stdout, output.stderr].map(|text| String::from_utf8(text).expect("text"));
+    let texts =
+        [output.stdout, output.stderr].map(|text| String::from_utf8(text).expect("the output is UTF-8"));
     assert_eq!((texts, output.status.code()), (["out\n".into(), "err\n".into()], Some(7)));
     let missing = exec(&["/nothere"]);
     assert_eq!(missing.status.code(), Some(127));
@@ -138,18 +140,18 @@ fn assert_port_forwarding(demo: &Demo, xctl: &Xctl) {
     let forward = forward.unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
     let url = format!("http://127.0.0.1:{}/entries", forward.port());
     eventually("the guestbook's answer", TIMEOUT, || curl_with_timeout(DOWNLOAD_TIMEOUT, &[&url]));
-    let redis = port_forward(xctl, &["deployment/redis", ":6379"]).expect("forwards");
-    let mut stream = TcpStream::connect(("127.0.0.1", redis.port())).expect("connects");
-    stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
-    stream.write_all(b"PING\r\n").expect("written");
+    let redis = port_forward(xctl, &["deployment/redis", ":6379"]).expect("port-forward starts");
+    let mut stream = TcpStream::connect(("127.0.0.1", redis.port())).expect("the connection opens");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("the timeout is set");
+    stream.write_all(b"PING\r\n").expect("the write succeeds");
     let mut answer = [0; 5];
-    stream.read_exact(&mut answer).expect("an answer");
-    // With a password, redis says that it wants it.
+    stream.read_exact(&mut answer).expect("the request succeeds");
+    // Redis answers NOAUTH if it has a password.
     assert!([*b"+PONG", *b"-NOAU"].contains(&answer), "{:?}", String::from_utf8_lossy(&answer));
 }
 
 fn exec_passes_the_terminal_size_and_restores_the_terminal(demo: &Demo) {
-    // The link that up.sh makes beside the binary.
+    // up.sh creates this symlink next to the binary.
     let xctl = programs::profile_dir().join("xctl");
     let xctl = format!("{} --kubeconfig {}", xctl.display(), demo.kubeconfig().display());
     let exec = format!("{xctl} exec -it box -c server -- sh -c 'test -t 0 && stty size; exit 5'");
@@ -157,8 +159,8 @@ fn exec_passes_the_terminal_size_and_restores_the_terminal(demo: &Demo) {
     let output = Command::new("script").args(["-qec", &script, "/dev/null"]).stdin(Stdio::null()).output();
     let text = String::from_utf8_lossy(&output.expect("script (packages: bsdutils)").stdout).into_owned();
     assert!(text.contains("33 101") && text.contains("code=5"), "{text}");
-    let after = text.rsplit("code=").next().expect("what stty says");
-    assert!(after.contains(" icanon") && after.contains(" echo"), "the terminal is as it was: {after}");
+    let after = text.rsplit("code=").next().expect("stty prints the settings");
+    assert!(after.contains(" icanon") && after.contains(" echo"), "the terminal is restored: {after}");
 }
 
 fn killing_the_client_ends_its_command(demo: &Demo) {
@@ -168,13 +170,13 @@ fn killing_the_client_ends_its_command(demo: &Demo) {
             .spawn()
             .expect("xctl starts");
     let is_running = || command_lines().iter().any(|line| line == "/bin/sleep 4321");
-    eventually("the command", TIMEOUT, || {
-        ensure!(is_running(), "not there yet");
+    eventually("the command to start", TIMEOUT, || {
+        ensure!(is_running(), "the command is not running");
         Ok(())
     });
-    client.kill().expect("it runs");
-    client.wait().expect("it is gone");
-    eventually("nothing is left of it", TIMEOUT, || {
+    client.kill().expect("the process is running");
+    client.wait().expect("the process exits");
+    eventually("the command to be killed", TIMEOUT, || {
         ensure!(!is_running(), "{:?}", command_lines());
         Ok(())
     });
@@ -187,16 +189,17 @@ fn large_transfers_arrive_intact(demo: &Demo) {
         ensure!(sum.ends_with("  -\n"), "{sum:?}");
         Ok(sum)
     });
-    let forward = port_forward(&Xctl::new(&demo.kubeconfig()), &["box", ":web"]).expect("forwards");
+    let forward =
+        port_forward(&Xctl::new(&demo.kubeconfig()), &["box", ":web"]).expect("port-forward starts");
     let download = demo.dir().join("many");
     let url = format!("http://127.0.0.1:{}/many", forward.port());
     curl_with_timeout(DOWNLOAD_TIMEOUT, &["-o", &download.display().to_string(), &url])
         .unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
-    assert_eq!(fs::metadata(&download).expect("got").len(), LARGE_FILE_BYTES as u64);
+    assert_eq!(fs::metadata(&download).expect("the file exists").len(), LARGE_FILE_BYTES as u64);
     let mut client = xctl(demo, &["exec", "-i", "box", "-c", "server", "--", "md5sum"]);
-    let sent = client.stdin(File::open(&download).expect("got")).output().expect("xctl");
-    assert_eq!(String::from_utf8_lossy(&sent.stdout), sum, "there and back");
-    fs::remove_file(download).expect("ours");
+    let sent = client.stdin(File::open(&download).expect("the file exists")).output().expect("xctl starts");
+    assert_eq!(String::from_utf8_lossy(&sent.stdout), sum, "the checksum survives the round trip");
+    fs::remove_file(download).expect("the file is accessible");
 }
 
 fn attach_connects_stdin_and_stdout(demo: &Demo) {
@@ -205,23 +208,24 @@ fn attach_connects_stdin_and_stdout(demo: &Demo) {
         .stdout(Stdio::piped())
         .spawn()
         .expect("xctl starts");
-    client.stdin.as_mut().expect("ours").write_all(b"me\n").expect("written");
-    eventually("the container heard it", TIMEOUT, || {
+    client.stdin.as_mut().expect("the stream is piped").write_all(b"me\n").expect("the write succeeds");
+    eventually("the container to log the input", TIMEOUT, || {
         let log = demo.xctl(&["logs", "box", "-c", "echo"])?;
         ensure!(log == "heard me\n", "{log:?}");
         Ok(())
     });
-    // Its input's end is its own end, as others may attach after it.
+    // Closing stdin ends only this client. The container's stdin stays open for later clients.
     drop(client.stdin.take());
-    let output = client.wait_with_output().expect("it ends");
+    let output = client.wait_with_output().expect("the process exits");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "heard me\n");
 }
 
 fn followed_log_ends_with_its_pod(demo: &Demo) {
     let follow = xctl(demo, &["logs", "-f", "short"]).stdout(Stdio::piped()).spawn().expect("xctl starts");
-    let attached = xctl(demo, &["attach", "-i", "short"]).stdin(stdin_with("last\n")).output().expect("xctl");
+    let attached =
+        xctl(demo, &["attach", "-i", "short"]).stdin(stdin_with("last\n")).output().expect("xctl starts");
     assert_eq!(String::from_utf8_lossy(&attached.stdout), "last\n");
-    let output = follow.wait_with_output().expect("it ends by itself");
+    let output = follow.wait_with_output().expect("the process exits");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "first\nlast\n");
     assert!(output.status.success());
 }
@@ -229,25 +233,26 @@ fn followed_log_ends_with_its_pod(demo: &Demo) {
 fn files_are_copied_both_ways(demo: &Demo) {
     let (from, back) = (demo.dir().join("site"), demo.dir().join("back"));
     let bytes: Vec<u8> = (0..3_000_000_u32).map(|number| (number % 251) as u8).collect();
-    fs::create_dir_all(from.join("deep")).expect("the demo's folder is there");
-    fs::write(from.join("many"), &bytes).expect("written");
-    fs::write(from.join("deep/run"), "#!/bin/sh\necho ran\n").expect("written");
-    fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755)).expect("ours");
+    fs::create_dir_all(from.join("deep")).expect("the demo's directory is writable");
+    fs::write(from.join("many"), &bytes).expect("the write succeeds");
+    fs::write(from.join("deep/run"), "#!/bin/sh\necho ran\n").expect("the write succeeds");
+    fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755))
+        .expect("the file is accessible");
     let cp = |from: &str, to: &str| demo.xctl(&["cp", "-c", "server", from, to]);
     let (source, destination) = (from.display().to_string(), back.display().to_string());
-    cp(&source, "default/box:/tmp/copy").expect("copies there");
-    // What is there already takes it in.
-    cp(&source, "box:/tmp/copy").expect("copies there");
+    cp(&source, "default/box:/tmp/copy").expect("the copy succeeds");
+    // The destination now exists, so the directory is copied into it.
+    cp(&source, "box:/tmp/copy").expect("the copy succeeds");
     let ran = demo.xctl(&["exec", "box", "-c", "server", "--", "/tmp/copy/site/deep/run"]);
-    assert_eq!(ran.expect("it may be run"), "ran\n");
-    cp("box:/tmp/copy", &destination).expect("copies back");
+    assert_eq!(ran.expect("the copy is executable"), "ran\n");
+    cp("box:/tmp/copy", &destination).expect("the copy succeeds");
     for copy in [back.join("many"), back.join("site/many")] {
-        assert!(fs::read(&copy).expect("it is there") == bytes, "{}", copy.display());
+        assert!(fs::read(&copy).expect("the file exists") == bytes, "{}", copy.display());
     }
-    let mode = fs::metadata(back.join("deep/run")).expect("it is there").permissions().mode();
+    let mode = fs::metadata(back.join("deep/run")).expect("the file exists").permissions().mode();
     assert_eq!(mode & 0o777, 0o755);
-    cp("box:/tmp/copy/deep/run", &demo.dir().join("one").display().to_string()).expect("copies one file");
-    assert_eq!(fs::read_to_string(demo.dir().join("one")).expect("it is there"), "#!/bin/sh\necho ran\n");
+    cp("box:/tmp/copy/deep/run", &demo.dir().join("one").display().to_string()).expect("the copy succeeds");
+    assert_eq!(fs::read_to_string(demo.dir().join("one")).expect("the file exists"), "#!/bin/sh\necho ran\n");
     let cp_error = |from: &str, to: &str| {
         Xctl::new(&demo.kubeconfig()).expect_failure(&["cp", "-c", "server", from, to])
     };
@@ -261,7 +266,7 @@ fn files_are_copied_both_ways(demo: &Demo) {
     let missing_source = cp_error("./none", "box:/tmp");
     assert!(missing_source.starts_with("error: cannot copy ./none"), "{missing_source}");
     for folder in [from, back] {
-        fs::remove_dir_all(folder).expect("ours");
+        fs::remove_dir_all(folder).expect("the file is accessible");
     }
 }
 
@@ -270,7 +275,7 @@ fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
         let args =
             ["run", name, "-i", "--rm", "--restart", "Never", "--image", "xebec.local/busybox:1", "--"];
         let mut client = xctl(demo, &[&args[..], &["-c", line]].concat());
-        let output = client.stdin(stdin_with("by hand\n")).output().expect("xctl");
+        let output = client.stdin(stdin_with("by hand\n")).output().expect("xctl starts");
         let texts = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
         (texts, output.status.code())
     };
@@ -282,7 +287,7 @@ fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
 }
 
 fn pods_with_stdin_can_be_deleted(demo: &Demo) {
-    demo.xctl(&["delete", "pod", "box", "short"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "box", "short"]).expect("the delete succeeds");
 }
 
 fn xctl(demo: &Demo, words: &[&str]) -> Command {
@@ -293,16 +298,16 @@ fn port_forward(xctl: &Xctl, words: &[&str]) -> Result<PortForward> {
     PortForward::open(xctl.command(&[&["port-forward"], words].concat()))
 }
 
-/// A stream that holds this and then ends.
+/// Returns a pipe that yields `text` and then EOF.
 fn stdin_with(text: &str) -> Stdio {
-    let (reader, mut writer) = std::io::pipe().expect("a pipe");
-    writer.write_all(text.as_bytes()).expect("it has room");
+    let (reader, mut writer) = std::io::pipe().expect("the pipe is created");
+    writer.write_all(text.as_bytes()).expect("the write succeeds");
     reader.into()
 }
 
 /// The command lines of this machine, hosts and pods included.
 fn command_lines() -> Vec<String> {
-    let all = fs::read_dir("/proc").expect("proc").filter_map(Result::ok);
+    let all = fs::read_dir("/proc").expect("/proc is readable").filter_map(Result::ok);
     let lines = all.filter_map(|entry| fs::read(entry.path().join("cmdline")).ok());
     lines.map(|line| String::from_utf8_lossy(&line).trim_end_matches('\0').replace('\0', " ")).collect()
 }

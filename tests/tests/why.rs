@@ -1,5 +1,5 @@
-//! `xctl why` explains each file of `examples/broken/`, on a real node, with the very
-//! paragraph that the file promises.
+//! `xctl why` on a single-node cluster. For each manifest in `examples/broken/`, it must print the
+//! explanation in the manifest's header comment.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{suite, test_cases};
 
-/// A liveness probe needs two restarts, and back-off between them.
+/// The example with a liveness probe needs two restarts, with back-off between them.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 const EXAMPLES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/broken");
@@ -38,7 +38,7 @@ fn boot() -> Option<Demo> {
     assert_eq!(files.len(), 5, "each example needs a test: {files:?}");
     let demo = Demo::up_single()?;
     for file in &files {
-        demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("applies");
+        demo.xctl(&["apply", "-f", &file.display().to_string()]).expect("the manifest is applied");
     }
     Some(demo)
 }
@@ -69,7 +69,7 @@ fn assert_explained(demo: &Demo, example: &str) {
     let args: Vec<&str> = command.split_whitespace().skip(1).collect();
     eventually(&format!("{example}: {expected}"), TIMEOUT, || {
         let actual = demo.xctl(&args)?;
-        ensure!(actual.lines().count() == 1, "one paragraph: {actual}");
+        ensure!(actual.lines().count() == 1, "expected one paragraph: {actual}");
         check_matches(&expected, &actual)
     });
 }
@@ -90,7 +90,7 @@ fn healthy_objects_are_reported_as_healthy(demo: &Demo) {
 }
 
 fn misspelled_name_gets_a_suggestion(demo: &Demo) {
-    let unknown = demo.xctl_output(&["why", "service/webste"]).expect("runs");
+    let unknown = demo.xctl_output(&["why", "service/webste"]).expect("the command succeeds");
     assert!(!unknown.status.success());
     let actual = String::from_utf8_lossy(&unknown.stderr).into_owned();
     assert!(actual.contains("There is one named website."), "{actual}");
@@ -98,32 +98,32 @@ fn misspelled_name_gets_a_suggestion(demo: &Demo) {
 
 fn json_output_has_reasons_and_fixes(demo: &Demo) {
     assert_explained(demo, "4-selector.yaml");
-    let answer = demo.xctl_json(&["why", "service", "catalog"]).expect("answers");
+    let answer = demo.xctl_json(&["why", "service", "catalog"]).expect("the request succeeds");
     assert_eq!((&answer["subject"], &answer["healthy"]), (&"Service/catalog".into(), &false.into()));
-    let sentences = |field: &str| answer[field].as_array().expect("a list").len();
+    let sentences = |field: &str| answer[field].as_array().expect("the result is a list").len();
     assert_eq!((sentences("reasons"), sentences("fixes")), (1, 1), "{answer}");
 }
 
-/// The files, in order.
+/// Returns the paths of the examples, sorted.
 fn broken_manifests() -> Vec<PathBuf> {
     let entries = fs::read_dir(EXAMPLES_DIR)
         .expect("the directory is readable")
-        .map(|entry| entry.expect("an entry").path());
+        .map(|entry| entry.expect("the entry is readable").path());
     let mut files: Vec<PathBuf> =
         entries.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")).collect();
     files.sort();
     files
 }
 
-/// The command in a file's head, and what it promises to answer.
+/// Returns the command in a manifest's header comment and the output documented for it.
 fn documented_explanation(file: &Path) -> (String, String) {
-    let text = fs::read_to_string(file).expect("readable");
+    let text = fs::read_to_string(file).expect("the file is readable");
     let header: Vec<&str> = text.lines().map_while(|line| line.strip_prefix('#')).map(str::trim).collect();
-    let index = header.iter().position(|line| line.starts_with("$ ")).expect("a command");
+    let index = header.iter().position(|line| line.starts_with("$ ")).expect("the header has a command");
     (header[index].trim_start_matches("$ ").to_owned(), header[index + 1..].join(" "))
 }
 
-/// Word by word; `<anything>` in a promised word stands for what differs from run to run.
+/// Compares word by word. `<anything>` in an expected word matches text that differs between runs.
 fn check_matches(expected: &str, actual: &str) -> Result<()> {
     let (expected, actual): (Vec<&str>, Vec<&str>) =
         (expected.split_whitespace().collect(), actual.split_whitespace().collect());

@@ -1,5 +1,5 @@
-//! A watcher that moves from master to master and goes on where it was. Wherever it asks, it sees every change
-//! once and in order.
+//! A watcher that moves from master to master and resumes at its last revision. It must see every change
+//! exactly once and in order.
 
 use std::collections::BTreeMap;
 
@@ -8,20 +8,20 @@ use xebec_client::{Client, Event, WatchParams};
 
 use crate::operation::ObjectVersion;
 
-/// It stops behind the creation of the ConfigMap of this name.
+/// The watcher stops when a ConfigMap with this name is created.
 pub(crate) const END_MARKER: &str = "the-end";
-/// Events that it takes from one master.
+/// The number of events after which the watcher moves to the next master.
 const EVENTS_PER_MASTER: usize = 50;
 
-/// A change by its revision: of which ConfigMap, and the new value, `None` when it was deleted.
+/// Changes by revision: the ConfigMap's name and its new value, or `None` for a deletion.
 pub(crate) type Changes = BTreeMap<u64, (String, Option<u64>)>;
 
-/// Follows the ConfigMaps of the default namespace behind a revision, and begins at one of the masters. Where a
-/// master does not answer, the next one is asked.
+/// Watches the ConfigMaps of the default namespace after `revision`, starting at the master `first`.
+/// Skips masters that do not respond.
 ///
 /// # Panics
-/// On an event that comes again or too late, and when a master does not know the revision any more: masters keep
-/// their events over a restart.
+/// If an event is repeated or out of order, or if the revision has expired: masters keep their events
+/// across a restart.
 pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revision: u64) -> Changes {
     let mut changes = Changes::new();
     for master in masters.iter().cycle().skip(first) {
@@ -42,11 +42,11 @@ pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revis
                     break;
                 }
             };
-            let event_revision: u64 = event_revision.parse().expect("a revision");
+            let event_revision: u64 = event_revision.parse().expect("the revision is a number");
             let is_bookmark = event == Event::Bookmark;
             assert!(
                 event_revision > revision || (is_bookmark && event_revision == revision),
-                "{event:?} at {event_revision}, behind {revision}"
+                "{event:?} at {event_revision} arrived after {revision}"
             );
             revision = event_revision;
             let Some((name, value)) = read_change(event) else { continue };
@@ -60,7 +60,7 @@ pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revis
 }
 
 fn assert_not_expired(error: &ApiError, revision: u64) {
-    assert_ne!(error.reason, Reason::Expired, "behind {revision}: {error}");
+    assert_ne!(error.reason, Reason::Expired, "watch from {revision}: {error}");
 }
 
 /// `None` for a bookmark.

@@ -1,4 +1,5 @@
-//! What befalls the masters while clients write: one at a time, so that there is a majority all along.
+//! The faults that are injected while clients write. Each affects one master, so a majority always
+//! remains.
 
 use anyhow::ensure;
 use xebec_tests::masters::Masters;
@@ -9,19 +10,19 @@ use crate::history_round::HistoryRound;
 pub(crate) enum Fault {
     /// The leader is killed and starts again.
     LeaderKilled,
-    /// The leader stands still for longer than the others wait for it, and goes on as if nothing had been.
+    /// The leader is suspended for longer than the election timeout, then resumes unaware of it.
     LeaderFrozen,
-    /// Another master stands still, and answers from an old state if it does not ask.
+    /// A follower is suspended, then resumes with stale state.
     FollowerFrozen,
 }
 
 impl Fault {
     pub(crate) const ALL: [Self; 3] = [Self::LeaderKilled, Self::LeaderFrozen, Self::FollowerFrozen];
 
-    /// Returns once it is over, and every master takes part again.
+    /// Injects the fault, reverts it, and waits until every master responds again.
     pub(crate) fn inject(self, masters: &mut Masters, round: &HistoryRound) {
         let leader = masters.eventually("a leader", || masters.xctl().leader());
-        let other = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
+        let other = masters.names().into_iter().find(|name| *name != leader).expect("there is a follower");
         match self {
             Self::LeaderKilled => {
                 masters.kill(&leader);
@@ -41,13 +42,13 @@ impl Fault {
                 masters.thaw(&other);
             }
         }
-        masters.eventually("every master answers", || {
+        masters.eventually("every master to respond", || {
             masters.names().iter().try_for_each(|name| masters.xctl_for(name).leader().map(drop))
         });
     }
 }
 
-/// Waits until the others have a leader of their own.
+/// Waits until the master `other` reports a leader other than `old`.
 fn wait_for_new_leader(masters: &Masters, old: &str, other: &str) {
     let xctl = masters.xctl_for(other);
     masters.eventually("another leader", || {

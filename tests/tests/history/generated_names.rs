@@ -1,5 +1,5 @@
-//! Creates by `generateName`, all through the faults: each makes one object at most, and the one that the answer
-//! names. The server draws the name, so a create that it takes for lost could make another.
+//! Creates objects with `generateName` during the faults. Each request must create at most one object,
+//! the one in its response. The server picks the name, so an internal retry could create a second.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use xebec_tests::masters::Masters;
 use crate::master_connection::{MasterConnection, Protocol, RequestError};
 use crate::object_request::{ObjectRequest, Verb, config_map};
 
-/// Apart from the ConfigMaps of the histories.
+/// A separate namespace, which the watchers do not see.
 const NAMESPACE: &str = "kube-public";
-/// The label that tells which request an object is from.
+/// The label with the number of the request that created an object.
 const REQUEST_LABEL: &str = "request";
 
 /// A client that creates one object after the other.
@@ -32,24 +32,28 @@ impl GenerateNameClient {
         Self { client: runtime.spawn(create_until(stop.clone(), masters)), stop }
     }
 
-    /// Ends the client and looks at what there is.
+    /// Stops the client and compares its responses with the stored objects.
     pub(crate) fn check(self, runtime: &Runtime, masters: &Masters) {
         self.stop.store(true, Ordering::Relaxed);
-        let answers = runtime.block_on(self.client).expect("no panic");
+        let answers = runtime.block_on(self.client).expect("the worker does not panic");
         let list = masters
             .xctl()
             .json(&["get", "configmaps", "-n", NAMESPACE, "-l", REQUEST_LABEL])
-            .expect("a list");
+            .expect("the result is a list");
         let mut created: HashMap<usize, Vec<&str>> = HashMap::new();
-        for object in list["items"].as_array().expect("a list") {
-            let text = |value: &'_ Value| value.as_str().expect("a text").to_owned();
-            let request = text(&object["metadata"]["labels"][REQUEST_LABEL]).parse().expect("a number");
-            created.entry(request).or_default().push(object["metadata"]["name"].as_str().expect("a name"));
+        for object in list["items"].as_array().expect("the result is a list") {
+            let text = |value: &'_ Value| value.as_str().expect("the label is a string").to_owned();
+            let request =
+                text(&object["metadata"]["labels"][REQUEST_LABEL]).parse().expect("the label is a number");
+            created
+                .entry(request)
+                .or_default()
+                .push(object["metadata"]["name"].as_str().expect("the object has a name"));
         }
         for (request, answer) in answers.iter().enumerate() {
             let created = created.remove(&request).unwrap_or_default();
             let is_consistent = answer.as_ref().map_or(created.len() <= 1, |name| created == [name]);
-            assert!(is_consistent, "create {request} was answered with {answer:?} and made {created:?}");
+            assert!(is_consistent, "create {request} returned {answer:?} and created {created:?}");
         }
     }
 }

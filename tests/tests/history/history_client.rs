@@ -1,4 +1,4 @@
-//! One client of a history: it reads, and writes what it was drawn to write, and notes what became of it.
+//! A client that sends random reads and writes and records their results.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,16 +11,16 @@ use rand::{Rng as _, SeedableRng as _};
 use crate::master_connection::{MasterConnection, Protocol};
 use crate::operation::{ObjectVersion, Operation, OperationCall, OperationKind, OperationResult};
 
-/// Few values, so that most writes bring back one that was there before.
+/// There are few values, so most writes restore one that the object had before.
 const DISTINCT_VALUES: u64 = 4;
 
-/// What the clients of one history share.
+/// The state that the clients of one round share.
 pub(crate) struct SharedHistory {
     pub(crate) masters: Vec<MasterConnection>,
-    /// The ConfigMaps.
+    /// The names of the ConfigMaps.
     pub(crate) names: Vec<String>,
     pub(crate) started_at: Instant,
-    /// How many operations have an answer.
+    /// The number of recorded operations.
     pub(crate) answered: AtomicUsize,
     pub(crate) stop: AtomicBool,
 }
@@ -29,9 +29,10 @@ pub(crate) struct HistoryClient {
     number: usize,
     shared: Arc<SharedHistory>,
     random: StdRng,
-    /// Its master, until that one fails it.
+    /// The index of the master that gets the next request.
     master: usize,
-    /// What it saw last of each ConfigMap, `None` where there was none. What it has to read first is not in here.
+    /// The last version seen of each ConfigMap, or `None` if it did not exist. A ConfigMap without an
+    /// entry has to be read first.
     seen: HashMap<String, Option<ObjectVersion>>,
     operations: Vec<Operation>,
 }
@@ -43,7 +44,7 @@ impl HistoryClient {
         Self { number, shared, random, master, seen: HashMap::new(), operations: Vec::new() }
     }
 
-    /// Gives every operation that was sent, once the history ends.
+    /// Sends operations until the round ends and returns them.
     pub(crate) async fn run(mut self) -> Vec<Operation> {
         while !self.shared.stop.load(Ordering::Relaxed) {
             let call = self.random_call();
@@ -60,7 +61,8 @@ impl HistoryClient {
             (15..22, _) => (OperationKind::DryRun, 0),
             (22..40, _) => (OperationKind::Patch, self.random.random_range(0..DISTINCT_VALUES)),
             (40..47, _) => (OperationKind::Delete, 0),
-            // Clients that saw the same revision write the same bytes, as replicas that count do.
+            // Clients that saw the same revision write identical bytes, like replicas that increment a
+            // counter.
             (_, Some(Some(seen))) => (OperationKind::Put, (seen.value + 1) % DISTINCT_VALUES),
             (_, Some(None)) => (OperationKind::Create, self.random.random_range(0..DISTINCT_VALUES)),
             (_, None) => (OperationKind::Get, 0),
@@ -97,6 +99,6 @@ impl HistoryClient {
     }
 
     fn now_ns(&self) -> u64 {
-        u64::try_from(self.shared.started_at.elapsed().as_nanos()).expect("less than 500 years")
+        u64::try_from(self.shared.started_at.elapsed().as_nanos()).expect("the elapsed time fits into u64")
     }
 }

@@ -1,5 +1,5 @@
-//! A short history: some clients on a few new ConfigMaps, over all masters. Short ones are judged in no time,
-//! whatever stays unknown in them.
+//! One round: several clients work on a few new ConfigMaps through all masters. Rounds are short, so they
+//! are checked quickly even if many outcomes are unknown.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -16,7 +16,7 @@ use crate::operation::Operation;
 
 const CLIENTS: usize = 6;
 const CONFIG_MAPS: usize = 2;
-/// Operations before a fault, under it, and after it.
+/// The number of operations before, during and after a fault.
 const OPERATIONS_PER_PHASE: usize = 150;
 
 pub(crate) struct HistoryRound {
@@ -41,20 +41,23 @@ impl HistoryRound {
         Self { clients: clients.collect(), shared }
     }
 
-    /// Waits until the clients have had some more answers.
+    /// Waits until the clients have completed another [`OPERATIONS_PER_PHASE`] operations.
     pub(crate) fn wait_for_progress(&self, masters: &Masters) {
         let answered = || self.shared.answered.load(Ordering::Relaxed);
         let before = answered();
-        masters.eventually("answers", || {
+        masters.eventually("the clients to make progress", || {
             ensure!(answered() >= before + OPERATIONS_PER_PHASE, "{} answers", answered() - before);
             Ok(())
         });
     }
 
-    /// Ends the clients and gives what they did.
+    /// Stops the clients and returns their operations.
     pub(crate) fn end(self, runtime: &Runtime) -> Vec<Operation> {
         self.shared.stop.store(true, Ordering::Relaxed);
-        let operations = self.clients.into_iter().map(|client| runtime.block_on(client).expect("no panic"));
+        let operations = self
+            .clients
+            .into_iter()
+            .map(|client| runtime.block_on(client).expect("the worker does not panic"));
         operations.flatten().collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Whether a history is linearizable, as `porcupine` judges it. Its model is in `judge/`.
+//! Checks histories for linearizability with `porcupine`. The Go program with the model is in `judge/`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -16,23 +16,23 @@ pub(crate) struct LinearizabilityChecker {
 }
 
 impl LinearizabilityChecker {
-    /// Builds the program.
+    /// Builds the Go program.
     pub(crate) fn new() -> Self {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("the directory is accessible");
         let program = dir.path().join("judge");
         let go = Command::new("go").args(["build", "-o"]).arg(&program).arg(".").current_dir(SOURCE).status();
-        assert!(go.expect("go").success(), "go build in {SOURCE}");
+        assert!(go.expect("go starts").success(), "go build in {SOURCE}");
         Self { program, dir }
     }
 
-    /// Why a history is not linearizable. It is then kept as a page, with all of its operations.
+    /// Fails with an explanation if the history is not linearizable, and then writes an HTML report.
     pub(crate) fn check(&self, history: &[Operation]) -> Result<(), String> {
         let (lines, report) = (self.dir.path().join("history.json"), report_path());
         write_lines(&lines, history);
-        let lines = File::open(lines).expect("the history");
+        let lines = File::open(lines).expect("the file is readable");
         let mut checker = Command::new(&self.program);
         let output = checker.arg(report).stdin(lines).stdout(Stdio::null()).stderr(Stdio::piped()).output();
-        let output = output.expect("the judge starts");
+        let output = output.expect("the checker starts");
         if output.status.success() {
             Ok(())
         } else {
@@ -41,17 +41,17 @@ impl LinearizabilityChecker {
     }
 }
 
-/// Beside the programs under test, where the next failure replaces it.
+/// The report is written next to the binaries under test, and the next failure overwrites it.
 fn report_path() -> PathBuf {
     xebec_tests::programs::profile_dir().join("history.html")
 }
 
 fn write_lines(path: &Path, history: &[Operation]) {
     use std::io::Write as _;
-    let mut file = std::io::BufWriter::new(File::create(path).expect("a file"));
+    let mut file = std::io::BufWriter::new(File::create(path).expect("the file is accessible"));
     for operation in history {
-        let line = serde_json::to_string(operation).expect("an operation");
-        writeln!(file, "{line}").expect("written");
+        let line = serde_json::to_string(operation).expect("the operation serializes");
+        writeln!(file, "{line}").expect("the write succeeds");
     }
 }
 
@@ -97,13 +97,17 @@ mod tests {
         ] {
             let verdict = checker.check(&[created.clone(), won.clone(), second, deleted.clone()]);
             let Some(contradiction) = contradiction else {
-                verdict.expect("linearizable");
+                verdict.expect("the history is linearizable");
                 continue;
             };
             let reason = verdict.expect_err(contradiction);
             assert!(reason.starts_with("the history of counter is not linearizable"), "{reason}");
             assert!(
-                reason.split_once("but not then:").expect("both parts").1.contains(contradiction),
+                reason
+                    .split_once("cannot be followed by:")
+                    .expect("the report has two parts")
+                    .1
+                    .contains(contradiction),
                 "{reason}"
             );
         }

@@ -1,8 +1,8 @@
-//! What three real masters promise to clients that write at once, while masters are killed and frozen: every
+//! Consistency of three masters under concurrent writes, while masters are killed and frozen. Every
 //! ConfigMap has a linearizable history, and every watcher sees each change once and in order.
 //!
-//! A failure names its seed. `XEBEC_HISTORY_SEED` takes it again, and `XEBEC_HISTORY_ROUNDS` asks for more rounds
-//! than those that a change has to pass.
+//! A failure prints its seed. Set `XEBEC_HISTORY_SEED` to reuse it, and `XEBEC_HISTORY_ROUNDS` to run
+//! more rounds.
 
 mod change_watcher;
 mod fault;
@@ -30,10 +30,10 @@ use linearizability::LinearizabilityChecker;
 use master_connection::{MasterConnection, client};
 use operation::{Operation, OperationKind, OperationResult};
 
-/// Each fault three times.
+/// Three rounds per fault.
 const ROUNDS: u64 = 9;
 const SEED: u64 = 20_261_218;
-/// The ConfigMap behind which the watchers begin.
+/// The watchers start at the revision of this ConfigMap.
 const START_MARKER: &str = "the-start";
 /// How long a watcher may take to see the last change.
 const WATCHER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -44,13 +44,13 @@ fn histories_are_linearizable_and_watched_in_order_under_faults() {
         (number_from_env("XEBEC_HISTORY_ROUNDS", ROUNDS), number_from_env("XEBEC_HISTORY_SEED", SEED));
     let mut masters = Masters::three();
     let checker = LinearizabilityChecker::new();
-    let runtime = Runtime::new().expect("a runtime");
+    let runtime = Runtime::new().expect("the runtime starts");
     let connections = runtime.block_on(connect(&masters));
     let watchers = start_watchers(&runtime, &masters);
     let generated_names = GenerateNameClient::start(&runtime, connections.clone());
     let mut history = Vec::new();
     for round in 0..rounds {
-        let fault = Fault::ALL[usize::try_from(round).expect("few rounds") % Fault::ALL.len()];
+        let fault = Fault::ALL[usize::try_from(round).expect("the index fits into usize") % Fault::ALL.len()];
         let clients = HistoryRound::start(&runtime, &connections, round, seed);
         clients.wait_for_progress(&masters);
         fault.inject(&mut masters, &clients);
@@ -61,7 +61,7 @@ fn histories_are_linearizable_and_watched_in_order_under_faults() {
         history.extend(operations);
     }
     generated_names.check(&runtime, &masters);
-    masters.xctl().run(&["create", "configmap", END_MARKER]).expect("made");
+    masters.xctl().run(&["create", "configmap", END_MARKER]).expect("the create succeeds");
     assert_all_writes_were_watched(&history, &join_watchers(&runtime, watchers));
 }
 
@@ -78,27 +78,29 @@ async fn connect(masters: &Masters) -> Vec<MasterConnection> {
     connections
 }
 
-/// One for each master to begin at.
+/// Starts one watcher at each master.
 fn start_watchers(runtime: &Runtime, masters: &Masters) -> Vec<JoinHandle<Changes>> {
-    masters.xctl().run(&["create", "configmap", START_MARKER]).expect("made");
-    let marker = masters.xctl().json(&["get", "configmap", START_MARKER]).expect("it is there");
+    masters.xctl().run(&["create", "configmap", START_MARKER]).expect("the create succeeds");
+    let marker = masters.xctl().json(&["get", "configmap", START_MARKER]).expect("the object exists");
     let revision = marker["metadata"]["resourceVersion"].as_str().and_then(|text| text.parse().ok());
-    let revision: u64 = revision.expect("a revision");
+    let revision: u64 = revision.expect("the revision is a number");
     let clients: Vec<_> = masters.names().iter().map(|name| client(masters, name)).collect();
     let start = |first| runtime.spawn(follow_changes(clients.clone(), first, revision));
     (0..clients.len()).map(start).collect()
 }
 
-/// What they saw: all the same.
+/// Waits for the watchers, asserts that they saw the same changes, and returns these.
 fn join_watchers(runtime: &Runtime, watchers: Vec<JoinHandle<Changes>>) -> Changes {
     let end = |watcher| runtime.block_on(async { timeout(WATCHER_TIMEOUT, watcher).await });
-    let seen = watchers.into_iter().map(|watcher| end(watcher).expect("the last change").expect("no panic"));
+    let seen = watchers.into_iter().map(|watcher| {
+        end(watcher).expect("the watcher reaches the end marker").expect("the worker does not panic")
+    });
     let seen: Vec<Changes> = seen.collect();
     assert!(seen.iter().all(|changes| *changes == seen[0]), "the watchers saw different changes");
-    seen.into_iter().next().expect("three watchers")
+    seen.into_iter().next().expect("there is a watcher")
 }
 
-/// Every version in an answer was an event, and so was every acknowledged deletion.
+/// Asserts that every version in a response and every acknowledged deletion appeared as an event.
 fn assert_all_writes_were_watched(history: &[Operation], changes: &Changes) {
     for operation in history {
         let OperationResult::Done(version) = operation.answer else { continue };

@@ -1,5 +1,5 @@
-//! A connection to one master that sends every request once, over REST or gRPC. A client library repeats
-//! requests, and then nobody knows how often a write was sent.
+//! A connection to one master that sends each request exactly once, over REST or gRPC. The client library
+//! retries, which would hide how often a write was sent.
 
 use std::error::Error;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use xebec_tests::masters::Masters;
 
 use crate::object_request::{FIELD_MANAGER, ObjectRequest, Verb};
 
-/// After this time the outcome of a request is unknown. An election takes a part of it.
+/// After this time, the outcome of a request counts as unknown. It leaves room for an election.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,11 +28,11 @@ pub(crate) enum Protocol {
     Grpc,
 }
 
-/// Why there is no object in an answer.
+/// Why a request returned no object.
 #[derive(Debug)]
-#[expect(dead_code, reason = "a test that fails shows the texts")]
+#[expect(dead_code, reason = "the messages appear only in the Debug output of a failure")]
 pub(crate) enum RequestError {
-    /// The master decided so.
+    /// The master rejected the request.
     Refused(ApiError),
     /// The request changed nothing, and will not.
     NotExecuted(String),
@@ -40,13 +40,13 @@ pub(crate) enum RequestError {
     Unknown(String),
 }
 
-/// Connects again by itself.
+/// A connection that reconnects automatically.
 #[derive(Clone)]
 pub(crate) struct MasterConnection(Channel);
 
 impl MasterConnection {
     pub(crate) async fn open(masters: &Masters, name: &str) -> Self {
-        Self(client(masters, name).channel().await.expect("a master that answers"))
+        Self(client(masters, name).channel().await.expect("the master is reachable"))
     }
 
     pub(crate) async fn send(
@@ -81,7 +81,7 @@ impl MasterConnection {
             .map_err(|error| classify_transport_error(&error))?
             .to_bytes();
         if succeeded {
-            return Ok(serde_json::from_slice(&body).expect("an object"));
+            return Ok(serde_json::from_slice(&body).expect("the response is an object"));
         }
         let error = ApiError::from_status_json(&body);
         Err(classify_api_error(
@@ -97,21 +97,21 @@ impl MasterConnection {
                 (Some(_), _) => classify_api_error(from_status(&status)),
             }
         })?;
-        Ok(xebec_rpc::object::decode_value(answer.object).expect("an object"))
+        Ok(xebec_rpc::object::decode_value(answer.object).expect("the response is an object"))
     }
 }
 
-/// The product's own client, which knows this master only.
+/// Returns a `xebec_client` client for only this master.
 pub(crate) fn client(masters: &Masters, name: &str) -> Client {
-    let credentials = Kubeconfig::read(&masters.kubeconfig()).expect("the admin's kubeconfig").credentials;
-    let server = masters.client_address(name).parse().expect("a server");
+    let credentials = Kubeconfig::read(&masters.kubeconfig()).expect("the file is readable").credentials;
+    let server = masters.client_address(name).parse().expect("the address is valid");
     let settings = Settings {
-        // Who asks goes on to another master then.
+        // Short, so that the caller soon moves on to another master.
         deadline: Duration::from_secs(2),
         field_manager: FIELD_MANAGER.to_owned(),
         ..Settings::default()
     };
-    Client::new(vec![server], &credentials).expect("usable credentials").with_settings(settings)
+    Client::new(vec![server], &credentials).expect("the credentials are valid").with_settings(settings)
 }
 
 fn classify_api_error(error: ApiError) -> RequestError {
@@ -122,7 +122,8 @@ fn classify_api_error(error: ApiError) -> RequestError {
     }
 }
 
-/// What is known when the connection broke, or never came to be.
+/// A request was not executed if connecting failed. After any other transport error, its outcome is
+/// unknown.
 fn classify_transport_error(error: &(dyn Error + 'static)) -> RequestError {
     let mut causes = std::iter::successors(Some(error), |&error| error.source());
     if causes.any(|error| error.is::<ConnectError>()) {
@@ -142,7 +143,7 @@ fn rest_request(request: &ObjectRequest) -> Request<Body> {
     let body = if request.body.is_null() { String::new() } else { request.body.to_string() };
     let built =
         Request::builder().method(method).uri(path(request)).header(header::CONTENT_TYPE, content_type);
-    built.body(Body::new(Full::from(body))).expect("a request")
+    built.body(Body::new(Full::from(body))).expect("the request is valid")
 }
 
 fn path(request: &ObjectRequest) -> String {

@@ -1,9 +1,9 @@
-//! One request for one object, in the form that both REST and gRPC are written from.
+//! A request for one object, independent of the protocol.
 
 use serde_json::{Value, json};
 use xebec_rpc::v1::Target;
 
-/// Every write of these tests has the same manager, so that equal writes are equal in every byte.
+/// All writes use the same field manager, so that equal writes are byte-identical.
 pub(crate) const FIELD_MANAGER: &str = "history";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl ObjectRequest {
         Self { verb, target, body, dry_run: false }
     }
 
-    /// The same request, which is to change nothing.
+    /// Turns the request into a dry run.
     pub(crate) fn into_dry_run(mut self) -> Self {
         self.dry_run = true;
         self

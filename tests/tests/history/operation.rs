@@ -1,4 +1,4 @@
-//! One operation of a history: what a client asked for, when, and what became of it.
+//! One operation of a history: the request, its result, and their times.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -11,10 +11,10 @@ use crate::object_request::{ObjectRequest, Verb, config_map_with, data_with_valu
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum OperationKind {
     Get,
-    /// A patch of something else, tried out only: its answer shows the value.
+    /// A dry-run patch of another key. Its response shows the current value.
     DryRun,
     Create,
-    /// Of one revision only.
+    /// An update that is conditional on a revision.
     Put,
     Patch,
     Delete,
@@ -26,9 +26,9 @@ pub(crate) struct OperationCall {
     pub(crate) name: String,
     #[serde(rename = "verb")]
     pub(crate) action: OperationKind,
-    /// What it writes; 0 where it writes none.
+    /// The value to write, or 0 if there is none.
     pub(crate) value: u64,
-    /// What a put is bound to; 0 for everything else.
+    /// The revision that a put requires, or 0 for other operations.
     pub(crate) at_revision: u64,
 }
 
@@ -38,14 +38,14 @@ pub(crate) enum OperationResult {
     Done(ObjectVersion),
     /// There is no such object.
     Missing,
-    /// There is one already.
+    /// The object already exists.
     Exists,
     /// The object has another revision.
     Conflict,
     Unknown,
 }
 
-/// What an answer shows of the object. Over REST a delete shows nothing: zeros.
+/// The value and revision in a response. Both are 0 for a delete over REST, which returns no object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct ObjectVersion {
     pub(crate) value: u64,
@@ -58,7 +58,7 @@ pub(crate) struct Operation {
     #[serde(rename = "request")]
     pub(crate) call: OperationCall,
     pub(crate) answer: OperationResult,
-    /// Since the history began.
+    /// Measured from the start of the round.
     pub(crate) call_ns: u64,
     pub(crate) return_ns: u64,
 }
@@ -82,10 +82,10 @@ impl OperationCall {
 }
 
 impl OperationResult {
-    /// `None` when the request was not done, and never will be.
+    /// Returns `None` if the request was not executed and never will be.
     ///
     /// # Panics
-    /// On a refusal that no operation of a history earns.
+    /// On an API error that these operations should never cause.
     pub(crate) fn read(answer: Result<Value, RequestError>) -> Option<Self> {
         Some(match answer {
             Ok(object) => Self::Done(ObjectVersion::read(&object).unwrap_or_default()),
@@ -102,7 +102,7 @@ impl OperationResult {
 }
 
 impl ObjectVersion {
-    /// `None` when this is no ConfigMap with a value.
+    /// Returns `None` unless the object is a ConfigMap with a value.
     pub(crate) fn read(object: &Value) -> Option<Self> {
         let number = |text: &Value| text.as_str()?.parse().ok();
         let value = number(&object["data"]["value"])?;

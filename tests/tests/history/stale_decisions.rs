@@ -1,5 +1,6 @@
-//! A master that lags behind the others may hold an old state in which a write is done already. It must not say
-//! so: each write here is acknowledged by one master and taken back at another, and a third one has to show that.
+//! On a lagging master's stale state, a write can look like a no-op. The master must still execute it.
+//! Each test changes an object through one master, reverts the change through a second, and verifies the
+//! result through another.
 
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -10,22 +11,22 @@ use crate::connect;
 use crate::master_connection::{MasterConnection, Protocol};
 use crate::object_request::{ObjectRequest, Verb, config_map, config_map_with, data_with_value};
 
-/// Attempts for each case. About one in fifty met a master that lagged.
+/// Attempts per case. About one in fifty hits a lagging master.
 const ATTEMPTS: u64 = 60;
-/// Attempts for each case with a master that stood still meanwhile.
+/// Attempts per case when the master is frozen during the write.
 const FROZEN_ATTEMPTS: u64 = 5;
-/// What each object holds before and after an attempt.
+/// The value of each object before and after an attempt.
 const BASELINE: u64 = 3;
 
-/// How a write is taken back.
+/// How a write is reverted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum UndoMethod {
     Patch,
     Put,
     Scale,
-    /// Of an object that was deleted before, went, and was made again.
+    /// Deletes an object that was terminating, was removed, and has been created again.
     Delete,
-    /// Takes nothing back, but shows what it would be based on.
+    /// Reverts nothing, but its response shows the state that it was based on.
     DryRun,
 }
 
@@ -45,19 +46,21 @@ const CASES: [(UndoMethod, Protocol); 10] = [
 #[test]
 fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
-    let runtime = Runtime::new().expect("a runtime");
+    let runtime = Runtime::new().expect("the runtime starts");
     let connections = runtime.block_on(connect(&masters));
     let cases =
         CASES.map(|(undo, protocol)| runtime.spawn(run_attempts(undo, protocol, connections.clone())));
-    assert_no_lost_writes(cases.into_iter().map(|case| runtime.block_on(case).expect("no panic")));
+    assert_no_lost_writes(
+        cases.into_iter().map(|case| runtime.block_on(case).expect("the worker does not panic")),
+    );
 }
 
 #[test]
 fn thawed_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
-    let runtime = Runtime::new().expect("a runtime");
+    let runtime = Runtime::new().expect("the runtime starts");
     let leader = masters.eventually("a leader", || masters.xctl().leader());
-    let frozen = masters.names().into_iter().find(|name| *name != leader).expect("three masters");
+    let frozen = masters.names().into_iter().find(|name| *name != leader).expect("there is a follower");
     let [to_leader, to_frozen] =
         [&leader, &frozen].map(|name| runtime.block_on(MasterConnection::open(&masters, name)));
     assert_no_lost_writes(CASES.into_iter().map(|(undo, protocol)| {
@@ -79,8 +82,9 @@ async fn run_attempts(
 ) -> Result<(), String> {
     let case = StaleCase::prepare(undo, protocol, &masters[0]).await;
     for attempt in 0..ATTEMPTS {
-        let master_at =
-            |offset: u64| &masters[usize::try_from(attempt + offset).expect("few") % masters.len()];
+        let master_at = |offset: u64| {
+            &masters[usize::try_from(attempt + offset).expect("the index fits into usize") % masters.len()]
+        };
         case.write(attempt, master_at(0)).await;
         case.revert(attempt, master_at(1), master_at(2)).await?;
     }
@@ -98,7 +102,7 @@ fn assert_no_lost_writes(cases: impl Iterator<Item = Result<(), String>>) {
     );
 }
 
-/// One object, and how a write to it is taken back.
+/// One object and the way a write to it is reverted.
 struct StaleCase {
     undo: UndoMethod,
     protocol: Protocol,
@@ -117,19 +121,19 @@ impl StaleCase {
         case
     }
 
-    /// Changes what the object holds.
+    /// Moves the object away from its baseline.
     async fn write(&self, attempt: u64, master: &MasterConnection) {
         if self.undo != UndoMethod::Delete {
             self.send(master, self.patch(BASELINE + 1 + attempt)).await;
             return;
         }
-        // Without finalizers the deleted object goes.
+        // Removing the finalizers completes the pending deletion.
         let released = json!({"metadata": {"finalizers": null}});
         self.send(master, self.request(Verb::Patch, released)).await;
         self.send(master, self.request(Verb::Create, self.object())).await;
     }
 
-    /// Takes the write back. Fails with what another master shows, when that is wrong.
+    /// Reverts the write through `master`. Fails if `other` does not show the result.
     async fn revert(
         &self,
         attempt: u64,
@@ -154,7 +158,7 @@ impl StaleCase {
         if is_consistent {
             return Ok(());
         }
-        Err(format!("{undo:?} over {protocol:?}, attempt {attempt}: told {response}, but there is {stored}"))
+        Err(format!("{undo:?} over {protocol:?}, attempt {attempt}: returned {response}, stored {stored}"))
     }
 
     async fn send(&self, master: &MasterConnection, request: ObjectRequest) -> Value {
@@ -185,7 +189,7 @@ impl StaleCase {
     }
 }
 
-/// No controller acts on it: its replicas are ours alone.
+/// No controller acts on StatefulSets, so only the test changes this object.
 fn stateful_set(name: &str) -> Target {
     let (group, resource) = ("apps".to_owned(), "statefulsets".to_owned());
     Target { group, resource, ..config_map(name) }

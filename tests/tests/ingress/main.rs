@@ -1,6 +1,5 @@
-//! The webshop through the ingress, as its users and their attackers meet it: every host by
-//! every node, TLS that changes, WebSockets, endpoints that fail, rules that change under
-//! load, and requests that are two things at once.
+//! The ingress on the demo cluster: routing through every node, TLS, HTTP/2, WebSockets, failing
+//! backends, rule changes under load, and request smuggling.
 
 mod raw_http;
 mod websocket;
@@ -65,14 +64,14 @@ fn every_node_routes_by_host_and_path(_demo: &Demo) {
         for (host, path, fragment) in pages {
             wait_for_page(node, host, path, fragment);
         }
-        assert_eq!(get(node, "nobody.mywebshop.com", "/").expect("an answer").0, 404);
+        assert_eq!(get(node, "nobody.mywebshop.com", "/").expect("the request succeeds").0, 404);
     }
 }
 
 fn backends_receive_forwarding_headers(_demo: &Demo) {
     for node in NODE_ADDRESSES {
         wait_for_page(node, "www.mywebshop.com", "/api", "\"canvas\"");
-        let headers = get(node, "www.mywebshop.com", "/api/headers").expect("an answer").1;
+        let headers = get(node, "www.mywebshop.com", "/api/headers").expect("the request succeeds").1;
         for fragment in
             ["\"x-forwarded-proto\":\"http\"", "\"x-forwarded-host\":\"www.mywebshop.com\"", "\"x-real-ip\":"]
         {
@@ -88,7 +87,7 @@ fn requests_appear_in_the_access_log(demo: &Demo) {
         let names = items(&pods).filter_map(|pod| pod["metadata"]["name"].as_str());
         let logs: Vec<String> =
             names.map(|name| demo.xctl(&["logs", "-n", "kube-system", name])).collect::<Result<_>>()?;
-        ensure!(logs.len() == 2, "two pods");
+        ensure!(logs.len() == 2, "expected two ingress pods");
         let logs = logs.concat();
         ensure!(logs.contains("\"GET http://www.mywebshop.com/api/products/tar HTTP/1.1\" 200 "), "{logs}");
         Ok(())
@@ -102,7 +101,7 @@ fn status_lists_hosts_addresses_and_backends(demo: &Demo) {
         ensure!(table.contains("10.99.0.21,10.99.0.22"), "{table}");
         Ok(())
     });
-    let page = demo.xctl(&["describe", "ingress", "webshop"]).expect("describes");
+    let page = demo.xctl(&["describe", "ingress", "webshop"]).expect("the describe succeeds");
     assert!(page.contains("api:http (10.42."), "{page}");
 }
 
@@ -127,7 +126,7 @@ fn upgraded_connection_carries_raw_bytes(demo: &Demo) {
         let head = connection.exchange(handshake)?.0;
         ensure!(head.starts_with("HTTP/1.1 101") && head.contains("s3pPLMBiTxaQ9kYGzzhZRbK+xOo="), "{head}");
         for _ in 0..3 {
-            ensure!(connection.echo(frame)? == frame, "another frame came back");
+            ensure!(connection.echo(frame)? == frame, "the echoed frame differs");
         }
         Ok(())
     });
@@ -148,15 +147,15 @@ fn certificates_are_chosen_by_sni_and_follow_their_secret(demo: &Demo) {
     };
     wait_for_certificate("first.secure.test");
     assert!(
-        !subject("other.test").expect("the default").contains("secure.test"),
-        "others get the default certificate"
+        !subject("other.test").expect("the handshake succeeds").contains("secure.test"),
+        "other names get the default certificate"
     );
     let (resolve, url) = (
         format!("secure.test:{HTTPS_PORT}:{}", NODE_ADDRESSES[1]),
         format!("https://secure.test:{HTTPS_PORT}/"),
     );
-    // Each pod of the ingress learns of the rule by itself.
-    eventually("the page by TLS", TIMEOUT, || {
+    // Each ingress pod watches the API independently.
+    eventually("the page over TLS", TIMEOUT, || {
         let page = curl_any_status(&["-k", "--resolve", &resolve, &url])?;
         ensure!(page.contains("A website served by busybox"), "{page}");
         Ok(())
@@ -170,7 +169,7 @@ fn http2_is_served_with_and_without_tls(_demo: &Demo) {
     let plain = format!("http://{}:{HTTP_PORT}/", NODE_ADDRESSES[0]);
     let host = ["-H", "Host: www.mywebshop.com"];
     let status_and_version = |extra_args: &[&str]| {
-        curl_any_status(&[&version[..], &host[..], extra_args].concat()).expect("answers")
+        curl_any_status(&[&version[..], &host[..], extra_args].concat()).expect("the request succeeds")
     };
     assert_eq!(status_and_version(&["--http2-prior-knowledge", &plain]), "200 2");
     assert_eq!(
@@ -187,11 +186,11 @@ fn rule_changes_under_load_fail_no_request(demo: &Demo) {
     let rule = |service: &str| ingress_manifest("moves", service);
     let get = "GET / HTTP/1.1\r\nHost: moves.test\r\n\r\n";
     demo.apply(&rule("website"));
-    // One connection for all of it: if it were dropped, an exchange would fail. It leads to one pod of the
-    // ingress, and that one has to know the first rule.
-    let mut connection = RawConnection::connect(NODE_ADDRESSES[0], HTTP_PORT).expect("connects");
+    // Use one connection throughout, so that an exchange fails if a rule change drops it. The ingress pod
+    // behind it must know the first rule before the load starts.
+    let mut connection = RawConnection::connect(NODE_ADDRESSES[0], HTTP_PORT).expect("the connection opens");
     eventually("the first rule", TIMEOUT, || {
-        let (head, body) = connection.exchange(get).expect("the connection stays");
+        let (head, body) = connection.exchange(get).expect("the connection stays open");
         ensure!(head.starts_with("HTTP/1.1 200"), "{head} {body}");
         Ok(())
     });
@@ -211,18 +210,18 @@ fn rule_changes_under_load_fail_no_request(demo: &Demo) {
         {
             demo.apply(&rule(service));
             eventually(&format!("the rule to {service}"), TIMEOUT, || {
-                let (head, body) = connection.exchange(get).expect("the connection stays");
+                let (head, body) = connection.exchange(get).expect("the connection stays open");
                 assert!(head.starts_with("HTTP/1.1 200"), "no request fails: {head}");
                 ensure!(body.contains(fragment), "{body}");
                 Ok(())
             });
         }
         drop(stop);
-        load.join().expect("it did not panic").expect("no request of others fails");
+        load.join().expect("the thread does not panic").expect("no request to another host fails");
     });
 }
 
-/// A thousand requests of h2load on eight connections, all of which must be answered with 200.
+/// Sends 1,000 requests over eight connections with h2load. All must succeed.
 fn run_load(protocol: &str, host: &str) -> Result<()> {
     let mut command = Command::new("timeout");
     command.args(["30", "h2load", "-n", "1000", "-c", "8", "-m", "4", "-p", protocol]);
@@ -235,15 +234,18 @@ fn run_load(protocol: &str, host: &str) -> Result<()> {
     Ok(())
 }
 
-/// Requests go on by the other pod, and by its successor.
+/// The pod is restarted, and a load then runs without errors.
 fn killed_ingress_pod_recovers(demo: &Demo) {
     let victims: Vec<i32> = pids_with_command_line(b"/xebec\0ingress\0");
-    assert_eq!(victims.len(), 2, "one on each node");
-    kill(Pid::from_raw(victims[0]), Signal::SIGKILL).expect("a live process can be killed");
-    eventually("both pods again, and a load without an error", TIMEOUT, || {
+    assert_eq!(victims.len(), 2, "each node runs one ingress pod");
+    kill(Pid::from_raw(victims[0]), Signal::SIGKILL).expect("the process is killed");
+    eventually("two ready pods and a load without errors", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "deployment", "ingress", "-n", "kube-system"])?;
         ensure!(pods["status"]["readyReplicas"] == 2, "{:#}", pods["status"]);
-        ensure!(!pids_with_command_line(b"/xebec\0ingress\0").contains(&victims[0]), "it still lives");
+        ensure!(
+            !pids_with_command_line(b"/xebec\0ingress\0").contains(&victims[0]),
+            "the killed process is still running"
+        );
         run_load("h2c", "guestbook.mywebshop.com")
     });
 }
@@ -253,7 +255,7 @@ fn broken_ingress_does_not_affect_others(demo: &Demo) {
         - {host: www.mywebshop.com, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: webshop, port: {name: http}}}}, \
         {path: /gone, pathType: Prefix, backend: {service: {name: gone, port: {number: 80}}}}]}}\n";
     demo.apply(broken);
-    eventually("the events of the broken one", TIMEOUT, || {
+    eventually("the events of the broken Ingress", TIMEOUT, || {
         let page = demo.xctl(&["describe", "ingress", "broken"])?;
         ensure!(
             page.contains("ServiceNotFound") && page.contains("service \"gone\" does not exist"),
@@ -267,18 +269,18 @@ fn broken_ingress_does_not_affect_others(demo: &Demo) {
         Ok(())
     });
     for node in NODE_ADDRESSES {
-        // The events are a controller's: the ingress itself may be later.
+        // A controller writes the events, so the ingress pods may lag behind them.
         eventually("the path without a Service", TIMEOUT, || {
             let (status, body) = get(node, "www.mywebshop.com", "/gone")?;
             ensure!(status == 503, "{status} {body}");
             Ok(())
         });
         assert!(
-            get(node, "www.mywebshop.com", "/").expect("answers").1.contains("A website"),
-            "the older rule stays"
+            get(node, "www.mywebshop.com", "/").expect("the request succeeds").1.contains("A website"),
+            "the older rule wins"
         );
     }
-    let good = demo.xctl(&["describe", "ingress", "webshop"]).expect("describes");
+    let good = demo.xctl(&["describe", "ingress", "webshop"]).expect("the describe succeeds");
     assert!(!good.contains("Conflict"), "{good}");
 }
 
@@ -295,7 +297,7 @@ fn smuggled_requests_are_refused(_demo: &Demo) {
             "POST / HTTP/1.1\r\nHost: www.mywebshop.com\r\n{fields}\r\n\r\n0\r\n\r\nGET /smuggled HTTP/1.1\r\nHost: www.mywebshop.com\r\n\r\n"
         );
         let response =
-            send_until_closed(NODE_ADDRESSES[0], HTTP_PORT, &attack).expect("an answer, and an end");
+            send_until_closed(NODE_ADDRESSES[0], HTTP_PORT, &attack).expect("the server responds and closes");
         assert!(
             response.starts_with("HTTP/1.1 400") && response.matches("HTTP/1.1 ").count() == 1,
             "{fields:?}: {response}"
@@ -307,7 +309,7 @@ fn oversized_headers_are_refused(_demo: &Demo) {
     let long = format!("GET / HTTP/1.1\r\nHost: www.mywebshop.com\r\nX: {}\r\n\r\n", "a".repeat(40_000));
     assert!(
         send_until_closed(NODE_ADDRESSES[0], HTTP_PORT, &long)
-            .expect("an answer")
+            .expect("the request succeeds")
             .starts_with("HTTP/1.1 431")
     );
 }
@@ -326,17 +328,17 @@ fn ingress_manifest(name: &str, service: &str) -> String {
     ingress.to_string()
 }
 
-/// A Secret with a certificate that openssl signed for a name.
+/// Returns a TLS Secret with a self-signed certificate for `name`.
 fn tls_secret_manifest(name: &str) -> String {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("the directory is accessible");
     let path = |file: &str| folder.path().join(file).display().to_string();
     let args =
         ["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", &format!("/CN={name}")];
     let output =
         Command::new("openssl").args(args).args(["-keyout", &path("key"), "-out", &path("crt")]).output();
-    assert!(output.expect("openssl is needed").status.success());
+    assert!(output.expect("openssl starts").status.success());
     let block = |file: &str| {
-        let text = fs::read_to_string(path(file)).expect("openssl wrote it");
+        let text = fs::read_to_string(path(file)).expect("the file exists");
         text.lines().map(|line| format!("    {line}\n")).collect::<String>()
     };
     format!(
@@ -346,12 +348,15 @@ fn tls_secret_manifest(name: &str) -> String {
     )
 }
 
-/// Whom the certificate is for that a name gets.
+/// Returns the subject of the certificate that the ingress presents for a server name.
 fn subject(node: &str, name: &str) -> Result<String> {
     let handshake = format!(
         "openssl s_client -connect {node}:{HTTPS_PORT} -servername {name} </dev/null 2>/dev/null | openssl x509 -noout -subject"
     );
-    let output = Command::new("timeout").args(["10", "sh", "-c", &handshake]).output().context("openssl")?;
+    let output = Command::new("timeout")
+        .args(["10", "sh", "-c", &handshake])
+        .output()
+        .context("cannot run openssl")?;
     ensure!(output.status.success(), "no handshake: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
 }
@@ -364,17 +369,21 @@ fn wait_for_page(node: &str, host: &str, path: &str, fragment: &str) {
     });
 }
 
-/// The status and the body of one GET by a node.
+/// Sends a GET through a node's ingress. Returns the status and the body.
 fn get(node: &str, host: &str, path: &str) -> Result<(u16, String)> {
     let host = format!("Host: {host}");
     let url = format!("http://{node}:{HTTP_PORT}{path}");
     let response = curl_any_status(&["-H", &host, "-w", "\n%{http_code}", &url])?;
-    let (body, status) = response.rsplit_once('\n').context("a status")?;
+    let (body, status) = response.rsplit_once('\n').context("curl printed no status")?;
     Ok((status.parse()?, body.to_owned()))
 }
 
 fn curl_any_status(args: &[&str]) -> Result<String> {
-    let output = Command::new("curl").args(["-sS", "--max-time", "5"]).args(args).output().context("curl")?;
+    let output = Command::new("curl")
+        .args(["-sS", "--max-time", "5"])
+        .args(args)
+        .output()
+        .context("cannot run curl")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
 }

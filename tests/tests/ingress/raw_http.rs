@@ -1,4 +1,4 @@
-//! A client of raw bytes: what curl would put right is sent as it is.
+//! An HTTP client that sends raw bytes, including malformed requests that curl would correct.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A connection that is kept for many exchanges.
+/// A keep-alive connection.
 pub(crate) struct RawConnection(TcpStream);
 
 impl RawConnection {
@@ -20,7 +20,7 @@ impl RawConnection {
         Ok(Self(stream))
     }
 
-    /// Sends a request; gives the head and the body of its answer.
+    /// Sends a request. Returns the head and the body of the response.
     pub(crate) fn exchange(&mut self, request: &str) -> Result<(String, String)> {
         self.0.write_all(request.as_bytes())?;
         let mut head = Vec::new();
@@ -41,7 +41,7 @@ impl RawConnection {
         Ok((head, String::from_utf8(body)?))
     }
 
-    /// Sends bytes; gives as many back.
+    /// Sends bytes and reads the same number back.
     pub(crate) fn echo(&mut self, bytes: &str) -> Result<String> {
         self.0.write_all(bytes.as_bytes())?;
         let mut echoed = vec![0; bytes.len()];
@@ -50,10 +50,10 @@ impl RawConnection {
     }
 }
 
-/// Everything that comes back for raw bytes until the server closes.
+/// Sends bytes on a new connection and returns everything received until the server closes it.
 pub(crate) fn send_until_closed(node: &str, port: u16, bytes: &str) -> Result<String> {
     let mut connection = RawConnection::connect(node, port)?;
-    // The server may have answered and closed before all of it was taken.
+    // The server may respond and close before it has read the whole request.
     let _ = connection.0.write_all(bytes.as_bytes());
     let mut response = Vec::new();
     match connection.0.read_to_end(&mut response) {

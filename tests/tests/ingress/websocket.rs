@@ -1,5 +1,5 @@
-//! WebSockets through the ingress by two ends that know the protocol. The endpoint is this process,
-//! on the bridge that the cluster's hosts hang on, behind a Service without a selector.
+//! WebSocket sessions through the ingress. The backend runs in this process, on the demo's bridge, behind
+//! a Service without a selector.
 
 mod echo_server;
 
@@ -28,7 +28,7 @@ use echo_server::{EchoServer, REQUEST_CLOSE, REQUEST_PING};
 const HOST: &str = "sockets.test";
 const PROTOCOL: &str = "chat";
 const STEP_TIMEOUT: Duration = Duration::from_secs(20);
-/// More than any buffer on the way holds.
+/// Larger than any buffer along the path.
 const LARGE_MESSAGE_BYTES: usize = 1 << 20;
 
 const MANIFEST: &str = r#"
@@ -56,14 +56,14 @@ spec:
         paths: [{path: /live, pathType: Prefix, backend: {service: {name: sockets, port: {name: http}}}}]
 "#;
 
-/// What bytes go by: a socket, or TLS on it.
+/// A TCP stream, with or without TLS.
 trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 
 type Socket = WebSocketStream<Box<dyn Transport>>;
 
-/// How a client comes to the ingress.
+/// A port of the ingress and how to connect to it.
 struct IngressListener {
     scheme: &'static str,
     port: u16,
@@ -71,8 +71,9 @@ struct IngressListener {
 }
 
 pub(crate) fn sessions_are_proxied_from_handshake_to_close(demo: &Demo) {
-    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
-    let mut echo_server = block_on_with_timeout(&runtime, EchoServer::start()).expect("the bridge's address");
+    let runtime =
+        Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("the runtime starts");
+    let mut echo_server = block_on_with_timeout(&runtime, EchoServer::start()).expect("the socket is bound");
     let (secret, trusted) = self_signed_secret();
     let manifest = MANIFEST.replace("PORT", &echo_server.address.port().to_string());
     let manifest = manifest.replace("ADDRESS", &echo_server.address.ip().to_string());
@@ -83,50 +84,60 @@ pub(crate) fn sessions_are_proxied_from_handshake_to_close(demo: &Demo) {
         IngressListener { scheme: "https", port: HTTPS_PORT, tls: Some(connector_trusting(&trusted)) },
     ];
     let mut sockets = listeners.each_ref().map(|listener| {
-        let socket = eventually(&format!("a WebSocket by {}", listener.scheme), TIMEOUT, || {
+        let socket = eventually(&format!("a WebSocket over {}", listener.scheme), TIMEOUT, || {
             block_on_with_timeout(&runtime, open(listener, &format!("ws://{HOST}/live?as=one")))
         });
-        let expected = format!("asked /live?as=one of {HOST} by {} for {PROTOCOL}", listener.scheme);
-        assert_eq!(echo_server.latest_event(), expected, "what the endpoint is told");
+        let expected =
+            format!("handshake /live?as=one host={HOST} scheme={} protocol={PROTOCOL}", listener.scheme);
+        assert_eq!(echo_server.latest_event(), expected, "the backend sees the original request");
         socket
     });
     for socket in &mut sockets {
-        block_on_with_timeout(&runtime, exchange_messages(socket)).expect("every kind of message, both ways");
+        block_on_with_timeout(&runtime, exchange_messages(socket))
+            .expect("every message type passes in both directions");
     }
     change_unrelated_rule(demo);
     for socket in &mut sockets {
-        block_on_with_timeout(&runtime, exchange_messages(socket)).expect("what stood still stands");
+        block_on_with_timeout(&runtime, exchange_messages(socket))
+            .expect("open sessions survive a rule change");
     }
     let [closed_by_client, closed_by_server] = sockets;
     block_on_with_timeout(&runtime, close_from_client(closed_by_client))
-        .expect("the client's code comes back");
+        .expect("the client's close code is echoed");
     assert_eq!(
-        block_on_with_timeout(&runtime, echo_server.next_event()).expect("in time"),
-        "left 4001 done here"
+        block_on_with_timeout(&runtime, echo_server.next_event()).expect("the event arrives"),
+        "closed 4001 done here"
     );
     block_on_with_timeout(&runtime, close_from_server(closed_by_server))
-        .expect("the endpoint's code arrives");
+        .expect("the server's close code reaches the client");
     assert_eq!(
-        block_on_with_timeout(&runtime, echo_server.next_event()).expect("in time"),
-        "left 1013 come back later"
+        block_on_with_timeout(&runtime, echo_server.next_event()).expect("the event arrives"),
+        "closed 1013 come back later"
     );
     for listener in &listeners {
-        let rejection_status =
-            |url: &str| block_on_with_timeout(&runtime, rejection_status(listener, url)).expect("no upgrade");
-        assert_eq!(rejection_status(&format!("ws://{HOST}/live/private")), 403, "by the endpoint");
+        let rejection_status = |url: &str| {
+            block_on_with_timeout(&runtime, rejection_status(listener, url))
+                .expect("the handshake is rejected")
+        };
+        assert_eq!(
+            rejection_status(&format!("ws://{HOST}/live/private")),
+            403,
+            "the backend forbids this path"
+        );
         assert_eq!(rejection_status(&format!("ws://{HOST}/elsewhere")), 404, "no such path");
         assert_eq!(rejection_status("ws://other.test/live"), 404, "no such host");
     }
 }
 
-/// Does something asynchronous, within a bound.
+/// Runs a future to completion, or fails after [`STEP_TIMEOUT`].
 fn block_on_with_timeout<T>(runtime: &Runtime, future: impl Future<Output = Result<T>>) -> Result<T> {
-    runtime.block_on(async { tokio::time::timeout(STEP_TIMEOUT, future).await.context("it took too long")? })
+    runtime.block_on(async { tokio::time::timeout(STEP_TIMEOUT, future).await.context("timed out")? })
 }
 
-/// A manifest of a TLS Secret for the host, and its certificate, which is signed by itself.
+/// Returns the manifest of a TLS Secret for [`HOST`] and its self-signed certificate.
 fn self_signed_secret() -> (String, CertificateDer<'static>) {
-    let generated = rcgen::generate_simple_self_signed(vec![HOST.to_owned()]).expect("made");
+    let generated =
+        rcgen::generate_simple_self_signed(vec![HOST.to_owned()]).expect("the certificate is generated");
     let block = |pem: &str| pem.lines().map(|line| format!("    {}\n", line.trim_end())).collect::<String>();
     let secret = format!(
         "apiVersion: v1\nkind: Secret\nmetadata: {{name: sockets}}\ntype: kubernetes.io/tls\nstringData:\n  tls.crt: |\n{}  tls.key: |\n{}",
@@ -136,18 +147,18 @@ fn self_signed_secret() -> (String, CertificateDer<'static>) {
     (secret, generated.cert.der().clone())
 }
 
-/// A client's side of TLS that trusts one certificate.
+/// Returns a TLS connector that trusts only this certificate.
 fn connector_trusting(certificate: &CertificateDer<'static>) -> TlsConnector {
     let mut roots = RootCertStore::empty();
-    roots.add(certificate.clone()).expect("a certificate");
+    roots.add(certificate.clone()).expect("the certificate is valid");
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .expect("versions");
+        .expect("the TLS versions are supported");
     TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
 }
 
-/// Shakes hands by the first node.
+/// Opens a WebSocket through the first node.
 async fn open(listener: &IngressListener, url: &str) -> Result<Socket> {
     let mut request = url.into_client_request()?;
     request.headers_mut().insert("sec-websocket-protocol", HeaderValue::from_static(PROTOCOL));
@@ -165,7 +176,7 @@ async fn open(listener: &IngressListener, url: &str) -> Result<Socket> {
 /// The status of a handshake that is refused.
 async fn rejection_status(listener: &IngressListener, url: &str) -> Result<u16> {
     match open(listener, url).await {
-        Ok(_) => bail!("{url} is a WebSocket"),
+        Ok(_) => bail!("the handshake for {url} succeeded"),
         Err(error) => match error.downcast::<Error>()? {
             Error::Http(response) => Ok(response.status().as_u16()),
             other => Err(other.into()),
@@ -173,7 +184,7 @@ async fn rejection_status(listener: &IngressListener, url: &str) -> Result<u16> 
     }
 }
 
-/// Text, bytes and pings, small and large, from both sides.
+/// Exchanges small and large text and binary messages, and pings in both directions.
 async fn exchange_messages(socket: &mut Socket) -> Result<()> {
     let large: Vec<u8> = (0..=u8::MAX).cycle().take(LARGE_MESSAGE_BYTES).collect();
     for message in [
@@ -189,14 +200,14 @@ async fn exchange_messages(socket: &mut Socket) -> Result<()> {
     socket.send(Message::Ping("from the client".into())).await?;
     ensure!(
         next_message(socket).await? == Message::Pong("from the client".into()),
-        "a pong from the endpoint"
+        "expected a pong from the server"
     );
     socket.send(Message::text(REQUEST_PING)).await?;
     ensure!(
         next_message(socket).await? == Message::Ping("from the endpoint".into()),
-        "a ping from the endpoint"
+        "expected a ping from the server"
     );
-    ensure!(next_message(socket).await? == Message::text("pong from the endpoint"), "it was answered");
+    ensure!(next_message(socket).await? == Message::text("pong from the endpoint"), "the server got no pong");
     Ok(())
 }
 
@@ -204,14 +215,14 @@ async fn next_message(socket: &mut Socket) -> Result<Message> {
     Ok(socket.next().await.context("the connection ended")??)
 }
 
-/// The client ends it: its code and its reason go there and come back.
+/// Sends a close frame and expects its code and reason to be echoed.
 async fn close_from_client(mut socket: Socket) -> Result<()> {
     let frame = CloseFrame { code: 4001_u16.into(), reason: "done here".into() };
     socket.close(Some(frame.clone())).await?;
     expect_close(&mut socket, frame).await
 }
 
-/// The endpoint ends it.
+/// Asks the server to close the session and expects its close frame.
 async fn close_from_server(mut socket: Socket) -> Result<()> {
     socket.send(Message::text(REQUEST_CLOSE)).await?;
     expect_close(&mut socket, CloseFrame { code: 1013_u16.into(), reason: "come back later".into() }).await
@@ -221,11 +232,12 @@ async fn expect_close(socket: &mut Socket, expected: CloseFrame) -> Result<()> {
     let last = next_message(socket).await?;
     ensure!(last == Message::Close(Some(expected)), "{last:?}");
     let trailing = socket.next().await;
-    ensure!(trailing.is_none(), "after its close frame the connection ends, in order: {trailing:?}");
+    ensure!(trailing.is_none(), "the connection did not end cleanly after the close frame: {trailing:?}");
     Ok(())
 }
 
-/// Until both pods of the ingress go by it, which answer in turn.
+/// Changes another Ingress twice. Each time, waits until both ingress pods, which answer in turn, use the
+/// new rule.
 fn change_unrelated_rule(demo: &Demo) {
     for (service, fragment) in [("website", "A website"), ("webshop", "<h1>Webshop</h1>")] {
         demo.apply(&ingress_manifest("elsewhere", service));

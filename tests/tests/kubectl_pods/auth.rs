@@ -1,4 +1,4 @@
-//! `auth`: who one is, and what one may.
+//! `kubectl auth whoami` and `can-i`, as the admin and with impersonation.
 
 use expect_test::expect;
 
@@ -13,8 +13,8 @@ pub(crate) fn whoami_shows_user_and_groups(demo: &Demo) {
         Username    xebec-admin
         Groups      [system:masters system:authenticated]
     "]]
-    .assert_eq(&kubectl.run(&["auth", "whoami"]).expect("an answer"));
-    let stdout = kubectl.run(&[&["auth", "whoami"][..], &AS_EVE].concat()).expect("an answer");
+    .assert_eq(&kubectl.run(&["auth", "whoami"]).expect("the request succeeds"));
+    let stdout = kubectl.run(&[&["auth", "whoami"][..], &AS_EVE].concat()).expect("the request succeeds");
     assert!(stdout.contains("\nUsername    eve\n"), "{stdout}");
 }
 
@@ -38,7 +38,8 @@ pub(crate) fn can_i_follows_rbac(demo: &Demo) {
         assert_eq!(can(words, &AS_EVE), *expected_for_eve, "eve: {words:?}");
     }
     assert_eq!(can(&["create", "pods"], &["--as=eve", "--as-group=system:masters"]), yes);
-    let list = kubectl.run(&[&["auth", "can-i", "--list"][..], &AS_EVE].concat()).expect("a list");
+    let list =
+        kubectl.run(&[&["auth", "can-i", "--list"][..], &AS_EVE].concat()).expect("the result is a list");
     assert!(list.contains("selfsubjectaccessreviews.authorization.k8s.io"), "{list}");
     assert!(!list.contains("pods"), "{list}");
 }

@@ -1,5 +1,5 @@
-//! Commands in containers and containers' own streams: `exec`, `attach`, `run -i`, with a
-//! terminal and without, and `cp`, which is a `tar` by `exec`.
+//! `kubectl exec`, `attach` and `run -i`, with and without a terminal, and `cp`, which runs `tar` through
+//! `exec`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -14,7 +14,7 @@ use super::TIMEOUT;
 
 const IMAGE: &str = "--image=xebec.local/busybox:1";
 
-/// What it prints, what it says on stderr, and its exit code.
+/// Runs kubectl and returns its stdout, stderr and exit code.
 fn run_captured(kubectl: &Kubectl, args: &[&str], input: &str) -> (String, String, Option<i32>) {
     let output = kubectl.output(args, input).expect("kubectl starts");
     let [stdout, stderr] =
@@ -37,7 +37,10 @@ pub(crate) fn exec_returns_streams_and_exit_code(demo: &Demo) {
     );
     assert_eq!(exec(&["cat"], "to its end\n"), captured("to its end\n", "", 0));
     let large_input = "a line of some length\n".repeat(100_000);
-    assert!(exec(&["cat"], &large_input) == captured(&large_input, "", 0), "two megabytes, there and back");
+    assert!(
+        exec(&["cat"], &large_input) == captured(&large_input, "", 0),
+        "two megabytes are echoed unchanged"
+    );
     let defaulted = "Defaulted container \"server\" out of: server, echo\n";
     assert_eq!(run_captured(&kubectl, &["exec", "box", "--", "true"], ""), captured("", defaulted, 0));
 }
@@ -74,14 +77,14 @@ pub(crate) fn exec_terminal_passes_size_and_keys(demo: &Demo) {
     let command = kubectl.command(&["exec", "-it", "box", "-c", "server", "--", "sh"]);
     let mut terminal = Terminal::run(&command, 33, 101);
     terminal.wait_for_text("# ");
-    // kubectl tells the size once the command runs.
+    // kubectl sends the size only after the command has started.
     terminal.type_text("until stty size | grep -q '33 101'; do :; done; echo first-$(stty size)-\n");
     terminal.wait_for_text("first-33 101-");
     terminal.resize(44, 120);
     terminal.type_text("until stty size | grep -q '44 120'; do :; done; echo then-$(stty size)-\n");
     terminal.wait_for_text("then-44 120-");
-    // A key of the terminal's, which the shell gets and kubectl does not.
-    // It speaks once it is out of the shell's line editor, which takes that key for itself.
+    // Ctrl-C must reach the remote command, not kubectl. Wait for output first: until the command runs,
+    // the shell's line editor would consume the key.
     terminal.type_text("echo runs-$((6 * 6)); sleep 100000\n");
     terminal.wait_for_text("runs-36");
     terminal.type_text("\u{3}");
@@ -96,7 +99,7 @@ pub(crate) fn exec_terminal_passes_size_and_keys(demo: &Demo) {
 pub(crate) fn attach_connects_stdin(demo: &Demo) {
     let kubectl = demo.kubectl();
     run_captured(&kubectl, &["attach", "-i", "box", "-c", "echo"], "kubectl\n");
-    eventually("the container heard it", TIMEOUT, || {
+    eventually("the container to log the input", TIMEOUT, || {
         let log = kubectl.run(&["logs", "box", "-c", "echo"])?;
         ensure!(log == "heard kubectl\n", "{log:?}");
         Ok(())
@@ -111,10 +114,10 @@ pub(crate) fn attach_connects_a_terminal(demo: &Demo) {
     terminal.type_text("until stty size | grep -q '30 90'; do :; done; echo have-$(stty size)-\n");
     terminal.wait_for_text("have-30 90-");
     terminal.type_text("exit 3\n");
-    // The code is the pod's, and not that of who watched.
+    // The exit code goes to the pod's status, not to the attached client.
     assert_eq!(terminal.wait_for_exit().code(), Some(0), "{}", terminal.screen());
     let path = "jsonpath={.status.containerStatuses[0].state.terminated.exitCode}";
-    eventually("the container's own code", TIMEOUT, || {
+    eventually("the container's exit code", TIMEOUT, || {
         let code = kubectl.run(&["get", "pod", "prompt", "-o", path])?;
         ensure!(code == "3", "{code:?}");
         Ok(())
@@ -135,19 +138,23 @@ pub(crate) fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
 pub(crate) fn files_are_copied_both_ways(demo: &Demo) {
     let kubectl = demo.kubectl();
     let (from, back) = (demo.dir().join("cp-from"), demo.dir().join("cp-back"));
-    fs::create_dir_all(from.join("deep")).expect("the demo's folder is there");
+    fs::create_dir_all(from.join("deep")).expect("the demo's directory is writable");
     let bytes: Vec<u8> = (0..3_000_000_u32).map(|number| (number % 251) as u8).collect();
-    fs::write(from.join("many"), &bytes).expect("written");
-    fs::write(from.join("deep/run"), "#!/bin/sh\necho ran\n").expect("written");
-    fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755)).expect("ours");
+    fs::write(from.join("many"), &bytes).expect("the write succeeds");
+    fs::write(from.join("deep/run"), "#!/bin/sh\necho ran\n").expect("the write succeeds");
+    fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755))
+        .expect("the file is accessible");
     let (from, to) = (from.display().to_string(), back.display().to_string());
-    kubectl.run(&["cp", "-c", "server", &from, "default/box:/tmp/copy"]).expect("copies there");
+    kubectl.run(&["cp", "-c", "server", &from, "default/box:/tmp/copy"]).expect("the copy succeeds");
     let ran = kubectl.run(&["exec", "box", "-c", "server", "--", "/tmp/copy/deep/run"]);
-    assert_eq!(ran.expect("it is there, and may be run"), "ran\n");
-    kubectl.run(&["cp", "-c", "server", "box:/tmp/copy", &to]).expect("copies back");
-    assert!(fs::read(back.join("many")).expect("it is there") == bytes, "the same bytes");
-    assert_eq!(fs::read_to_string(back.join("deep/run")).expect("it is there"), "#!/bin/sh\necho ran\n");
+    assert_eq!(ran.expect("the copy is executable"), "ran\n");
+    kubectl.run(&["cp", "-c", "server", "box:/tmp/copy", &to]).expect("the copy succeeds");
+    assert!(
+        fs::read(back.join("many")).expect("the file exists") == bytes,
+        "the copy differs from the original"
+    );
+    assert_eq!(fs::read_to_string(back.join("deep/run")).expect("the file exists"), "#!/bin/sh\necho ran\n");
     for folder in [from, to] {
-        fs::remove_dir_all(folder).expect("ours");
+        fs::remove_dir_all(folder).expect("the file is accessible");
     }
 }

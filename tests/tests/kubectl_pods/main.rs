@@ -1,6 +1,5 @@
-//! kubectl's work with pods and nodes, on two real nodes: streams to and from pods, what one
-//! may, rollouts with their history, scaling, waiting, descriptions, events, and a node that
-//! is emptied.
+//! kubectl on the demo cluster: authorization queries, streams to and from pods, rollouts, descriptions,
+//! events and draining a node.
 
 mod auth;
 mod commands;
@@ -55,14 +54,19 @@ fn main() -> ExitCode {
 fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     let kubectl = demo.kubectl();
-    kubectl.run_with_input(&["apply", "-f", "-"], PODS).expect("applies");
+    kubectl.run_with_input(&["apply", "-f", "-"], PODS).expect("the manifest is applied");
     let ready = ["wait", "--for=condition=Ready", "pod/box", "pod/prompt", "pod/short", "--timeout=60s"];
     kubectl.run(&ready).unwrap_or_else(|error| panic!("{error:#}\n{}", demo.logs()));
     Some(demo)
 }
 
 fn assert_prints(kubectl: &Kubectl, args: &[&str], expected: &str) {
-    assert_eq!(kubectl.run(args).expect("kubectl").trim_end(), expected, "kubectl {}", args.join(" "));
+    assert_eq!(
+        kubectl.run(args).expect("the command succeeds").trim_end(),
+        expected,
+        "kubectl {}",
+        args.join(" ")
+    );
 }
 
 fn rollout_commands_work(demo: &Demo) {
@@ -70,7 +74,7 @@ fn rollout_commands_work(demo: &Demo) {
     let done = "deployment \"website\" successfully rolled out";
     let wait_for_rollout = || {
         let stdout = kubectl.run(&["rollout", "status", "deployment/website", "--timeout=60s"]);
-        let stdout = stdout.expect("a status");
+        let stdout = stdout.expect("the status is available");
         assert_eq!(stdout.lines().last(), Some(done), "{stdout}");
     };
     wait_for_rollout();
@@ -97,7 +101,8 @@ fn rollout_commands_work(demo: &Demo) {
         "deployment.apps/website restarted",
     );
     wait_for_rollout();
-    let history = kubectl.run(&["rollout", "history", "deployment/website"]).expect("a history");
+    let history =
+        kubectl.run(&["rollout", "history", "deployment/website"]).expect("the history is available");
     expect![[r#"
         deployment.apps/website 
         REVISION  CHANGE-CAUSE
@@ -120,7 +125,7 @@ fn rollout_commands_work(demo: &Demo) {
         "-o",
         "jsonpath={.spec.template.spec.containers[0].env}",
     ]);
-    assert_eq!(env.expect("no environment"), "");
+    assert_eq!(env.expect("the get succeeds"), "");
     assert_prints(&kubectl, &["rollout", "pause", "deployment/website"], "deployment.apps/website paused");
     assert_prints(
         &kubectl,
@@ -138,16 +143,16 @@ fn rollout_commands_work(demo: &Demo) {
 
 fn describe_shows_objects_and_events(demo: &Demo) {
     let kubectl = demo.kubectl();
-    let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("pods");
-    // A rollout is over while pods of before still go.
-    let mut pods = pods["items"].as_array().expect("a list").iter().map(|pod| &pod["metadata"]);
-    let pod = pods.find(|pod| pod["deletionTimestamp"].is_null()).expect("a pod that stays");
-    let name = pod["name"].as_str().expect("a name");
+    let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("the get succeeds");
+    // Old pods may still be terminating after a rollout has completed.
+    let mut pods = pods["items"].as_array().expect("the result is a list").iter().map(|pod| &pod["metadata"]);
+    let pod = pods.find(|pod| pod["deletionTimestamp"].is_null()).expect("a pod is not terminating");
+    let name = pod["name"].as_str().expect("the object has a name");
     eventually("the pod's description with its events", TIMEOUT, || {
         let stdout = kubectl.run(&["describe", "pod", name])?;
         for line in ["Status:           Running", "Controlled By:  ReplicaSet/website-", "  Normal  Started "]
         {
-            ensure!(stdout.contains(line), "{line:?} in {stdout}");
+            ensure!(stdout.contains(line), "{line:?} is not in {stdout}");
         }
         Ok(())
     });
@@ -156,28 +161,32 @@ fn describe_shows_objects_and_events(demo: &Demo) {
         ("service", "website", "Selector:                 app=website"),
         ("node", "n1", "PodCIDR:                      10.42."),
     ] {
-        let stdout = kubectl.run(&["describe", kind, name]).expect("a description");
-        assert!(stdout.contains(line), "{line:?} in {stdout}");
+        let stdout = kubectl.run(&["describe", kind, name]).expect("the describe succeeds");
+        assert!(stdout.contains(line), "{line:?} is not in {stdout}");
     }
     let field = format!("involvedObject.name={name}");
-    let events = kubectl.json(&["get", "events", "--field-selector", &field]).expect("events");
-    let reasons: Vec<&Value> =
-        events["items"].as_array().expect("a list").iter().map(|event| &event["reason"]).collect();
+    let events = kubectl.json(&["get", "events", "--field-selector", &field]).expect("the get succeeds");
+    let reasons: Vec<&Value> = events["items"]
+        .as_array()
+        .expect("the result is a list")
+        .iter()
+        .map(|event| &event["reason"])
+        .collect();
     assert!(reasons.contains(&&"Started".into()) && reasons.contains(&&"Scheduled".into()), "{reasons:?}");
 }
 
 fn drain_empties_a_node(demo: &Demo) {
     let kubectl = demo.kubectl();
     // A drain refuses to evict pods that have no controller.
-    kubectl.run_with_input(&["delete", "-f", "-", "--timeout=60s"], PODS).expect("deletes");
+    kubectl.run_with_input(&["delete", "-f", "-", "--timeout=60s"], PODS).expect("the delete succeeds");
     assert_prints(&kubectl, &["cordon", "n1"], "node/n1 cordoned");
-    let stdout = kubectl.run(&["get", "node", "n1"]).expect("a node");
+    let stdout = kubectl.run(&["get", "node", "n1"]).expect("the get succeeds");
     assert!(stdout.contains("Ready,SchedulingDisabled"), "{stdout}");
     let stdout =
         kubectl.run(&["drain", "n1", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s"]);
-    let stdout = stdout.expect("drained");
+    let stdout = stdout.expect("the drain succeeds");
     assert_eq!(stdout.lines().last(), Some("node/n1 drained"), "{stdout}");
-    eventually("everything runs on the other node", TIMEOUT, || {
+    eventually("the drained node to have no pods", TIMEOUT, || {
         let pods = kubectl.json(&["get", "pods", "--field-selector=spec.nodeName=n1"])?;
         ensure!(pods["items"] == Value::Array(Vec::new()), "{pods}");
         Ok(())
@@ -188,7 +197,9 @@ fn drain_empties_a_node(demo: &Demo) {
 fn deleting_a_deployment_deletes_its_pods(demo: &Demo) {
     let kubectl = demo.kubectl();
     assert_prints(&kubectl, &["delete", "deployment", "website"], "deployment.apps \"website\" deleted");
-    kubectl.run(&["wait", "--for=delete", "pod", "-l", "app=website", "--timeout=60s"]).expect("waits");
-    let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("pods");
+    kubectl
+        .run(&["wait", "--for=delete", "pod", "-l", "app=website", "--timeout=60s"])
+        .expect("the command succeeds");
+    let pods = kubectl.json(&["get", "pods", "-l", "app=website"]).expect("the get succeeds");
     assert_eq!(pods["items"], Value::Array(Vec::new()));
 }

@@ -1,4 +1,4 @@
-# What the streams of kubectl lead to.
+# The pods for the tests of exec, attach, logs and port-forward.
 apiVersion: v1
 kind: Pod
 metadata: {name: box, labels: {app: box}}
@@ -48,7 +48,7 @@ spec:
       stdin: true
       stdinOnce: true
 ---
-# Its second run stays.
+# Its container `main` fails once and then keeps running.
 apiVersion: v1
 kind: Pod
 metadata: {name: talker, labels: {app: talker}}

@@ -1,4 +1,4 @@
-//! Configuration in running pods: whose files they are, and what becomes of a change.
+//! ConfigMaps and Secrets in running pods: file ownership, updates and immutability.
 
 use anyhow::ensure;
 use xebec_tests::demo::Demo;
@@ -44,9 +44,15 @@ pub(crate) fn volumes_belong_to_the_fs_group_and_follow_the_api(demo: &Demo) {
     demo.apply(POD);
     wait_for_object(demo, "pod", "painter", is_ready);
     let shell = |command: &str| exec_shell(demo, "painter", command);
-    assert_eq!(shell("id -u; id -g; id -G").expect("runs"), "1000\n3000\n3000 2000\n");
-    assert_eq!(shell("cat /keys/key; echo $PAINT_color").expect("the group reads it"), "openred\n");
-    assert_eq!(shell("touch /cache/mine; stat -c %g /cache/mine").expect("the group writes it"), "2000\n");
+    assert_eq!(shell("id -u; id -g; id -G").expect("the command succeeds"), "1000\n3000\n3000 2000\n");
+    assert_eq!(
+        shell("cat /keys/key; echo $PAINT_color").expect("the fsGroup can read the Secret"),
+        "openred\n"
+    );
+    assert_eq!(
+        shell("touch /cache/mine; stat -c %g /cache/mine").expect("the fsGroup can write to the volume"),
+        "2000\n"
+    );
     shell("touch /here").expect_err("the root is read-only");
     demo.apply(&POD.replace("red", "blue"));
     eventually("the new color", TIMEOUT, || {
@@ -54,8 +60,12 @@ pub(crate) fn volumes_belong_to_the_fs_group_and_follow_the_api(demo: &Demo) {
         ensure!(color == "blue", "{color}");
         Ok(())
     });
-    assert_eq!(shell("echo $PAINT_color").expect("runs"), "red\n", "variables are as they were at the start");
-    demo.xctl(&["delete", "pod", "painter"]).expect("deletes");
+    assert_eq!(
+        shell("echo $PAINT_color").expect("the command succeeds"),
+        "red\n",
+        "the environment is not updated"
+    );
+    demo.xctl(&["delete", "pod", "painter"]).expect("the delete succeeds");
 }
 
 pub(crate) fn immutable_config_map_cannot_be_changed(demo: &Demo) {

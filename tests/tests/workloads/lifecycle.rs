@@ -1,5 +1,4 @@
-//! Containers that end: killed by the kernel, by themselves, by their pod's deadline; and
-//! those that serve the others.
+//! The container lifecycle: how each kind of termination is reported, and sidecars.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -65,7 +64,7 @@ pub(crate) fn container_over_its_memory_limit_is_oom_killed(demo: &Demo) {
     let greedy = wait_for_object(demo, "pod", "greedy", |pod| pod["status"]["phase"] == "Failed");
     let terminated = &container_status(&greedy)["state"]["terminated"];
     assert_eq!((&terminated["reason"], &terminated["exitCode"]), (&json!("OOMKilled"), &json!(137)));
-    assert!(demo.xctl(&["get", "pod", "greedy"]).expect("the table").contains(" OOMKilled "));
+    assert!(demo.xctl(&["get", "pod", "greedy"]).expect("the get succeeds").contains(" OOMKilled "));
 }
 
 pub(crate) fn termination_message_falls_back_to_the_log(demo: &Demo) {
@@ -95,25 +94,25 @@ pub(crate) fn missing_command_is_a_start_error(demo: &Demo) {
 }
 
 pub(crate) fn failed_pods_can_be_deleted(demo: &Demo) {
-    demo.xctl(&["delete", "pod", "greedy", "talker", "late", "lost", "crash"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "greedy", "talker", "late", "lost", "crash"]).expect("the delete succeeds");
 }
 
-/// Its shim, its address and its volumes are given back; what it said is still read.
+/// The pod's shim, address and volumes are released.
 pub(crate) fn finished_pod_keeps_only_its_status_and_log(demo: &Demo) {
     let pod = wait_for_object(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
-    let uid = pod["metadata"]["uid"].as_str().expect("a uid");
+    let uid = pod["metadata"]["uid"].as_str().expect("the object has a UID");
     let data = demo.dir().join("single/data/node");
-    eventually("the record alone is left", TIMEOUT, || {
+    eventually("the pod's resources to be released", TIMEOUT, || {
         let entries = std::fs::read_dir(data.join("run").join(uid))?.flatten();
         let mut remaining: Vec<_> = entries.map(|entry| entry.file_name()).collect();
         remaining.sort();
         ensure!(remaining == ["config.json", "ready", "state.json"], "{remaining:?}");
         let addresses = std::fs::read_to_string(data.join("addresses.json"))?;
         ensure!(!addresses.contains(uid), "{addresses}");
-        ensure!(!data.join("volumes").join(uid).exists(), "it has volumes");
+        ensure!(!data.join("volumes").join(uid).exists(), "the volumes still exist");
         Ok(())
     });
-    assert_eq!(demo.xctl(&["logs", "talker"]).expect("its log stays"), "the last line\n");
+    assert_eq!(demo.xctl(&["logs", "talker"]).expect("the log is still readable"), "the last line\n");
     let status = wait_for_object(demo, "pod", "talker", |_| true)["status"].clone();
     assert_eq!((&status["phase"], &status["podIP"]), (&json!("Failed"), &pod["status"]["podIP"]));
 }
@@ -123,8 +122,8 @@ pub(crate) fn crashing_container_backs_off(demo: &Demo) {
         container_status(pod)["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     });
     let status = container_status(&crash);
-    let name = format!("crash_default({})", crash["metadata"]["uid"].as_str().expect("a uid"));
-    let message = status["state"]["waiting"]["message"].as_str().expect("a message");
+    let name = format!("crash_default({})", crash["metadata"]["uid"].as_str().expect("the object has a UID"));
+    let message = status["state"]["waiting"]["message"].as_str().expect("the state has a message");
     assert!(
         message.starts_with("back-off ")
             && message.ends_with(&format!("s restarting failed container=main pod={}", name)),
@@ -136,7 +135,7 @@ pub(crate) fn crashing_container_backs_off(demo: &Demo) {
         (&json!("Error"), &json!(3), &json!("no database\n"))
     );
     assert_eq!(crash["status"]["phase"], "Running");
-    assert!(demo.xctl(&["get", "pod", "crash"]).expect("the table").contains(" CrashLoopBackOff "));
+    assert!(demo.xctl(&["get", "pod", "crash"]).expect("the get succeeds").contains(" CrashLoopBackOff "));
     wait_for_event(
         demo,
         "crash",
@@ -175,11 +174,14 @@ pub(crate) fn sidecar_starts_first_and_keeps_running(demo: &Demo) {
     let init = &pod["status"]["initContainerStatuses"];
     assert_eq!((&init[0]["started"], &init[0]["ready"]), (&json!(true), &json!(true)));
     assert_eq!(init[1]["state"]["terminated"]["reason"], "Completed");
-    assert_eq!(exec_shell(demo, "served", "cat /shared/order").expect("reads"), "helper\nonce\nmain\n");
-    assert!(demo.xctl(&["get", "pod", "served"]).expect("the table").contains(" 2/2 "));
-    demo.xctl(&["delete", "pod", "served"]).expect("deletes");
-    eventually("it is gone", TIMEOUT, || {
-        ensure!(!demo.xctl(&["get", "pods"])?.contains("served"), "it is there");
+    assert_eq!(
+        exec_shell(demo, "served", "cat /shared/order").expect("the command succeeds"),
+        "helper\nonce\nmain\n"
+    );
+    assert!(demo.xctl(&["get", "pod", "served"]).expect("the get succeeds").contains(" 2/2 "));
+    demo.xctl(&["delete", "pod", "served"]).expect("the delete succeeds");
+    eventually("the pod to be deleted", TIMEOUT, || {
+        ensure!(!demo.xctl(&["get", "pods"])?.contains("served"), "the pod still exists");
         Ok(())
     });
 }

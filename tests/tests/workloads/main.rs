@@ -1,5 +1,5 @@
-//! Workloads as people know them, on a real node: how containers end and what is said of
-//! it, rollouts forth and back, configuration in running pods, and secrets that stay so.
+//! Workloads on a single-node cluster: the container lifecycle, rollouts, configuration, Secrets and
+//! ServiceAccounts.
 
 mod configuration;
 mod lifecycle;
@@ -17,7 +17,7 @@ use xebec_tests::objects::items;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{suite, test_cases};
 
-/// What a debug binary on a busy machine may take.
+/// Long enough for a debug binary on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn main() -> ExitCode {
@@ -48,7 +48,7 @@ fn boot() -> Option<Demo> {
     Demo::up_single().inspect(|demo| demo.apply(lifecycle::FAILING_PODS))
 }
 
-/// Waits for an object to be as the test wants it.
+/// Waits until an object satisfies `predicate` and returns it.
 fn wait_for_object(demo: &Demo, kind: &str, name: &str, predicate: impl Fn(&Value) -> bool) -> Value {
     eventually(&format!("{kind} {name}"), TIMEOUT, || {
         let found = demo.xctl_json(&["get", kind, name])?;
@@ -74,7 +74,7 @@ fn wait_for_event(demo: &Demo, name: &str, expected: &str) {
     });
 }
 
-/// A shell's output in a pod's container `main`; an error where it fails.
+/// Runs a shell command in a pod's container `main` and returns its stdout.
 fn exec_shell(demo: &Demo, pod: &str, command: &str) -> Result<String> {
     demo.xctl(&["exec", pod, "-c", "main", "--", "/bin/sh", "-c", command])
 }

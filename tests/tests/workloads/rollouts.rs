@@ -1,5 +1,4 @@
-//! Rollouts: history with its causes, back to a revision, paused, out of time; and those of
-//! DaemonSets.
+//! Rollouts of Deployments and DaemonSets: revision history, undo, pausing and the progress deadline.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -38,7 +37,7 @@ spec:
     )
 }
 
-/// Everything is of the newest template and available.
+/// Whether all replicas are updated and available.
 fn is_rolled_out(deployment: &Value) -> bool {
     let (spec, status) = (&deployment["spec"], &deployment["status"]);
     let counts = ["replicas", "updatedReplicas", "availableReplicas"];
@@ -48,10 +47,10 @@ fn is_rolled_out(deployment: &Value) -> bool {
 
 /// `REVISION CAUSE VERSION REPLICAS` of each ReplicaSet, by revision.
 fn replica_set_summaries(demo: &Demo) -> Vec<String> {
-    let sets = demo.xctl_json(&["get", "replicasets", "-l", "app=web"]).expect("the sets");
+    let sets = demo.xctl_json(&["get", "replicasets", "-l", "app=web"]).expect("the get succeeds");
     let mut lines: Vec<String> = sets["items"]
         .as_array()
-        .expect("a list")
+        .expect("the result is a list")
         .iter()
         .map(|set| {
             let annotation = |key: &str| set["metadata"]["annotations"][key].as_str().unwrap_or_default();
@@ -80,7 +79,7 @@ pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
         roll_out(demo, version);
     }
     assert_eq!(replica_set_summaries(demo), ["1 version 1 1 0", "2 version 2 2 0", "3 version 3 3 2"]);
-    demo.xctl(&["rollout", "undo", "deployment/web", "--to-revision=1"]).expect("goes back");
+    demo.xctl(&["rollout", "undo", "deployment/web", "--to-revision=1"]).expect("the undo succeeds");
     wait_for_object(demo, "deployment", "web", |web| {
         is_rolled_out(web) && web["metadata"]["annotations"][REVISION] == "4"
     });
@@ -96,7 +95,7 @@ pub(crate) fn stalled_rollout_exceeds_its_deadline_and_stays_available(demo: &De
     let web =
         wait_for_object(demo, "deployment", "web", |web| condition(web, "Progressing")["status"] == "False");
     assert_eq!(condition(&web, "Progressing")["reason"], "ProgressDeadlineExceeded");
-    assert_eq!(condition(&web, "Available")["status"], "True", "what was there serves on");
+    assert_eq!(condition(&web, "Available")["status"], "True", "the old pods keep serving");
     roll_out(demo, "2");
 }
 
@@ -113,7 +112,7 @@ pub(crate) fn paused_deployment_scales_but_does_not_roll_out(demo: &Demo) {
     let serving: Vec<String> =
         replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
     assert!(serving.len() == 1 && serving[0].ends_with(" paused 3"), "{serving:?}");
-    demo.xctl(&["delete", "deployment", "web"]).expect("deletes");
+    demo.xctl(&["delete", "deployment", "web"]).expect("the delete succeeds");
 }
 
 fn daemon_set(version: &str) -> String {
@@ -148,7 +147,7 @@ pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
                 && status["numberAvailable"] == 1
         });
     }
-    eventually("one pod, of the new template", TIMEOUT, || {
+    eventually("exactly one pod with the new template", TIMEOUT, || {
         let pods = demo.xctl_json(&["get", "pods", "-l", "app=agent"])?;
         let pods = pods["items"].as_array().cloned().unwrap_or_default();
         let versions: Vec<&Value> =
@@ -156,10 +155,11 @@ pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
         ensure!(versions == [&json!("2")], "{versions:?}");
         Ok(())
     });
-    let revisions = demo.xctl_json(&["get", "controllerrevisions", "-l", "app=agent"]).expect("revisions");
+    let revisions =
+        demo.xctl_json(&["get", "controllerrevisions", "-l", "app=agent"]).expect("the get succeeds");
     let mut history: Vec<String> = revisions["items"]
         .as_array()
-        .expect("a list")
+        .expect("the result is a list")
         .iter()
         .map(|revision| {
             format!(
@@ -171,5 +171,5 @@ pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
         .collect();
     history.sort();
     assert_eq!(history, ["1 version 1", "2 version 2"]);
-    demo.xctl(&["delete", "daemonset", "agent"]).expect("deletes");
+    demo.xctl(&["delete", "daemonset", "agent"]).expect("the delete succeeds");
 }

@@ -1,5 +1,4 @@
-//! What is in a Secret is told to its pods and to nobody else: not by `describe`, not in
-//! events, not in errors, not in any log.
+//! A Secret's value reaches its pods and never appears in `describe`, events, errors or logs.
 
 use std::fs;
 
@@ -57,10 +56,11 @@ spec:
 pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
     demo.apply(PODS);
     wait_for_object(demo, "pod", "keeper", is_ready);
-    let both = exec_shell(demo, "keeper", "echo $PASSWORD; cat /vault/password").expect("the pod has it");
+    let both = exec_shell(demo, "keeper", "echo $PASSWORD; cat /vault/password")
+        .expect("the pod can read the Secret");
     assert_eq!(both, format!("{PASSWORD}\n{PASSWORD}"));
     wait_for_event(demo, "seeker", "Failed Error: couldn't find key passwort in Secret default/vault");
-    // The one whose error could name the value: its command is what stands in it.
+    // This pod uses the value as its command, so its start error could leak it.
     wait_for_object(demo, "pod", "misuser", |pod| {
         let state = &pod["status"]["containerStatuses"][0];
         let states = [&state["state"]["terminated"], &state["lastState"]["terminated"]];
@@ -73,7 +73,7 @@ pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
 
     let mut outputs = vec![
         ("the error of apply", error.to_string()),
-        ("the log", fs::read_to_string(demo.dir().join("single/log")).expect("a log")),
+        ("the log", fs::read_to_string(demo.dir().join("single/log")).expect("the log is available")),
     ];
     for (source, args) in [
         ("describe secret", &["describe", "secret", "vault"][..]),
@@ -87,7 +87,7 @@ pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
     let encoded = STANDARD.encode(PASSWORD);
     for (source, text) in outputs {
         let found = text.lines().find(|line| line.contains(PASSWORD) || line.contains(&encoded));
-        assert_eq!(found, None, "{source} tells it");
+        assert_eq!(found, None, "{source} leaks the value");
     }
-    demo.xctl(&["delete", "pod", "keeper", "seeker", "misuser"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "keeper", "seeker", "misuser"]).expect("the delete succeeds");
 }

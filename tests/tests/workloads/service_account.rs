@@ -1,5 +1,5 @@
-//! A pod that calls the API by its Service's name, with the token and the CA that it finds
-//! where every pod finds them: it may do what its ServiceAccount may, and nothing more.
+//! A pod calls the API through the `kubernetes` Service, with its mounted token and CA certificate. It
+//! has exactly the permissions of its ServiceAccount.
 
 use std::path::Path;
 
@@ -40,7 +40,7 @@ const CREDENTIALS_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
     let node = demo.dir().join("single/data/node");
-    program_image::import("curl", Path::new("/usr/bin/curl"), &node).expect("packs curl");
+    program_image::import("curl", Path::new("/usr/bin/curl"), &node).expect("the image is imported");
     demo.apply(CALLER);
     wait_for_object(demo, "pod", "caller", is_ready);
     let call = |path: &str| {
@@ -49,17 +49,17 @@ pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
         let token = format!("-H \"Authorization: Bearer $(cat {CREDENTIALS_DIR}/token)\"");
         exec_shell(demo, "caller", &format!("{curl} {token} https://kubernetes.default.svc{path}"))
     };
-    eventually("its list of pods", TIMEOUT, || {
+    eventually("the pod to list pods", TIMEOUT, || {
         let pods = call("/api/v1/namespaces/default/pods")?;
         ensure!(pods.ends_with(" 200") && pods.contains("\"caller\""), "{pods}");
         Ok(())
     });
-    let error = call("/api/v1/namespaces/default/secrets").expect("an answer");
+    let error = call("/api/v1/namespaces/default/secrets").expect("the request succeeds");
     let message =
         "secrets is forbidden: User \\\"system:serviceaccount:default:lister\\\" cannot list resource";
     assert!(error.ends_with(" 403") && error.contains(message), "{error}");
-    let environment =
-        exec_shell(demo, "caller", "echo $KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT").expect("runs");
+    let environment = exec_shell(demo, "caller", "echo $KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT")
+        .expect("the command succeeds");
     assert_eq!(environment, "10.43.0.1:443\n");
-    demo.xctl(&["delete", "pod", "caller"]).expect("deletes");
+    demo.xctl(&["delete", "pod", "caller"]).expect("the delete succeeds");
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// request is what a client asked for.
+// request is the input of an operation.
 type request struct {
 	Name string `json:"name"`
 	// Verb is get, dry-run, create, put, patch or delete.
@@ -19,11 +19,11 @@ type request struct {
 	AtRevision int64 `json:"at_revision"`
 }
 
-// answer is what became of it.
+// answer is the result of an operation.
 type answer struct {
 	// Outcome is done, missing, exists, conflict or unknown.
 	Outcome string `json:"outcome"`
-	// Value and Revision are those of the object in the answer. Over REST a delete shows none: both are 0.
+	// Value and Revision describe the returned object. Both are 0 for a delete over REST.
 	Value    int   `json:"value"`
 	Revision int64 `json:"revision"`
 }
@@ -49,7 +49,7 @@ func readHistory(input io.Reader) ([]porcupine.Operation, error) {
 			return nil, fmt.Errorf("operation %d: %w", len(history)+1, err)
 		}
 		if decoded.Answer.Outcome == "unknown" {
-			// It may happen at any time from its call on, or never, which is the same as after all others.
+			// It may take effect at any time after its call. Never is equivalent to after all others.
 			decoded.ReturnNs = math.MaxInt64
 		}
 		history = append(history, porcupine.Operation{
@@ -62,7 +62,7 @@ func readHistory(input io.Reader) ([]porcupine.Operation, error) {
 	}
 }
 
-// partitionByName parts a history into those of the single objects.
+// partitionByName splits a history into one per object.
 func partitionByName(history []porcupine.Operation) [][]porcupine.Operation {
 	positions := map[string]int{}
 	var parts [][]porcupine.Operation
@@ -79,7 +79,7 @@ func partitionByName(history []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// describe writes an operation as a line.
+// describe formats an operation as one line.
 func describe(request request, answer answer) string {
 	text := request.Verb
 	switch request.Verb {

@@ -1,6 +1,6 @@
-// Judge reads a history of ConfigMaps from its input and says whether every one of them is linearizable. It
-// fails when one is not, with the end of the longest way that explains the answers and what cannot follow it,
-// and draws the whole of it as a page into the file that its argument names.
+// Judge reads a history of ConfigMap operations from stdin and checks that it is linearizable. If not, it
+// prints the end of the longest linearization and the operations that cannot follow it, writes an HTML
+// report to the path in its argument, and exits with 1.
 package main
 
 import (
@@ -11,10 +11,10 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// patience bounds the search. Histories of some hundred operations take milliseconds.
+// searchTimeout bounds the search. A history of a few hundred operations takes milliseconds.
 const searchTimeout = 60 * time.Second
 
-// shown is how many operations before the contradiction are printed.
+// contextOperations is how many operations are printed on each side of a contradiction.
 const contextOperations = 8
 
 func main() {
@@ -45,13 +45,12 @@ func run(reportPath string) error {
 
 func verdict(result porcupine.CheckResult) string {
 	if result == porcupine.Unknown {
-		return fmt.Sprintf("not judged within %s", searchTimeout)
+		return fmt.Sprintf("undecided after %s", searchTimeout)
 	}
 	return "not linearizable"
 }
 
-// contradiction prints the end of the longest order that explains the answers, and the earliest operations that
-// are not in it.
+// contradiction formats the end of the longest linearization and the earliest operations outside it.
 func contradiction(part []porcupine.Operation, info porcupine.LinearizationInfo) string {
 	var longest []int
 	for _, order := range info.PartialLinearizations()[0] {
@@ -60,14 +59,14 @@ func contradiction(part []porcupine.Operation, info porcupine.LinearizationInfo)
 		}
 	}
 	explained := map[int]bool{}
-	text := "explained up to:\n"
+	text := "linearizable up to:\n"
 	for position, index := range longest {
 		explained[index] = true
 		if position+contextOperations >= len(longest) {
 			text += formatOperation(part[index])
 		}
 	}
-	text += "but not then:\n"
+	text += "cannot be followed by:\n"
 	remaining := contextOperations
 	for index, operation := range part {
 		if !explained[index] && remaining > 0 {

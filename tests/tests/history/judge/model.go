@@ -2,18 +2,16 @@ package main
 
 import "github.com/anishathalye/porcupine"
 
-// object is one ConfigMap between two operations. Revisions only grow, also from an object to its successor
-// of the same name.
+// object is the state of one ConfigMap. Revisions only increase, even across deletion and recreation.
 type object struct {
 	Exists   bool
 	Value    int
 	Revision int64
-	// Guessed says that a write of unknown outcome made this state: its revision is greater than Revision, and
-	// no client has seen it.
+	// Unobserved means that no client has seen this state yet. Its true revision is greater than Revision.
 	Unobserved bool
 }
 
-// model is a ConfigMap as Kubernetes promises it.
+// model specifies the behavior of a ConfigMap in Kubernetes.
 var model = porcupine.Model{
 	Partition: partitionByName,
 	Init:      func() interface{} { return object{} },
@@ -25,7 +23,7 @@ var model = porcupine.Model{
 	},
 }
 
-// step says whether a master may answer so, and what is there afterwards.
+// step reports whether the answer is legal in this state, and returns the next state.
 func step(before object, request request, answer answer) (bool, object) {
 	after, written := apply(before, request)
 	switch answer.Outcome {
@@ -43,7 +41,7 @@ func step(before object, request request, answer answer) (bool, object) {
 	return false, before
 }
 
-// apply gives what the request makes of the object, and whether it changes anything.
+// apply returns the state after the request, and whether the request changed it.
 func apply(before object, request request) (object, bool) {
 	changed := object{Exists: true, Value: request.Value, Revision: before.Revision, Unobserved: true}
 	switch request.Verb {
@@ -65,7 +63,8 @@ func apply(before object, request request) (object, bool) {
 	return before, false
 }
 
-// finish judges an answer with an object in it: the new one of a write, else the one that was there.
+// checkSuccess checks a successful answer, which contains the new object after a write and the existing
+// one otherwise.
 func checkSuccess(before, after object, written bool, request request, answer answer) (bool, object) {
 	if written && request.Verb != "delete" {
 		after.Revision, after.Unobserved = answer.Revision, false
@@ -86,7 +85,7 @@ func checkSuccess(before, after object, written bool, request request, answer an
 	return matches, observed
 }
 
-// see compares the object with what an answer shows of it, and learns its revision from that.
+// observe compares the object with the one in an answer and adopts that revision.
 func observe(before object, answer answer) (object, bool) {
 	observed := object{Exists: true, Value: answer.Value, Revision: answer.Revision}
 	if before.Unobserved {
@@ -95,7 +94,7 @@ func observe(before object, answer answer) (object, bool) {
 	return observed, before == observed
 }
 
-// isAt says whether the object has this revision. One that was guessed has not been seen by anybody.
+// hasRevision reports whether the object has this revision. No client can know an unobserved one.
 func hasRevision(object object, revision int64) bool {
 	return object.Exists && !object.Unobserved && object.Revision == revision
 }

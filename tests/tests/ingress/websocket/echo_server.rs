@@ -1,4 +1,4 @@
-//! A server of WebSockets that sends back what it gets, and says what it was asked.
+//! A WebSocket server that echoes messages and records handshakes and close frames as events.
 
 use std::net::SocketAddr;
 
@@ -12,16 +12,16 @@ use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, 
 use tokio_tungstenite::tungstenite::http;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 
-/// A text that is answered by a ping.
+/// The text message that makes the server send a ping.
 pub(crate) const REQUEST_PING: &str = "ping me";
-/// A text that is answered by a close frame.
+/// The text message that makes the server send a close frame.
 pub(crate) const REQUEST_CLOSE: &str = "leave";
 /// The address of the bridge in the namespace of this process.
 const BRIDGE_ADDRESS: &str = "10.99.0.1:0";
-/// What is said and not read waits; it is a few lines.
+/// The capacity for unread events. A test produces only a few.
 const MAX_QUEUED_EVENTS: usize = 256;
 
-/// See the module. It ends with its runtime.
+/// A running server. It stops with its Tokio runtime.
 pub(crate) struct EchoServer {
     pub(crate) address: SocketAddr,
     events: Receiver<String>,
@@ -34,14 +34,14 @@ impl EchoServer {
         let (event_sender, events) = channel(MAX_QUEUED_EVENTS);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                // A connection that breaks is seen by the client.
+                // The error is ignored, because the client notices a broken connection.
                 tokio::spawn(serve(stream, event_sender.clone()));
             }
         });
         Ok(Self { address, events })
     }
 
-    /// What it said last; nothing of before is kept.
+    /// Returns the most recent event and discards the earlier ones.
     pub(crate) fn latest_event(&mut self) -> String {
         let mut last = String::new();
         while let Ok(line) = self.events.try_recv() {
@@ -51,7 +51,7 @@ impl EchoServer {
     }
 
     pub(crate) async fn next_event(&mut self) -> Result<String> {
-        self.events.recv().await.context("the endpoint is gone")
+        self.events.recv().await.context("the echo server has stopped")
     }
 }
 
@@ -73,9 +73,9 @@ async fn serve(stream: TcpStream, event_sender: Sender<String>) -> Result<()> {
                 socket.send(Message::text(text)).await?;
             }
             Message::Close(Some(frame)) => {
-                event_sender.send(format!("left {} {}", u16::from(frame.code), frame.reason)).await?;
+                event_sender.send(format!("closed {} {}", u16::from(frame.code), frame.reason)).await?;
             }
-            Message::Close(None) => event_sender.send("left without a word".to_owned()).await?,
+            Message::Close(None) => event_sender.send("closed without a code".to_owned()).await?,
             // The library answers pings.
             Message::Ping(_) | Message::Frame(_) => {}
         }
@@ -83,7 +83,7 @@ async fn serve(stream: TcpStream, event_sender: Sender<String>) -> Result<()> {
     Ok(())
 }
 
-/// Lets everybody in but to `/live/private`.
+/// Accepts every handshake except for the path `/live/private`.
 fn admit(
     request: &Request,
     mut response: Response,
@@ -93,14 +93,14 @@ fn admit(
     let (host, scheme) = (field("host"), field("x-forwarded-proto"));
     let protocol = field("sec-websocket-protocol");
     event_sender
-        .try_send(format!("asked {} of {host} by {scheme} for {protocol}", request.uri()))
-        .expect("room");
+        .try_send(format!("handshake {} host={host} scheme={scheme} protocol={protocol}", request.uri()))
+        .expect("the event queue has room");
     if request.uri().path() == "/live/private" {
         let body = "not for you\n".to_owned();
         let forbidden = http::Response::builder().status(403).header("content-length", body.len());
-        return Err(forbidden.body(Some(body)).expect("a response"));
+        return Err(forbidden.body(Some(body)).expect("the response is valid"));
     }
-    let protocol = http::HeaderValue::from_str(protocol).expect("it was one");
+    let protocol = http::HeaderValue::from_str(protocol).expect("the header value is valid");
     response.headers_mut().insert("sec-websocket-protocol", protocol);
     Ok(response)
 }
