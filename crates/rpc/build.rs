@@ -5,8 +5,8 @@ use std::path::Path;
 use prost_types::FileDescriptorSet;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Relative, since cargo runs this in the crate's folder: clones that share a target
-    // folder share this program too, and each must read its own files.
+    // The path is relative because cargo runs this script in the crate's directory. Clones that
+    // share a target directory also share the compiled script, and each must read its own files.
     let root = Path::new("../../proto");
     println!("cargo:rerun-if-changed={}", root.display());
     let files = [

@@ -46,7 +46,7 @@ impl Bearer {
 fn header(token: &str) -> Result<Header, Status> {
     let text = format!("Bearer {}", token.trim());
     let mut header: Header =
-        text.parse().map_err(|_| Status::unauthenticated("the bearer token holds control characters"))?;
+        text.parse().map_err(|_| Status::unauthenticated("the bearer token contains control characters"))?;
     header.set_sensitive(true);
     Ok(header)
 }
@@ -56,9 +56,9 @@ fn read_token_file(path: &PathBuf, read: &Mutex<Option<(Instant, Header)>>) -> R
     if let Some((_, header)) = cached.as_ref().filter(|(when, _)| when.elapsed() < TOKEN_FILE_TTL) {
         return Ok(header.clone());
     }
-    let token = fs::read(path)
-        .and_then(text_file::decode)
-        .map_err(|error| Status::unauthenticated(format!("read the token {}: {error}", path.display())))?;
+    let token = fs::read(path).and_then(text_file::decode).map_err(|error| {
+        Status::unauthenticated(format!("cannot read the token file {}: {error}", path.display()))
+    })?;
     let header = header(&token)?;
     *cached = Some((Instant::now(), header.clone()));
     Ok(header)

@@ -253,9 +253,9 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
     fn log(&self, input: &WatchResult<T>) {
         let resource = &self.selection.resource.plural;
         match input {
-            WatchResult::Listed(Err(error)) => tracing::warn!(%resource, %error, "list failed, trying again"),
+            WatchResult::Listed(Err(error)) => tracing::warn!(%resource, %error, "list failed; retrying"),
             WatchResult::Opened(Err(error)) => {
-                tracing::warn!(%resource, %error, "watch failed, trying again")
+                tracing::warn!(%resource, %error, "watch failed; retrying")
             }
             WatchResult::Ended(Some(error)) => tracing::debug!(%resource, %error, "watch ended"),
             WatchResult::Ended(None) => tracing::trace!(%resource, "watch ended"),

@@ -64,7 +64,7 @@ impl AttemptRound {
             return self.0.remove(0).1.error;
         }
         let reason = self.0.last().map_or(Reason::ServiceUnavailable, |(_, failure)| failure.error.reason);
-        let mut message = "no master answers".to_owned();
+        let mut message = "no master is available".to_owned();
         for (index, (server, failure)) in self.0.iter().enumerate() {
             let separator = if index == 0 { ": " } else { "; " };
             let _ = write!(message, "{separator}{server}: {}", failure.error.message);
@@ -138,7 +138,7 @@ fn final_error(failure: RequestFailure, server: &Server) -> ApiError {
         return failure.error;
     }
     let message = format!(
-        "{server}: {}: it is not known whether the request took effect, look before trying again",
+        "{server}: {}: the request may or may not have taken effect; check before retrying",
         failure.error.message
     );
     ApiError::new(Reason::Timeout, message)

@@ -54,7 +54,7 @@ impl Client {
     /// Creates a client that connects on its first request.
     ///
     /// # Errors
-    /// The credentials make no valid TLS configuration.
+    /// The credentials are not a valid TLS configuration.
     ///
     /// # Panics
     /// The list of servers is empty.
@@ -107,7 +107,7 @@ impl Client {
     /// Replaces the credentials for all later connections.
     ///
     /// # Errors
-    /// The credentials make no valid TLS configuration. The old ones stay in use.
+    /// The credentials are not a valid TLS configuration. The old ones stay in use.
     pub fn set_credentials(&self, credentials: &Credentials) -> Result<(), TlsError> {
         self.pool.set_credentials(credentials)
     }
@@ -147,7 +147,10 @@ impl Client {
     }
 
     /// The object in a response. Passes warnings to the hook.
-    pub(crate) fn object(&self, answer: v1::ObjectResponse) -> Result<xebec_api::object::Object, ApiError> {
+    pub(crate) fn decode_response(
+        &self,
+        answer: v1::ObjectResponse,
+    ) -> Result<xebec_api::object::Object, ApiError> {
         if let Some(hook) = &self.on_warning {
             answer.warnings.iter().for_each(|warning| hook(warning));
         }
@@ -157,7 +160,7 @@ impl Client {
 
 /// The error for an invalid response, which is a fault of the server.
 pub(crate) fn invalid_response(error: &ApiError) -> ApiError {
-    ApiError::new(Reason::InternalError, format!("the server's answer: {}", error.message))
+    ApiError::new(Reason::InternalError, format!("invalid response from the server: {}", error.message))
 }
 
 pub(crate) fn resources(channel: Channel) -> ResourcesClient<Channel> {

@@ -40,7 +40,7 @@ pub(crate) async fn connect(server: &Server, tls: Arc<ClientConfig>) -> Result<C
 fn endpoint(server: &Server) -> Result<Endpoint, Error> {
     // The connector performs the TLS handshake, so tonic must see a plain address.
     let address = format!("http://{}", server.to_string().rsplit("//").next().unwrap_or_default());
-    let origin = server.to_string().parse().expect("a server prints as a URI");
+    let origin = server.to_string().parse().expect("a server address is a valid URI");
     Ok(Endpoint::from_shared(address)?
         .origin(origin)
         .user_agent(concat!("xebec/", env!("CARGO_PKG_VERSION")))?

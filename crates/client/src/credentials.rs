@@ -50,27 +50,27 @@ pub enum Identity {
     TokenFile(PathBuf),
 }
 
-/// Why credentials make no valid TLS configuration.
+/// Why credentials are not a valid TLS configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// The CA, certificate or key is not valid PEM.
-    #[error("{what}: no usable PEM: {source}")]
+    #[error("{field}: invalid PEM: {source}")]
     Pem {
-        /// Which of them.
+        /// The kubeconfig field or the setting at fault.
         what: &'static str,
         /// The parser's error.
         source: rustls_pki_types::pem::Error,
     },
     /// The PEM holds no certificate.
-    #[error("{0}: it holds no certificate")]
+    #[error("{0}: no certificate found")]
     Empty(&'static str),
     /// The token cannot be a header value.
-    #[error("token: it holds control characters")]
+    #[error("token: contains control characters")]
     Token,
     /// rustls rejects the certificate or key.
     #[error("{what}: {source}")]
     Refused {
-        /// Which of them.
+        /// The kubeconfig field or the setting at fault.
         what: &'static str,
         /// The error of rustls.
         source: rustls::Error,
@@ -139,6 +139,6 @@ mod tests {
     fn errors_name_the_broken_credential() {
         let broken = Credentials { trust: Trust::Ca(b"no pem".to_vec()), identity: Identity::Anonymous };
         let error = broken.tls().expect_err("no CA");
-        assert_eq!(error.to_string(), "certificate-authority: it holds no certificate");
+        assert_eq!(error.to_string(), "certificate-authority: no certificate found");
     }
 }

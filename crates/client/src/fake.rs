@@ -1,6 +1,6 @@
 //! An in-process master for tests, on loopback without TLS. It serves a simple store with revisions
 //! and watches through the real gRPC service, and injects faults. It has no defaulting, validation
-//! or authorisation.
+//! or authorization.
 
 mod service;
 mod store;
@@ -84,7 +84,7 @@ impl Fake {
     /// Never: the address of a socket is valid.
     #[must_use]
     pub fn server(&self) -> Server {
-        format!("http://{}", self.address).parse().expect("a socket's address is a server's")
+        format!("http://{}", self.address).parse().expect("a socket address is a valid server address")
     }
 
     /// Queues a fault for the next request.
@@ -126,5 +126,5 @@ impl Drop for Fake {
 pub fn client_of(fakes: &[&Fake]) -> Client {
     let servers = fakes.iter().map(|fake| fake.server()).collect();
     let nobody = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
-    Client::new(servers, &nobody).expect("no credentials, none broken")
+    Client::new(servers, &nobody).expect("anonymous credentials are valid")
 }

@@ -39,7 +39,7 @@ pub enum InPodError {
         source: io::Error,
     },
     /// The files have invalid content.
-    #[error("the ServiceAccount's files: {0}")]
+    #[error("invalid ServiceAccount credentials: {0}")]
     Tls(#[from] TlsError),
 }
 
@@ -104,7 +104,7 @@ mod tests {
     }
 
     fn server_names(found: Result<InPod, InPodError>) -> Vec<String> {
-        found.expect("complete").servers().iter().map(ToString::to_string).collect()
+        found.expect("a valid configuration").servers().iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -135,14 +135,14 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let servers = vec!["a:1".parse().expect("a server")];
         let pod = InPod { servers, credentials: folder.path().to_owned() };
-        let missing = pod.connect().map(drop).expect_err("nothing there").to_string();
+        let missing = pod.connect().map(drop).expect_err("ca.crt is missing").to_string();
         assert!(
             missing.starts_with(&format!("cannot read {}/ca.crt: ", folder.path().display())),
             "{missing}"
         );
         std::fs::write(folder.path().join("ca.crt"), "no certificate").expect("written");
         let empty = pod.connect().map(drop).expect_err("no certificate").to_string();
-        assert_eq!(empty, "the ServiceAccount's files: certificate-authority: it holds no certificate");
+        assert_eq!(empty, "invalid ServiceAccount credentials: certificate-authority: no certificate found");
         let made = rcgen::generate_simple_self_signed(vec!["ca".to_owned()]).expect("a certificate");
         std::fs::write(folder.path().join("ca.crt"), made.cert.pem()).expect("written");
         pod.connect().map(drop).expect("a client");

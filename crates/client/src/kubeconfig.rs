@@ -63,12 +63,12 @@ impl Kubeconfig {
         Self::read_context(path, None)
     }
 
-    /// Like [`Kubeconfig::read`], for another context than the current one.
+    /// Like [`Kubeconfig::read`], but reads the named context if there is one.
     ///
     /// # Errors
     /// The file is unusable or has no such context. The error names the path and the field.
     pub fn read_context(path: &Path, context: Option<&str>) -> Result<Self, KubeconfigError> {
-        let unreadable = |error| KubeconfigError::new(path, format!("{error}: name another one"));
+        let unreadable = |error| KubeconfigError::new(path, format!("{error}: specify another file"));
         let bytes = fs::read(path).map_err(unreadable)?;
         let text = text_file::decode(bytes).map_err(|error| KubeconfigError::new(path, error.to_string()))?;
         let folder = path.parent().unwrap_or(Path::new("."));
@@ -94,7 +94,7 @@ impl Kubeconfig {
     /// Formats the file, with all data embedded.
     #[must_use]
     pub fn to_yaml(&self) -> String {
-        serde_yaml_ng::to_string(&File::from_config(self)).expect("texts and lists always serialize")
+        serde_yaml_ng::to_string(&File::from_config(self)).expect("strings and lists always serialize")
     }
 
     /// Writes the file atomically, readable only by its owner.
@@ -138,8 +138,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("admin.kubeconfig");
         sample().write(&path).expect("written");
-        let mode =
-            std::os::unix::fs::PermissionsExt::mode(&fs::metadata(&path).expect("there").permissions());
+        let mode = std::os::unix::fs::PermissionsExt::mode(
+            &fs::metadata(&path).expect("the file exists").permissions(),
+        );
         assert_eq!(mode & 0o777, 0o600);
         let read = Kubeconfig::read(&path).expect("read");
         assert_eq!(read.to_yaml(), sample().to_yaml());
@@ -203,14 +204,14 @@ mod tests {
         };
         assert_eq!(read(None), Ok("http://127.0.0.1:1 default".to_owned()));
         assert_eq!(read(Some("there")), Ok("http://127.0.0.1:2 team".to_owned()));
-        assert_eq!(read(Some("x")), Err("contexts: there is none named \"x\"".to_owned()));
+        assert_eq!(read(Some("x")), Err("contexts: no entry named \"x\"".to_owned()));
     }
 
     #[test]
     fn missing_fields_are_named() {
         let cases = [
-            ("a: 1", "current-context: there are several contexts or none, name one"),
-            ("current-context: c", "contexts: there is none named \"c\""),
+            ("a: 1", "current-context: required unless the file has exactly one context"),
+            ("current-context: c", "contexts: no entry named \"c\""),
             (
                 "{contexts: [{name: c, context: {cluster: k}}], clusters: [{name: k, cluster: {}}]}",
                 "clusters[k].server: missing",

@@ -68,7 +68,7 @@ impl Client {
                 async move { Ok(resources(channel).get(request).await?.into_inner()) }
             })
             .await?;
-        self.object(answer)
+        self.decode_response(answer)
     }
 
     /// Reads an object, or returns `None` if it does not exist.

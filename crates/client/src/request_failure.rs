@@ -57,13 +57,13 @@ impl RequestFailure {
 
     /// There was no response in time.
     pub(crate) fn timed_out() -> Self {
-        let error = ApiError::new(Reason::Timeout, "no answer in time");
+        let error = ApiError::new(Reason::Timeout, "timed out waiting for a response");
         Self { error, outcome: RequestOutcome::Unknown, broken: false }
     }
 
     /// There was no connection in time.
     pub(crate) fn no_connection_in_time() -> Self {
-        let error = ApiError::new(Reason::ServiceUnavailable, "no connection in time");
+        let error = ApiError::new(Reason::ServiceUnavailable, "timed out connecting");
         Self { error, outcome: RequestOutcome::NotExecuted, broken: true }
     }
 
@@ -78,7 +78,7 @@ impl RequestFailure {
         let text = error_text(source);
         // In TLS 1.3 the server rejects a client certificate after the handshake.
         if text.contains("received fatal alert") {
-            let message = format!("the server turned this client's certificate down: {text}");
+            let message = format!("the server rejected the client certificate: {text}");
             let error = ApiError::new(Reason::Unauthorized, message);
             return Self { error, outcome: RequestOutcome::Decided, broken: true };
         }
@@ -127,7 +127,7 @@ pub(crate) fn error_text(error: &(dyn Error + 'static)) -> String {
         }
         line.push_str(&text);
     }
-    if line.is_empty() { "the connection broke".to_owned() } else { line }
+    if line.is_empty() { "the connection was lost".to_owned() } else { line }
 }
 
 #[cfg(test)]
@@ -136,7 +136,7 @@ mod tests {
     use xebec_rpc::error::to_status;
 
     fn outcome(reason: Reason) -> RequestOutcome {
-        RequestFailure::from_status(&to_status(&ApiError::new(reason, "why"))).outcome
+        RequestFailure::from_status(&to_status(&ApiError::new(reason, "test error"))).outcome
     }
 
     #[test]

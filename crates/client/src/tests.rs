@@ -13,7 +13,7 @@ use xebec_api::resource::Resource;
 use xebec_api::resource_table;
 
 fn config_maps() -> &'static Resource {
-    resource_table::find("", "configmaps").expect("a row")
+    resource_table::find("", "configmaps").expect("ConfigMaps are in the resource table")
 }
 
 fn config_map(name: &str, value: &str) -> Object {

@@ -127,7 +127,7 @@ impl Client {
                 async move { Ok(resources(channel).create(request).await?.into_inner()) }
             })
             .await?;
-        self.object(answer)
+        self.decode_response(answer)
     }
 
     /// Replaces an object. If it has a resourceVersion, replaces only that version.
@@ -178,7 +178,7 @@ impl Client {
                 async move { Ok(resources(channel).update(request).await?.into_inner()) }
             })
             .await?;
-        self.object(answer)
+        self.decode_response(answer)
     }
 
     /// Changes fields of an object. With `metadata.resourceVersion` in a merge patch, changes only
@@ -236,7 +236,7 @@ impl Client {
                 let is_patched = |object: &Object| patch.is_satisfied_by(&object.clone().into_value());
                 present.ok().filter(is_patched).ok_or(error)
             }
-            answer => self.object(answer?),
+            answer => self.decode_response(answer?),
         }
     }
 
@@ -273,6 +273,6 @@ impl Client {
                 async move { Ok(resources(channel).delete(request).await?.into_inner()) }
             })
             .await?;
-        self.object(answer)
+        self.decode_response(answer)
     }
 }

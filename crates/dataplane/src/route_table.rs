@@ -49,7 +49,7 @@ pub struct ServicePort {
     pub endpoints: Vec<Endpoint>,
     /// Endpoints for clients outside the cluster that use `node_port` or an external address.
     pub outside_endpoints: Vec<Endpoint>,
-    /// Endpoints for clients inside the cluster that use these.
+    /// Endpoints for clients inside the cluster that use `node_port` or an external address.
     pub inside_endpoints: Vec<Endpoint>,
     /// Endpoints that get no new connections but still exist, so that open connections may
     /// continue.

@@ -43,7 +43,7 @@ pub enum ApiAccess {
     Kubeconfig(PathBuf),
 }
 
-/// The environment holds no valid configuration.
+/// Why the configuration in the environment is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// No master is configured.
@@ -108,9 +108,9 @@ impl Config {
     }
 }
 
-/// By then the proxies of all nodes know that the endpoint is terminating.
+/// Long enough for the proxies of all nodes to learn that the endpoint is terminating.
 const DRAIN: Duration = Duration::from_secs(2);
-/// One thread answers 100,000 queries a second, so that a few suffice.
+/// One thread answers 100,000 queries a second, so a few are enough.
 const MAX_WORKERS: usize = 4;
 
 /// The configured masters, then the Service in front of them.
@@ -147,16 +147,16 @@ mod tests {
     fn errors_name_the_variable() {
         let service = ("KUBERNETES_SERVICE_HOST", "10.43.0.1");
         let config = read(&[service, ("XEBEC_SERVERS", "a:1, b:2,"), ("POD_IP", "10.42.0.7")]);
-        let config = config.expect("complete");
+        let config = config.expect("a valid configuration");
         assert!(matches!(&config.api, ApiAccess::Pod(pod) if pod.servers().len() == 3), "{:?}", config.api);
-        let outside = read(&[service, ("KUBECONFIG", "/admin")]).expect("complete");
+        let outside = read(&[service, ("KUBECONFIG", "/admin")]).expect("a valid configuration");
         assert_eq!(outside.api, ApiAccess::Kubeconfig("/admin".into()));
         assert_eq!(
             config.own.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["10.43.0.10", "10.42.0.7"]
         );
         assert_eq!(config.zone.server.to_string(), "kube-dns.kube-system.svc.cluster.local.");
-        let error = read(&[service, ("XEBEC_POD_CIDR", "10/8")]).expect_err("no network");
+        let error = read(&[service, ("XEBEC_POD_CIDR", "10/8")]).expect_err("an invalid network");
         assert_eq!(
             error.to_string(),
             "XEBEC_POD_CIDR: expected an IPv4 network such as 10.43.0.0/16, not \"10/8\""

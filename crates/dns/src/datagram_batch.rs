@@ -27,7 +27,7 @@ pub(crate) struct DatagramBatch {
 
 impl DatagramBatch {
     pub(crate) fn new() -> Self {
-        // SAFETY: a socket address is plain numbers, for which zero is a value.
+        // SAFETY: a socket address is plain integers, for which zero is valid.
         let peers = unsafe { mem::zeroed() };
         let queries = Box::new([[0; QUERY_BYTES]; BATCH_SIZE]);
         Self { queries, query_bytes: [0; BATCH_SIZE], peers, responses: array::from_fn(|_| Vec::new()) }

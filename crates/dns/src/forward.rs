@@ -23,12 +23,12 @@ pub(crate) use resolv_conf::read_upstreams;
 use response_cache::ResponseCache;
 pub(crate) use upstream_response::UpstreamResponse;
 
-/// The most clients that wait for a response at once.
+/// The maximum number of clients that wait for a response at once.
 const MAX_WAITING_CLIENTS: usize = 1024;
-/// The most of them that wait for the same query, so that a name without a response leaves room for
-/// others.
+/// The maximum number of clients that wait for the same query, so that one unanswered name cannot
+/// take every slot.
 const MAX_CLIENTS_PER_QUERY: usize = 512;
-/// The most distinct queries in flight. Each takes a socket.
+/// The maximum number of distinct queries in flight. Each takes a socket.
 const MAX_IN_FLIGHT: usize = 512;
 /// How long a client waits. Most clients retry after five seconds.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
@@ -96,7 +96,7 @@ impl Forwarder {
 
     /// Asks the upstream resolvers. Returns `None` if none responds or too many clients are
     /// waiting.
-    pub(crate) async fn ask(&self, question: UpstreamQuery) -> Option<Arc<UpstreamResponse>> {
+    pub(crate) async fn resolve(&self, question: UpstreamQuery) -> Option<Arc<UpstreamResponse>> {
         if let Some(response) = self.cached(&question) {
             return Some(response);
         }
@@ -128,7 +128,7 @@ impl Forwarder {
         for _ in 0..ROUNDS {
             let mut fallback = None;
             for upstream in self.upstreams_in_order() {
-                match exchange::ask(upstream.address, question).await {
+                match exchange::send_query(upstream.address, question).await {
                     Ok(response) if response.is_final() => {
                         upstream.avoid(None);
                         let response = Arc::new(response);
@@ -142,7 +142,7 @@ impl Forwarder {
                             .is_some_and(|fallback: &Arc<UpstreamResponse>| fallback.is_truncated()) => {}
                     Ok(response) => fallback = Some(Arc::new(response)),
                     Err(error) => {
-                        tracing::debug!(upstream = %upstream.address, %error, "no answer");
+                        tracing::debug!(upstream = %upstream.address, %error, "the upstream query failed");
                         upstream.avoid(Some(Instant::now() + AVOID_TIME));
                     }
                 }

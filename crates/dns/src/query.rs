@@ -7,7 +7,7 @@ use xebec_dataplane::dns::MAX_NAME_BYTES;
 pub(crate) const HEADER_BYTES: usize = 12;
 /// The response limit for clients without EDNS (RFC 1035, 4.2.1).
 pub(crate) const PLAIN_UDP_BYTES: usize = 512;
-/// The most records that are searched for EDNS options.
+/// The maximum number of records that are searched for EDNS options.
 const MAX_RECORDS: u16 = 8;
 
 pub(crate) const CLASS_IN: u16 = 1;

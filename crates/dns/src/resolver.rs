@@ -10,7 +10,7 @@ use crate::forward::{Forwarder, UpstreamQuery};
 use crate::query::{Query, Rcode, Refusal};
 use crate::response::{MAX_UDP_BYTES, Response};
 
-/// The most aliases to follow for one query.
+/// The maximum number of aliases to follow for one query.
 const MAX_ALIASES: usize = 8;
 /// The longest TCP response, by its length prefix.
 const MAX_TCP_BYTES: usize = 65_535;
@@ -112,11 +112,11 @@ impl Resolver {
     }
 
     async fn ask_upstream(&self, message: &[u8], aliases: &[Name], transport: Transport, out: &mut Vec<u8>) {
-        // The message was parsed before, so that this succeeds.
+        // The message was parsed before, so this cannot fail.
         let Ok(query) = Query::read(message) else { return };
         let limit = transport.limit(&query);
         let name = aliases.last().map_or(query.name(), Name::wire);
-        let response = self.forwarder.ask(UpstreamQuery::new(&query, name)).await;
+        let response = self.forwarder.resolve(UpstreamQuery::new(&query, name)).await;
         match response {
             None => Response::start(out, &query, limit).finish(Rcode::ServFail),
             Some(response) if aliases.is_empty() => response.write(out, &query, limit),

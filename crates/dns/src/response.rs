@@ -44,7 +44,7 @@ enum Section {
 /// A response that is being written.
 pub(crate) struct Response<'b> {
     out: &'b mut Vec<u8>,
-    /// The most bytes, without the EDNS record.
+    /// The size limit in bytes, without the EDNS record.
     limit: usize,
     edns: bool,
 }
@@ -128,8 +128,10 @@ impl<'b> Response<'b> {
     /// Adds the records of a lookup.
     pub(crate) fn add_records(&mut self, records: &Records<'_>, query: &Query<'_>, table: &DnsTable) {
         match records {
-            Records::Addresses(addresses, family) => self.addresses(addresses, *family, query.id),
-            Records::Address(address) => drop(self.address(Section::Answer, OwnerName::Question, *address)),
+            Records::Addresses(addresses, family) => self.add_addresses(addresses, *family, query.id),
+            Records::Address(address) => {
+                self.add_address(Section::Answer, OwnerName::Question, *address);
+            }
             Records::Srv { service, port, service_at } => self.srv(service, port, *service_at, query),
             Records::Names(names) => {
                 for name in *names {
@@ -156,11 +158,11 @@ impl<'b> Response<'b> {
         match records {
             Records::Addresses(addresses, family) => {
                 for address in filter_family(addresses, *family) {
-                    self.address(Section::Answer, OwnerName::Name(owner.wire()), address);
+                    self.add_address(Section::Answer, OwnerName::Name(owner.wire()), address);
                 }
             }
             Records::Address(address) => {
-                self.address(Section::Answer, OwnerName::Name(owner.wire()), *address);
+                self.add_address(Section::Answer, OwnerName::Name(owner.wire()), *address);
             }
             _ => {}
         }
@@ -181,12 +183,12 @@ impl<'b> Response<'b> {
     }
 
     /// Rotates the addresses by `offset`, so that clients use different ones first.
-    fn addresses(&mut self, addresses: &Addresses, family: AddressFamily, offset: u16) {
+    fn add_addresses(&mut self, addresses: &Addresses, family: AddressFamily, offset: u16) {
         let (v4, v6) = (&addresses.v4, &addresses.v6);
         if family != AddressFamily::V6 {
             for index in 0..v4.len() {
                 let address = v4[(index + usize::from(offset)) % v4.len()];
-                if !self.v4(Section::Answer, OwnerName::Question, address) {
+                if !self.add_a(Section::Answer, OwnerName::Question, address) {
                     return;
                 }
             }
@@ -194,7 +196,7 @@ impl<'b> Response<'b> {
         if family != AddressFamily::V4 {
             for index in 0..v6.len() {
                 let address = v6[(index + usize::from(offset)) % v6.len()];
-                if !self.v6(Section::Answer, OwnerName::Question, address) {
+                if !self.add_aaaa(Section::Answer, OwnerName::Question, address) {
                     return;
                 }
             }
@@ -221,7 +223,7 @@ impl<'b> Response<'b> {
                 if !self.fits(&owner, 4) {
                     return;
                 }
-                self.v4(Section::Additional, owner, *address);
+                self.add_a(Section::Additional, owner, *address);
             }
         }
     }
@@ -245,18 +247,18 @@ impl<'b> Response<'b> {
         self.record(Section::Answer, owner, kind, TTL_SECONDS, &[name.wire()]);
     }
 
-    fn address(&mut self, section: Section, owner: OwnerName<'_>, address: IpAddr) -> bool {
+    fn add_address(&mut self, section: Section, owner: OwnerName<'_>, address: IpAddr) -> bool {
         match address {
-            IpAddr::V4(address) => self.v4(section, owner, address),
-            IpAddr::V6(address) => self.v6(section, owner, address),
+            IpAddr::V4(address) => self.add_a(section, owner, address),
+            IpAddr::V6(address) => self.add_aaaa(section, owner, address),
         }
     }
 
-    fn v4(&mut self, section: Section, owner: OwnerName<'_>, address: Ipv4Addr) -> bool {
+    fn add_a(&mut self, section: Section, owner: OwnerName<'_>, address: Ipv4Addr) -> bool {
         self.record(section, owner, A, TTL_SECONDS, &[&address.octets()])
     }
 
-    fn v6(&mut self, section: Section, owner: OwnerName<'_>, address: Ipv6Addr) -> bool {
+    fn add_aaaa(&mut self, section: Section, owner: OwnerName<'_>, address: Ipv6Addr) -> bool {
         self.record(section, owner, AAAA, TTL_SECONDS, &[&address.octets()])
     }
 

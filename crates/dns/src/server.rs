@@ -21,7 +21,7 @@ use crate::tcp;
 use crate::udp::{PendingQuery, UdpServers};
 use crate::zone_watch::ZoneWatcher;
 
-/// The most UDP queries that wait for upstream responses.
+/// The maximum number of UDP queries that wait for upstream responses.
 const MAX_PENDING: usize = 512;
 /// How often to check that the UDP threads are alive.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -49,8 +49,8 @@ pub enum DnsError {
 /// Serves until `stop`.
 ///
 /// # Errors
-/// [`DnsError`], if it cannot start. Unreachable masters are no error: the server waits for them at
-/// the start, and later continues with what it knows.
+/// [`DnsError`], if it cannot start. Unreachable masters are not an error: the server waits for them at
+/// the start, and later serves its last known state.
 pub async fn run(config: Config, stop: CancellationToken) -> Result<(), DnsError> {
     let client = connect(&config)?;
     serve(client, config, stop).await
@@ -63,7 +63,7 @@ fn raise_file_limit() {
     use nix::sys::resource::{Resource, getrlimit, setrlimit};
     let limits = getrlimit(Resource::RLIMIT_NOFILE);
     if let Err(error) = limits.and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard)) {
-        tracing::warn!(%error, "the limit of file descriptors stays as it is");
+        tracing::warn!(%error, "cannot raise the limit on open files");
     }
 }
 
@@ -113,7 +113,7 @@ async fn serve_queries(
     let Some(Some(table)) = stop.run_until_cancelled(watcher.first_table()).await else { return Ok(()) };
     let resolv_conf = std::fs::read_to_string(&config.resolv_conf).unwrap_or_default();
     let upstreams = forward::read_upstreams(&resolv_conf, &config.own);
-    tracing::info!(address = %config.listen, ?upstreams, "serving names");
+    tracing::info!(address = %config.listen, ?upstreams, "serving DNS");
     let resolver = Resolver::new(table, Forwarder::new(upstreams));
 
     let listen_error = |source| DnsError::Listen { address: config.listen, source };
@@ -129,9 +129,9 @@ async fn serve_queries(
         answer_pending(pending_queries, &resolver, stop),
         monitor_threads(&servers, health, stop),
     );
-    // The threads notice within a moment.
+    // The threads see the stop request at their next receive timeout.
     if let Err(error) = tokio::task::spawn_blocking(move || servers.join()).await {
-        tracing::error!(%error, "the UDP servers");
+        tracing::error!(%error, "cannot join the UDP threads");
     }
     Ok(())
 }
@@ -168,7 +168,7 @@ async fn answer_pending(
 async fn monitor_threads(servers: &UdpServers, health: &Health, stop: &CancellationToken) {
     while stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await.is_some() {
         if !servers.are_running() && !health.failed.swap(true, Ordering::Relaxed) {
-            tracing::error!("a UDP server has ended");
+            tracing::error!("a UDP thread exited unexpectedly");
         }
     }
 }
@@ -182,7 +182,7 @@ mod tests {
     #[test]
     fn the_file_limit_is_raised_to_the_maximum() {
         let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("limits");
-        setrlimit(Resource::RLIMIT_NOFILE, hard - 1, hard).expect("a lower one");
+        setrlimit(Resource::RLIMIT_NOFILE, hard - 1, hard).expect("the soft limit can be lowered");
         raise_file_limit();
         assert_eq!(getrlimit(Resource::RLIMIT_NOFILE), Ok((hard, hard)));
     }

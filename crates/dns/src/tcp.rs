@@ -16,11 +16,11 @@ use tokio_util::task::TaskTracker;
 
 use crate::resolver::{Resolver, Transport};
 
-/// The most connections.
+/// The maximum number of connections.
 pub(crate) const MAX_CONNECTIONS: usize = 512;
 /// How long to wait for the next query, or for the client to accept a response.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same while three quarters of the connections are in use.
+/// The idle timeout while three quarters of the connections are in use.
 const BUSY_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest query. Real ones have less than 300 bytes.
 const QUERY_BYTES: u16 = 4096;
@@ -115,7 +115,7 @@ mod tests {
         let listener = listen(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
         let client = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (stream, _) = listener.accept().await.expect("accepted");
-        assert!(stream.nodelay().expect("it is known"));
+        assert!(stream.nodelay().expect("the socket option is readable"));
         drop(client);
     }
 }

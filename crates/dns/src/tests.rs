@@ -1,4 +1,4 @@
-//! Tests through DNS messages, which another codec writes and reads.
+//! Tests at the level of DNS messages, which an independent codec (hickory) writes and reads.
 
 mod forwarding;
 mod hostile;
@@ -86,7 +86,7 @@ fn with_edns(mut message: Message, udp_bytes: u16, version: u8) -> Message {
 }
 
 fn bytes(message: &Message) -> Vec<u8> {
-    message.to_vec().expect("it can be written")
+    message.to_vec().expect("the message encodes")
 }
 
 /// The response, if there is one without upstream resolvers.
@@ -99,7 +99,7 @@ fn answer_to(message: &[u8], transport: Transport) -> Option<Vec<u8>> {
 
 /// A response as text: its header, then a line for each record.
 fn print(answer: &[u8]) -> String {
-    let answer = Message::from_vec(answer).expect("it can be read");
+    let answer = Message::from_vec(answer).expect("the message decodes");
     let head = &answer.metadata;
     let mut text = format!("{}", head.response_code);
     for (flag, name) in [

@@ -109,7 +109,7 @@ impl UdpServer {
                 Ok(count) => self.answer(&mut batch, count),
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "cannot receive queries; trying again");
+                    tracing::warn!(%error, "cannot receive queries; retrying");
                     std::thread::sleep(ERROR_PAUSE);
                 }
             }

@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 
 /// How long to collect lines before writing them.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(100);
-/// The most bytes that wait to be written.
+/// The maximum number of bytes that wait to be written.
 const MAX_PENDING_BYTES: usize = 4 << 20;
-/// The most bytes of a host or path in a line.
+/// The maximum number of bytes of a host or path in a line.
 const MAX_PART_BYTES: usize = 1024;
 
 /// The request part of a line.
@@ -138,14 +138,14 @@ impl AccessLog {
             let PendingLines { text, lost } =
                 std::mem::take(&mut *self.lines.lock().unwrap_or_else(PoisonError::into_inner));
             if lost > 0 {
-                tracing::warn!(lost, "lines of the access log were lost: nobody took them");
+                tracing::warn!(lost, "dropped access log lines: stdout is blocked");
             }
             let written = async {
                 out.write_all(text.as_bytes()).await?;
                 out.flush().await
             };
             if let Err(error) = written.await {
-                tracing::warn!(%error, "the access log cannot be written");
+                tracing::warn!(%error, "cannot write the access log");
             }
             if !more {
                 return;
@@ -226,7 +226,7 @@ mod tests {
         );
         let path = "/".repeat(MAX_PART_BYTES);
         (0..10_000).for_each(|_| drop(record(&log, "a", &path)));
-        let waiting = log.lines.lock().expect("whole");
+        let waiting = log.lines.lock().expect("lock is not poisoned");
         assert!(waiting.lost > 0 && waiting.text.len() < MAX_PENDING_BYTES + 2 * MAX_PART_BYTES);
     }
 }

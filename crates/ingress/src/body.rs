@@ -23,8 +23,8 @@ pub(crate) enum BodyError {
     #[error(transparent)]
     Http(#[from] hyper::Error),
     /// The sender stopped in the middle of the body.
-    #[error("nothing came for {0:?}")]
-    Silent(Duration),
+    #[error("no data received for {0:?}")]
+    TimedOut(Duration),
 }
 
 /// How long a client may pause in the middle of a body.
@@ -52,7 +52,7 @@ impl TimedBody {
         }
         let timeout = self.timeout;
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
-        timer.as_mut().poll(context).map(|()| Some(Err(BodyError::Silent(timeout))))
+        timer.as_mut().poll(context).map(|()| Some(Err(BodyError::TimedOut(timeout))))
     }
 }
 
@@ -204,7 +204,7 @@ impl ResponseBody {
 impl Drop for ResponseBody {
     fn drop(&mut self) {
         if self.progress.as_ref().is_some_and(|progress| progress.is_timed_out()) {
-            self.kind.record().set_reason("the client took nothing of it");
+            self.kind.record().set_reason("the client stopped reading the response");
         }
     }
 }
@@ -245,8 +245,8 @@ impl ForwardedBody {
                     self.release_connection();
                 }
             }
-            Some(Err(BodyError::Silent(_))) => self.record.set_reason("the endpoint stopped in the middle"),
-            Some(Err(BodyError::Http(_))) => self.record.set_reason("the endpoint broke off"),
+            Some(Err(BodyError::TimedOut(_))) => self.record.set_reason("the response body timed out"),
+            Some(Err(BodyError::Http(_))) => self.record.set_reason("the endpoint aborted the response"),
             None => self.release_connection(),
         }
         Poll::Ready(frame)

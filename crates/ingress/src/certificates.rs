@@ -28,7 +28,7 @@ pub enum CertificateError {
     #[error("tls.key: {0}")]
     Key(#[from] rustls::Error),
     /// Generating the default certificate failed.
-    #[error("cannot make the default certificate: {0}")]
+    #[error("cannot generate the default certificate: {0}")]
     Default(#[from] rcgen::Error),
 }
 
@@ -95,12 +95,12 @@ impl ResolvesServerCert for Certificates {
 impl CertificateCache {
     fn read(&mut self, name: &SecretName, secret: &Object) -> (String, Option<Arc<CertifiedKey>>) {
         let version = secret.resource_version();
-        if let Some(cache) = self.0.remove(name).filter(|(cache, _)| cache == version) {
-            return cache;
+        if let Some(entry) = self.0.remove(name).filter(|(cached_version, _)| cached_version == version) {
+            return entry;
         }
         let key = parse_certificate(secret).inspect_err(|error| {
             let (namespace, name) = name;
-            tracing::warn!(%namespace, %name, %error, "a Secret holds no certificate that can be used");
+            tracing::warn!(%namespace, %name, %error, "the Secret contains no usable certificate");
         });
         (version.to_owned(), key.ok())
     }

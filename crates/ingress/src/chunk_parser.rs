@@ -1,13 +1,13 @@
 //! Finds the end of a chunked body.
 //!
-//! The parser accepts only the grammar of RFC 9112, section 7.1, with bounds on what that leaves
-//! open. Any other body ends its connection.
+//! The parser accepts only the grammar of RFC 9112, section 7.1, and limits the lengths that the
+//! RFC leaves open. Any other body closes its connection.
 
-/// The most digits in a chunk size.
+/// The maximum number of digits in a chunk size.
 const MAX_DIGITS: u8 = 15;
-/// The longest trailer line or chunk extension.
+/// The size limit of a chunk extension, and of all trailer lines together.
 const MAX_LINE_BYTES: u16 = 4096;
-/// The most trailer lines.
+/// The maximum number of trailer lines.
 const MAX_TRAILERS: u8 = 32;
 
 /// The state of a chunked body.

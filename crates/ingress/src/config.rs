@@ -15,7 +15,7 @@ pub struct Config {
     pub https: SocketAddr,
 }
 
-/// The environment holds no valid configuration.
+/// Why the configuration in the environment is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The address or the credentials of the masters are missing.
@@ -61,8 +61,8 @@ mod tests {
                 pairs.iter().find(|(name, _)| *name == key).map(|(_, value)| (*value).to_owned())
             })
         };
-        let config =
-            read(&[("XEBEC_SERVERS", "a:1, b:2,"), ("XEBEC_INGRESS_HTTP", "[::]:80")]).expect("complete");
+        let config = read(&[("XEBEC_SERVERS", "a:1, b:2,"), ("XEBEC_INGRESS_HTTP", "[::]:80")])
+            .expect("a valid configuration");
         assert_eq!((config.api.servers().len(), config.http.port(), config.https.port()), (2, 80, 8443));
         let error =
             read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_INGRESS_HTTPS", "443")]).expect_err("no address");

@@ -27,7 +27,7 @@ use crate::request_handler::{ClientInfo, RequestHandler, UpgradeSlot, error_text
 use crate::response_progress::StreamExecutor;
 use crate::transport::Transport;
 
-/// The most concurrent requests on an HTTP/2 connection.
+/// The maximum number of concurrent requests on an HTTP/2 connection.
 const MAX_STREAMS: u32 = 128;
 /// How often to ping an HTTP/2 client.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ const LINGER_BYTES: usize = 256 * 1024;
 #[derive(Clone)]
 pub(crate) struct ConnectionContext {
     pub(crate) handler: Arc<RequestHandler>,
-    /// When cancelled, running requests finish and idle connections close.
+    /// When canceled, running requests finish and idle connections close.
     pub(crate) finish: CancellationToken,
 }
 
@@ -136,7 +136,7 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
     let should_stop = async {
         tokio::select! {
             () = finish => {}
-            // A client that only answers pings would stay connected for ever.
+            // A client that only answers pings would stay connected forever.
             () = watched.wait_until_idle() => {}
         }
     };
@@ -153,7 +153,7 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
         }
     };
     if let Err(error) = outcome {
-        tracing::debug!(%error, "an HTTP/2 connection broke");
+        tracing::debug!(%error, "an HTTP/2 connection failed");
     }
 }
 
@@ -162,7 +162,7 @@ async fn relay_websocket(mut guard: RequestGuard, upstream: OnUpgrade) {
     let Ok(upstream) = upstream.await else { return };
     let mut upstream = TokioIo::new(upstream);
     if let Err(error) = tokio::io::copy_bidirectional(&mut guard, &mut upstream).await {
-        tracing::debug!(%error, "a WebSocket broke");
+        tracing::debug!(%error, "a WebSocket connection failed");
     }
 }
 

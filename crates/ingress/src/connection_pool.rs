@@ -15,7 +15,7 @@ pub(crate) type Sender = SendRequest<RequestBody>;
 
 /// How long a connection may be idle.
 pub(crate) const MAX_IDLE: Duration = Duration::from_secs(30);
-/// The most idle connections per endpoint.
+/// The maximum number of idle connections per endpoint.
 const MAX_PER_ENDPOINT: usize = 256;
 
 /// The idle connections by endpoint.

@@ -35,8 +35,8 @@ pub(crate) const MAX_RESPONSE_HEAD_BYTES: usize = 64 * 1024;
 pub(crate) enum ConnectError {
     #[error("no connection within {0:?}")]
     Timeout(Duration),
-    #[error("there are as many connections to endpoints as there may be, and none of them waits")]
-    Full,
+    #[error("the limit on connections to endpoints is reached, and none is idle")]
+    LimitReached,
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error(transparent)]
@@ -105,7 +105,7 @@ impl EndpointConnections {
         self.tasks.spawn(async move {
             // The request on this connection gets the error too.
             if let Err(error) = connection.with_upgrades().await {
-                tracing::debug!(%endpoint, %error, "a connection to an endpoint broke");
+                tracing::debug!(%endpoint, %error, "a connection to an endpoint failed");
             }
         });
         Ok(self.lend(sender, endpoint, false))
@@ -117,12 +117,12 @@ impl EndpointConnections {
             return Ok(slot);
         }
         if !self.pool.close_oldest() {
-            return Err(ConnectError::Full);
+            return Err(ConnectError::LimitReached);
         }
         // The connection's task closes the socket shortly.
         match timeout(READY_TIMEOUT, Arc::clone(&self.slots).acquire_owned()).await {
             Ok(Ok(slot)) => Ok(slot),
-            _ => Err(ConnectError::Full),
+            _ => Err(ConnectError::LimitReached),
         }
     }
 
@@ -135,7 +135,7 @@ impl EndpointConnections {
         self.pool.remove_expired();
     }
 
-    /// Removes expired connections regularly, for ever: endpoints limit their connections too.
+    /// Removes expired connections regularly, forever: endpoints limit their connections too.
     pub(crate) async fn run_cleanup(&self) {
         loop {
             sleep(MAX_IDLE).await;

@@ -1,5 +1,5 @@
 //! Selects the endpoint of a request: a random one first, then the next ones in order. Endpoints
-//! that refused a connection lately come last.
+//! that refused a connection recently come last.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 /// How long an endpoint that failed is tried last.
 const SUSPECT_TIME: Duration = Duration::from_secs(5);
-/// The most endpoints in the list.
+/// The maximum number of endpoints in the list.
 const MAX_SUSPECTS: usize = 1024;
 
-/// Endpoints that refused a connection lately.
+/// Endpoints that refused a connection recently.
 #[derive(Debug, Default)]
 pub(crate) struct SuspectEndpoints {
     until: RwLock<HashMap<SocketAddr, Instant>>,
@@ -54,8 +54,8 @@ impl SuspectEndpoints {
         if self.count.load(Ordering::Relaxed) == 0 {
             return Some(endpoint_at(attempt));
         }
-        // A failed attempt made its endpoint a suspect, so that the first good one was not tried
-        // yet.
+        // A failed attempt marks its endpoint as suspect, so the first healthy one is still
+        // untried.
         let good = (0..endpoints.len()).map(endpoint_at).find(|endpoint| !self.contains(endpoint, now));
         Some(good.unwrap_or_else(|| endpoint_at(attempt)))
     }
@@ -79,7 +79,7 @@ mod tests {
         suspects.add(all[0], Instant::now());
         suspects.add(all[2], Instant::now());
         let tried: Vec<_> = (0..3).map(|attempt| choose(1, attempt)).collect();
-        assert_eq!(tried, [Some(all[1]), Some(all[2]), Some(all[0])], "when all are, each is tried");
+        assert_eq!(tried, [Some(all[1]), Some(all[2]), Some(all[0])], "if all are suspect, each is tried");
         tokio::time::advance(SUSPECT_TIME).await;
         assert_eq!(choose(1, 0), Some(all[1]));
         assert_eq!(suspects.choose(&[], 1, 0, Instant::now()), None);
@@ -88,7 +88,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_list_of_suspects_is_bounded() {
         let suspects = SuspectEndpoints::default();
-        for port in 1..=u16::try_from(2 * MAX_SUSPECTS).expect("it fits") {
+        for port in 1..=u16::try_from(2 * MAX_SUSPECTS).expect("the value fits") {
             suspects.add(SocketAddr::from(([10, 42, 0, 1], port)), Instant::now());
         }
         assert_eq!(suspects.count.load(Ordering::Relaxed), MAX_SUSPECTS);

@@ -31,7 +31,7 @@ use crate::write_timeout::WriteTimeout;
 pub(crate) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a connection may wait for its next request.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
-/// The most empty lines before a head. Old clients send one after a body, which servers should
+/// The maximum number of empty lines before a head. Old clients send one after a body, which servers should
 /// tolerate (RFC 9112, section 2.2).
 const MAX_EMPTY_LINES: u8 = 16;
 /// The size of a read while waiting for a head.
@@ -86,7 +86,7 @@ impl ConnectionState {
     }
 }
 
-/// A running request. See [`ConnectionState::run`].
+/// A running request. See [`ConnectionState::start_request`].
 #[derive(Debug)]
 pub(crate) struct RunningRequest(Arc<ConnectionState>);
 
@@ -189,7 +189,10 @@ impl RequestGuard {
         let is_http2 = matches!(self.state, FramingState::Open);
         if self.io.is_http2() && matches!(self.state, FramingState::Length(_) | FramingState::Chunked(_)) {
             self.verified = 0;
-            self.refuse(Refusal { status: 400, reason: "HTTP/1 where HTTP/2 was agreed on" });
+            self.refuse(Refusal {
+                status: 400,
+                reason: "HTTP/1 request on a connection that negotiated HTTP/2",
+            });
         }
         is_http2
     }
@@ -262,7 +265,7 @@ impl RequestGuard {
         if self.inbox.is_empty() {
             self.state = FramingState::Ended;
         } else {
-            self.refuse(Refusal { status: 408, reason: "the head took too long" });
+            self.refuse(Refusal { status: 408, reason: "timed out reading the request head" });
         }
         Poll::Ready(())
     }
@@ -321,7 +324,7 @@ impl RequestGuard {
                 // The HTTP/2 preface is only valid at the start of a connection, which `is_http2`
                 // has read.
                 if matches!(self.state, FramingState::Open) {
-                    self.refuse(Refusal { status: 400, reason: "HTTP/2 in the middle of HTTP/1" });
+                    self.refuse(Refusal { status: 400, reason: "HTTP/2 preface on an HTTP/1 connection" });
                 }
             }
             FramingState::Length(0) => self.finish_request(),
@@ -345,7 +348,7 @@ impl RequestGuard {
                 Ok(verified) => self.verified = verified,
                 Err(InvalidChunks) => {
                     self.state = FramingState::Ended;
-                    let reason = "the chunks of the body are not well formed";
+                    let reason = "malformed chunked body";
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, reason)));
                 }
             },

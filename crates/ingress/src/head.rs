@@ -12,7 +12,7 @@ use field::Field;
 pub(crate) const MAX_HEAD_BYTES: usize = 32 * 1024;
 /// The longest request line.
 const MAX_LINE_BYTES: usize = 8 * 1024;
-/// The most header fields.
+/// The maximum number of header fields.
 const MAX_FIELDS: usize = 100;
 /// The start of the HTTP/2 preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0";
@@ -123,10 +123,10 @@ impl HeadScanner {
         let (Some(method), Some(target), Some(version), None) =
             (words.next(), words.next(), words.next(), words.next())
         else {
-            return refuse(400, "the request line is not three words");
+            return refuse(400, "malformed request line");
         };
         if !field::is_token(method) || target.is_empty() || !target.iter().all(u8::is_ascii_graphic) {
-            return refuse(400, "the request line has characters that it must not have");
+            return refuse(400, "invalid characters in the request line");
         }
         self.http_1_0 = match version {
             b"HTTP/1.1" => false,
@@ -135,7 +135,7 @@ impl HeadScanner {
                 self.later_version = Some(line.len() - 1);
                 false
             }
-            _ => return refuse(400, "the version is none of HTTP/1"),
+            _ => return refuse(400, "unsupported HTTP version"),
         };
         Ok(())
     }
@@ -168,7 +168,7 @@ impl HeadScanner {
             return refuse(400, "Transfer-Encoding in HTTP/1.0");
         }
         if !self.host && !self.http_1_0 {
-            return refuse(400, "no Host");
+            return refuse(400, "missing Host header");
         }
         let body =
             if self.chunked { BodyFraming::Chunked } else { BodyFraming::Length(self.length.unwrap_or(0)) };

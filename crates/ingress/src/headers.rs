@@ -95,7 +95,7 @@ fn join_cookies(headers: &mut HeaderMap) {
         return;
     }
     let whole = HeaderValue::from_bytes(&parts.join(&b"; "[..]));
-    headers.insert(header::COOKIE, whole.expect("parts of fields, parted by what may stand in one"));
+    headers.insert(header::COOKIE, whole.expect("valid values joined by a semicolon are valid"));
 }
 
 /// Whether all host fields of a request are valid. An endpoint could read an invalid one as another
@@ -198,7 +198,7 @@ mod tests {
         assert!(!asks("Upgrade", "h2c", Version::HTTP_11));
         assert!(!asks("Upgrade", "websocket", Version::HTTP_10));
         let mut head = forwarded(Request::get("/").header("Upgrade", "websocket"));
-        assert_eq!(head.headers.remove("upgrade"), None, "and nobody makes a whole of the half");
+        assert_eq!(head.headers.remove("upgrade"), None, "an incomplete upgrade is not forwarded");
     }
 
     #[test]
@@ -231,7 +231,7 @@ mod tests {
         };
         assert_eq!(cut(Version::HTTP_2), ["cookie: a=1; b=2; c=\"3\""]);
         let as_sent = ["cookie: a=1", "cookie: b=2", "cookie: c=\"3\""];
-        assert_eq!(cut(Version::HTTP_11), as_sent, "who sends more than one of them in HTTP/1.1 may mean it");
+        assert_eq!(cut(Version::HTTP_11), as_sent, "HTTP/1.1 cookie fields are not joined");
     }
 
     #[test]
@@ -247,7 +247,7 @@ mod tests {
             "Forwarded",
             "Proxy",
         ] {
-            request = request.header(name, "a lie");
+            request = request.header(name, "forged");
         }
         assert_eq!(
             sorted_lines(&forwarded(request).headers),

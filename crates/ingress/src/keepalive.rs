@@ -1,5 +1,5 @@
 //! Detects dead peers. A power failure closes no connection, and an idle one, as most WebSockets
-//! are, would stay open for ever.
+//! are, would stay open forever.
 
 use std::os::fd::AsFd;
 
@@ -21,7 +21,7 @@ pub(crate) fn enable_keepalive(socket: &impl AsFd) {
         setsockopt(socket, sockopt::TcpKeepCount, &PROBES)
     };
     if let Err(error) = set() {
-        tracing::debug!(%error, "a connection's peer is not watched");
+        tracing::debug!(%error, "cannot enable TCP keepalive");
     }
 }
 
@@ -39,7 +39,7 @@ mod tests {
     async fn keepalive_is_enabled_on_both_sides() {
         let listener = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let endpoint = open(address, connect_timeout(0)).await.expect("it listens");
+        let endpoint = open(address, connect_timeout(0)).await.expect("the server is listening");
         let (client, _) = listener.accept().await.expect("a client");
         for stream in [endpoint, client] {
             assert_eq!(getsockopt(&stream, sockopt::KeepAlive), Ok(true));

@@ -92,13 +92,13 @@ async fn accept_transport(
     tls: Option<TlsAcceptor>,
 ) -> Option<Transport> {
     if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%error, "TCP_NODELAY");
+        tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
     let Some(tls) = tls else { return Some(Transport::Plain(stream)) };
     match timeout(HEAD_TIMEOUT, tls.accept(stream)).await {
         Ok(Ok(stream)) => Some(Transport::Tls(Box::new(stream))),
         Ok(Err(error)) => {
-            tracing::debug!(%peer, %error, "no TLS handshake");
+            tracing::debug!(%peer, %error, "the TLS handshake failed");
             None
         }
         Err(_) => None,

@@ -1,5 +1,5 @@
 //! Computes how many connections fit into the pod's memory limit, assuming that every buffer is
-//! full in both directions. A connection that does not wait takes only a few KiB.
+//! full in both directions. A connection without a backlog takes only a few KiB.
 //!
 //! Short responses to an HTTP/2 client that accepts none of them may exceed this until the streams
 //! time out (see `response_progress`).
@@ -40,7 +40,7 @@ const CONNECTION: usize = {
     request + ANSWER + TLS + STATE + ENDPOINT
 };
 
-/// The most client connections. There may be as many to endpoints.
+/// The maximum number of client connections. There may be as many to endpoints.
 pub(crate) const MAX_CONNECTIONS: usize = (MEMORY_LIMIT_GIB * 1024 * 1024 * KIB - PROGRAM) / CONNECTION;
 
 #[cfg(test)]

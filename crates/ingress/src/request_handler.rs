@@ -23,7 +23,7 @@ use crate::headers::{
     has_valid_host, host, is_websocket, prepare_for_endpoint, set_websocket, strip_hop_by_hop,
 };
 
-/// The most endpoints to try for one request.
+/// The maximum number of endpoints to try for one request.
 const MAX_ATTEMPTS: usize = 4;
 /// How long an endpoint may neither respond nor accept data before the client gets a 504.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -49,7 +49,7 @@ pub(crate) struct ClientInfo {
 impl ClientInfo {
     pub(crate) fn new(address: IpAddr, tls: bool) -> Self {
         let address = HeaderValue::try_from(address.to_string());
-        Self { address: address.expect("digits, dots and colons make a field"), tls }
+        Self { address: address.expect("an IP address is a valid header value"), tls }
     }
 
     /// The address as text, for the log.
@@ -65,9 +65,9 @@ pub(crate) type UpgradeSlot = Mutex<Option<OnUpgrade>>;
 type ErrorReason = (StatusCode, &'static str);
 
 const ENDPOINT_FAILED: ErrorReason =
-    (StatusCode::BAD_GATEWAY, "the endpoint broke off, or its answer is no HTTP");
+    (StatusCode::BAD_GATEWAY, "the endpoint closed the connection or sent an invalid response");
 const NO_CONNECTION_LEFT: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has as many connections to endpoints as it may have");
+    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
 const ENDPOINT_TIMEOUT: ErrorReason = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
 
 impl RequestHandler {
@@ -120,10 +120,10 @@ impl RequestHandler {
         record: &mut AccessRecord,
     ) -> Result<(Response<Incoming>, ConnectionLease, Duration), ErrorReason> {
         if request.method() == Method::CONNECT {
-            return Err((StatusCode::NOT_IMPLEMENTED, "an ingress makes no tunnels"));
+            return Err((StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
         }
         if !has_valid_host(&request) {
-            return Err((StatusCode::BAD_REQUEST, "what it names is no host"));
+            return Err((StatusCode::BAD_REQUEST, "invalid host"));
         }
         let backend = self.table.load().find(host(&request), request.uri().path()).map(Arc::clone);
         let backend = backend.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))?;
@@ -143,7 +143,7 @@ impl RequestHandler {
         if response.status() == StatusCode::SWITCHING_PROTOCOLS && !websocket {
             return Err((
                 StatusCode::BAD_GATEWAY,
-                "the endpoint changed to a protocol that nobody asked for",
+                "the endpoint switched protocols without an upgrade request",
             ));
         }
         Ok((response, lease, read_timeout))
@@ -210,13 +210,13 @@ impl RequestHandler {
             };
             match lease {
                 Ok(lease) => return Ok(lease),
-                Err(ConnectError::Full) => return Err(NO_CONNECTION_LEFT),
+                Err(ConnectError::LimitReached) => return Err(NO_CONNECTION_LEFT),
                 Err(error) => {
                     tracing::debug!(%endpoint, %error, "cannot connect");
                     self.suspects.add(endpoint, Instant::now());
                     failure = match error {
                         ConnectError::Timeout(_) => ENDPOINT_TIMEOUT,
-                        _ => (StatusCode::BAD_GATEWAY, "the endpoint takes no connection"),
+                        _ => (StatusCode::BAD_GATEWAY, "cannot connect to the endpoint"),
                     };
                 }
             }
@@ -226,7 +226,7 @@ impl RequestHandler {
 }
 
 /// Waits for a response. The timeout starts when the endpoint has the whole request or accepts no
-/// more of it. Time in which the client owes data does not count.
+/// more of it. Time spent waiting for the client does not count.
 async fn wait_for_response<T>(
     read_timeout: Duration,
     upload: &UploadProgress,
@@ -252,8 +252,8 @@ struct EndpointSequence {
 /// Converts an error. hyper also reports errors in the client's body here.
 fn classify_error(error: &hyper::Error) -> ErrorReason {
     match error.source().and_then(|source| source.downcast_ref()) {
-        Some(BodyError::Silent(_)) => (StatusCode::REQUEST_TIMEOUT, "the body took too long"),
-        Some(BodyError::Http(_)) => (StatusCode::BAD_REQUEST, "the body broke off, or is not well formed"),
+        Some(BodyError::TimedOut(_)) => (StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"),
+        Some(BodyError::Http(_)) => (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed"),
         None => ENDPOINT_FAILED,
     }
 }

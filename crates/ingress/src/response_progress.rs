@@ -12,8 +12,9 @@ use std::time::Duration;
 use hyper::rt::Executor;
 use tokio::time::sleep;
 
-/// The timeout, which may take up to twice as long. It is longer than that of a whole connection,
-/// as a frame has up to 64 KiB and a slow client accepts little at a time.
+/// The check interval: a stalled stream is reset after one to two of them. It is longer than the
+/// write timeout of a connection, because a frame has up to 64 KiB and a slow client reads little
+/// at a time.
 pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(180);
 
 tokio::task_local! {
@@ -107,7 +108,7 @@ mod tests {
         assert!(!is_stuck(&progress).await, "the endpoint has not answered yet");
         progress.record_head();
         progress.record_poll::<()>(&Poll::Pending);
-        assert!(!is_stuck(&progress).await, "the endpoint owes a part");
+        assert!(!is_stuck(&progress).await, "the endpoint has not sent the next frame");
         progress.record_poll(&Poll::Ready(()));
         let slow = async {
             for _ in 0..10 {
@@ -117,7 +118,7 @@ mod tests {
         };
         tokio::select! {
             biased;
-            () = progress.wait_until_stuck() => panic!("it moves"),
+            () = progress.wait_until_stuck() => panic!("a slow client must not time out"),
             () = slow => {}
         }
         assert!(!progress.is_timed_out());

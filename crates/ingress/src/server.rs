@@ -1,5 +1,5 @@
 //! The HTTP server: listeners, connections and shutdown. The caller provides tables through
-//! [`Server::set`].
+//! [`Server::set_table`].
 //!
 //! The server stops in steps, so that no client is turned away:
 //! 1. Responses close their connection. New connections are still accepted, as load balancers and
@@ -58,7 +58,7 @@ pub enum ServerError {
 pub(crate) struct ServerSettings {
     pub(crate) http: SocketAddr,
     pub(crate) https: SocketAddr,
-    /// The most client connections.
+    /// The maximum number of client connections.
     pub(crate) max_connections: usize,
 }
 
@@ -177,8 +177,8 @@ impl Server {
         self.context.finish.cancel();
         if timeout(DRAIN_TIMEOUT, self.connections.wait()).await.is_err() {
             tracing::warn!(
-                left = self.connections.len(),
-                "connections are cut: they took too long to finish"
+                remaining = self.connections.len(),
+                "aborting connections that did not finish in time"
             );
         }
         self.abort.cancel();

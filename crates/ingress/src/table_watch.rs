@@ -17,7 +17,7 @@ use crate::server::{Server, ServerError, ServerSettings};
 /// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
 /// node dies.
 const DEBOUNCE: Duration = Duration::from_millis(20);
-/// File descriptors that are reserved for other uses than connections.
+/// File descriptors that are reserved for uses other than connections.
 const RESERVED_FILES: u64 = 256;
 
 /// Why the ingress cannot run.
@@ -34,8 +34,8 @@ pub enum IngressError {
 /// Serves the Ingresses of its classes until `cancel`, then lets requests finish.
 ///
 /// # Errors
-/// [`IngressError`], if it cannot start. Unreachable masters are no error: the ingress waits for
-/// them at the start, and later continues with what it knows.
+/// [`IngressError`], if it cannot start. Unreachable masters are not an error: the ingress waits for
+/// them at the start, and later serves its last known state.
 pub async fn run(config: Config, cancel: CancellationToken) -> Result<(), IngressError> {
     let client = config.api.connect()?;
     let settings =
@@ -74,7 +74,7 @@ async fn serve(
             tokio::time::sleep(DEBOUNCE).await;
         };
         if cancel.run_until_cancelled(next_change).await.is_none() {
-            tracing::info!("stopping: requests that run may finish");
+            tracing::info!("stopping: waiting for running requests");
             server.stop().await;
             return Ok(());
         }

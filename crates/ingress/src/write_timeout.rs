@@ -1,5 +1,5 @@
 //! A timeout for clients that accept no data. Without it, a client that requests a large response
-//! and never reads would keep its connection, and one to an endpoint, for ever.
+//! and never reads would keep its connection, and one to an endpoint, forever.
 
 use std::io;
 use std::pin::Pin;
@@ -35,7 +35,7 @@ impl WriteTimeout {
             timer.as_mut().reset(Instant::now() + SEND_TIMEOUT);
         }
         ready!(timer.as_mut().poll(context));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client takes nothing")))
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading")))
     }
 }
 
@@ -63,12 +63,12 @@ mod tests {
                 Poll::Ready(write_timeout.check(context, written))
             });
             seen.push(match bound.await {
-                Poll::Pending => "waits",
-                Poll::Ready(Ok(())) => "goes on",
-                Poll::Ready(Err(_)) => "is given up",
+                Poll::Pending => "pending",
+                Poll::Ready(Ok(())) => "written",
+                Poll::Ready(Err(_)) => "timed out",
             });
         }
-        assert_eq!(seen, ["waits", "waits", "goes on", "waits", "waits", "is given up", "is given up"]);
+        assert_eq!(seen, ["pending", "pending", "written", "pending", "pending", "timed out", "timed out"]);
     }
 
     /// The paused clock advances while all tasks wait.
@@ -76,7 +76,7 @@ mod tests {
     async fn a_client_that_accepts_nothing_times_out() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let client = TcpStream::connect(address).await.expect("it listens");
+        let client = TcpStream::connect(address).await.expect("the server is listening");
         let (stream, _) = listener.accept().await.expect("a client");
         let mut guard = RequestGuard::new(Transport::Plain(stream));
         let sent = async {
@@ -86,7 +86,7 @@ mod tests {
                 }
             }
         };
-        let error = timeout(2 * SEND_TIMEOUT, sent).await.expect("it ends");
+        let error = timeout(2 * SEND_TIMEOUT, sent).await.expect("the write times out");
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         drop(client);
     }

@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use lru::LruCache;
 
-/// The most clients in the table. An entry takes some 100 bytes.
-const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(1 << 16).expect("it is not zero");
+/// The maximum number of clients in the table. An entry takes about 100 bytes.
+const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(1 << 16).expect("the limit is not zero");
 
 /// A client's address and the name of the Service port.
 pub(crate) type AffinityKey = (Ipv4Addr, Arc<str>);
 
-/// The endpoint of each client, least recently used first out.
+/// The endpoint of each client, with LRU eviction.
 pub(crate) struct AffinityTable {
     assignments: LruCache<AffinityKey, Assignment>,
 }
@@ -71,20 +71,20 @@ mod tests {
         assert_eq!(affinities.endpoint_for(&client(1), timeout, 3999), Some(endpoint));
         assert_eq!(affinities.endpoint_for(&client(1), timeout, 4000), None, "three seconds have passed");
         affinities.assign(client(1), endpoint, 3999);
-        assert_eq!(affinities.endpoint_for(&client(1), timeout, 6998), Some(endpoint), "the time began anew");
-        let other_service = (Ipv4Addr::from(1), "default/other:".into());
         assert_eq!(
-            affinities.endpoint_for(&other_service, timeout, 3999),
-            None,
-            "another Service, another memory"
+            affinities.endpoint_for(&client(1), timeout, 6998),
+            Some(endpoint),
+            "the timeout restarted"
         );
+        let other_service = (Ipv4Addr::from(1), "default/other:".into());
+        assert_eq!(affinities.endpoint_for(&other_service, timeout, 3999), None, "affinity is per Service");
     }
 
     #[test]
     fn the_table_is_bounded_and_evicts_the_oldest() {
         let endpoint = "10.42.0.2:80".parse().expect("an address");
         let mut affinities = AffinityTable::default();
-        let clients = u32::try_from(MAX_CLIENTS.get()).expect("it fits");
+        let clients = u32::try_from(MAX_CLIENTS.get()).expect("the value fits");
         (0..=clients).for_each(|number| affinities.assign(client(number), endpoint, 0));
         assert_eq!(affinities.assignments.len(), MAX_CLIENTS.get());
         let hour = Duration::from_secs(3600);

@@ -6,7 +6,7 @@ use xebec_client::{InPod, InPodError};
 /// The proxy's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// How to reach the masters. The Service `kubernetes` is no option: it needs a working proxy.
+    /// How to reach the masters. The Service `kubernetes` is not enough: it needs a working proxy.
     pub api: InPod,
     /// The name of this node. If it is empty, no endpoint counts as local.
     pub node_name: String,
@@ -16,7 +16,7 @@ pub struct Config {
     pub pod_cidr: Ipv4Net,
 }
 
-/// The environment holds no valid configuration.
+/// Why the configuration in the environment is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The address or the credentials of the masters are missing.
@@ -31,9 +31,7 @@ pub enum ConfigError {
         found: String,
     },
     /// The networks of Services and pods overlap.
-    #[error(
-        "XEBEC_SERVICE_CIDR {services} and XEBEC_POD_CIDR {pods} share addresses: pods would not be reached"
-    )]
+    #[error("XEBEC_SERVICE_CIDR {services} and XEBEC_POD_CIDR {pods} overlap: pods would be unreachable")]
     Overlap {
         /// The network of ClusterIPs.
         services: Ipv4Net,
@@ -94,20 +92,23 @@ mod tests {
                 pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
             Config::from_environment(|key| pairs.iter().find(|(k, _)| k == key).map(|(_, v)| v.clone()))
         };
-        let config = read(&[("XEBEC_SERVERS", "a:1, b:2,"), ("NODE_NAME", "n1")]).expect("complete");
+        let config =
+            read(&[("XEBEC_SERVERS", "a:1, b:2,"), ("NODE_NAME", "n1")]).expect("a valid configuration");
         assert_eq!((config.api.servers().len(), config.node_name.as_str()), (2, "n1"));
         assert!(config.service_cidr.contains(&Ipv4Addr::new(10, 43, 9, 9)));
         let network = service_cidr(|_| Some("10.43.9.9/16".to_owned())).expect("a network");
         assert_eq!(network.to_string(), "10.43.0.0/16");
-        let error = read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_POD_CIDR", "10/8")]).expect_err("no network");
+        let error =
+            read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_POD_CIDR", "10/8")]).expect_err("an invalid network");
         assert_eq!(
             error.to_string(),
             "XEBEC_POD_CIDR: expected an IPv4 network such as 10.43.0.0/16, not \"10/8\""
         );
-        let error = read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_POD_CIDR", "10.0.0.0/8")]).expect_err("one");
+        let error = read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_POD_CIDR", "10.0.0.0/8")])
+            .expect_err("the networks overlap");
         assert_eq!(
             error.to_string(),
-            "XEBEC_SERVICE_CIDR 10.43.0.0/16 and XEBEC_POD_CIDR 10.0.0.0/8 share addresses: pods would not be reached"
+            "XEBEC_SERVICE_CIDR 10.43.0.0/16 and XEBEC_POD_CIDR 10.0.0.0/8 overlap: pods would be unreachable"
         );
         assert!(read(&[]).expect_err("no servers").to_string().contains("XEBEC_SERVERS"));
     }

@@ -23,7 +23,7 @@ use crate::time_wait_reuse::{self, TimeWaitReuse};
 use crate::udp::{self, UdpWorker};
 use crate::workers::{Listeners, Workers};
 
-/// The most UDP flows at once. Each takes a file descriptor.
+/// The maximum number of UDP flows at once. Each takes a file descriptor.
 const MAX_FLOWS: usize = 1 << 14;
 /// How many ports to try. The TCP and UDP sockets need the same port number.
 const PORT_TRIES: usize = 16;
@@ -36,8 +36,8 @@ pub enum EngineError {
     Listener(#[source] io::Error),
     /// A network of the node lies inside the Service network.
     #[error(
-        "{network} of {interface} lies in {services}, which is for Services: this node would reach nobody there \
-         any more; give the cluster another cluster.service_cidr"
+        "network {network} of interface {interface} is inside the Service network {services} and would become \
+         unreachable from this node: choose a different cluster.service_cidr"
     )]
     Neighbours {
         /// The node's interface.
@@ -51,7 +51,7 @@ pub enum EngineError {
     #[error(transparent)]
     Netlink(#[from] NetlinkError),
     /// A blocking task that talks to the kernel panicked.
-    #[error("a task that talks to the kernel ended: {0}")]
+    #[error("a task that configures the kernel failed: {0}")]
     Task(#[from] tokio::task::JoinError),
 }
 
@@ -77,7 +77,7 @@ impl Engine {
             Ok(Some((interface, network))) => {
                 return Err(EngineError::Neighbours { interface, network, services });
             }
-            Err(error) => tracing::warn!(%error, "the node's own networks are not known"),
+            Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
         let (listeners, datagrams) = open_sockets().map_err(EngineError::Listener)?;
         let settings =
@@ -87,7 +87,7 @@ impl Engine {
         let worker_forwarder = Arc::clone(&forwarder);
         let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
         let workers = workers.await?.map_err(EngineError::Listener)?;
-        let datagrams = UdpWorker::start(datagrams, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
+        let datagrams = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
         let datagrams = datagrams.map_err(EngineError::Listener)?;
         let time_wait_reuse = TimeWaitReuse::enable();
         Ok(Self { forwarder, services, elements: None, settings, workers, datagrams, time_wait_reuse })
@@ -111,7 +111,9 @@ impl Engine {
         run_blocking(move || {
             match old.map(|old| nft::update_sets(&old, &new)) {
                 Some(Ok(())) => return Ok(()),
-                Some(Err(error)) => tracing::warn!(%error, "the nftables sets are not as they were left"),
+                Some(Err(error)) => {
+                    tracing::warn!(%error, "cannot update the nftables sets; rebuilding the table")
+                }
                 None => {}
             }
             nft::install_table(&settings, &new)
@@ -132,7 +134,7 @@ impl Engine {
             if nft::table_exists()? {
                 return Ok(());
             }
-            tracing::warn!("somebody dropped the nftables table; it is made anew");
+            tracing::warn!("the nftables table was deleted by another program; recreating it");
             nft::install_table(&settings, &new_elements)
         })
         .await?;
@@ -167,7 +169,7 @@ pub fn clean_up(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
     remove_leftovers(service_cidr)
 }
 
-/// Removes the table, the rule and the routes. It is no error if they do not exist.
+/// Removes the table, the rule and the routes. It is not an error if they do not exist.
 ///
 /// # Errors
 /// The kernel refused a request.

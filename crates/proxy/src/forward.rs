@@ -20,7 +20,7 @@ use crate::pipe_pool::PipePool;
 use crate::relay::relay;
 use crate::routes::{Backend, BackendConnection, ClientOrigin, Route, Routes};
 
-/// The most endpoints to try for one connection.
+/// The maximum number of endpoints to try for one connection.
 const MAX_ATTEMPTS: usize = 4;
 /// How long an endpoint that failed is tried last.
 const SUSPECT_TIME: Duration = Duration::from_secs(5);
@@ -62,7 +62,7 @@ impl Forwarder {
         };
         let origin = self.origin(*peer.ip(), destination);
         let Some((mut upstream, backend)) = self.connect(destination, origin).await else {
-            tracing::debug!(meant = %destination, %peer, "no endpoint took the connection");
+            tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
             return reset(&client);
         };
         let (_relay_guard, registration) = backend.register_relay();
@@ -70,10 +70,10 @@ impl Forwarder {
         match Abortable::new(relayed, registration).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => {
-                tracing::debug!(meant = %destination, %peer, %error, "a connection broke")
+                tracing::debug!(%destination, %peer, %error, "the connection failed")
             }
             Err(Aborted) => {
-                tracing::debug!(meant = %destination, %peer, "a connection's endpoint is gone")
+                tracing::debug!(%destination, %peer, "aborted a connection to a removed endpoint")
             }
         }
         reset(&client);
@@ -102,11 +102,11 @@ impl Forwarder {
             match connected {
                 Ok(Ok(stream)) => return Some((stream, backend)),
                 Ok(Err(error)) => {
-                    tracing::debug!(meant = %destination, endpoint = %backend.endpoint.address, %error, "cannot connect");
+                    tracing::debug!(%destination, endpoint = %backend.endpoint.address, %error, "cannot connect");
                     self.mark_suspect(&backend);
                 }
                 Err(Aborted) => {
-                    tracing::debug!(meant = %destination, endpoint = %backend.endpoint.address, "it is gone meanwhile");
+                    tracing::debug!(%destination, endpoint = %backend.endpoint.address, "the endpoint was removed while connecting");
                 }
             }
             tried.push(backend.endpoint.address);
@@ -141,14 +141,15 @@ impl Forwarder {
         ClientOrigin { address: client, inside }
     }
 
-    /// Makes other endpoints preferred to this one for a while.
+    /// Deprioritizes this endpoint for [`SUSPECT_TIME`].
     pub(crate) fn mark_suspect(&self, backend: &Backend) {
         backend.mark_suspect(self.now_ms() + upstream::millis(SUSPECT_TIME));
     }
 
-    /// The source address for the connection to an endpoint: the client's own, where replies return
-    /// through this node, which holds for local pods. `None` means the node's address. A pod
-    /// refuses packets that come from its own address, and every host refuses loopback addresses.
+    /// The source address for a connection to an endpoint; `None` means the node's address. The
+    /// client's address is preserved only for local pods, whose replies return through this node.
+    /// It cannot be the pod's own address or a loopback address, because the pod drops such
+    /// packets.
     pub(crate) fn source_address(&self, backend: &Backend, client: Ipv4Addr) -> Option<Ipv4Addr> {
         let endpoint = *backend.endpoint.address.ip();
         let possible = self.pods.contains(&endpoint) && endpoint != client && !client.is_loopback();
@@ -170,7 +171,7 @@ fn remaining_attempts(endpoints: usize, tried: usize) -> usize {
 fn reset(stream: &TcpStream) {
     let linger = nix::libc::linger { l_onoff: 1, l_linger: 0 };
     if let Err(error) = setsockopt(stream, sockopt::Linger, &linger) {
-        tracing::debug!(%error, "SO_LINGER");
+        tracing::debug!(%error, "cannot set SO_LINGER");
     }
 }
 

@@ -1,7 +1,7 @@
 //! The node's own networks and addresses.
 //!
 //! The proxy makes all Service addresses local to the node. If a network of the node lies in the
-//! Service network, the node can no longer reach its neighbours there, which may include a master.
+//! Service network, the node can no longer reach its neighbors there, which may include a master.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;

@@ -1,8 +1,8 @@
 //! A minimal netlink client: encodes messages, sends them as a batch and reads the
-//! acknowledgements.
+//! acknowledgments.
 //!
 //! A message is a header, a fixed part and nested attributes. `send` returns when the kernel has
-//! answered every message that asks for an acknowledgement.
+//! answered every message that asks for an acknowledgment.
 
 use netlink_sys::{Socket, SocketAddr};
 use nix::sys::socket::{setsockopt, sockopt};
@@ -38,12 +38,12 @@ pub enum NetlinkError {
         #[source]
         source: std::io::Error,
     },
-    /// Acknowledgements are missing.
-    #[error("the kernel answered {got} of {expected} netlink messages")]
+    /// Acknowledgments are missing.
+    #[error("the kernel acknowledged {got} of {expected} netlink messages")]
     NoAnswer {
-        /// Received acknowledgements.
+        /// Received acknowledgments.
         got: usize,
-        /// Messages that asked for an acknowledgement.
+        /// Messages that asked for an acknowledgment.
         expected: usize,
     },
 }
@@ -62,7 +62,7 @@ impl NetlinkError {
 #[derive(Default)]
 pub(crate) struct Messages {
     bytes: Vec<u8>,
-    /// What each message asks for and whether it wants an acknowledgement, by sequence number.
+    /// What each message asks for and whether it wants an acknowledgment, by sequence number.
     purposes: Vec<(&'static str, bool)>,
 }
 
@@ -99,7 +99,7 @@ impl Messages {
         self.purposes.push((what, flags & NLM_F_ACK != 0));
     }
 
-    /// Sends the batch and reads the acknowledgements.
+    /// Sends the batch and reads the acknowledgments.
     ///
     /// # Errors
     /// The first refusal.
@@ -108,7 +108,7 @@ impl Messages {
         socket.bind_auto()?;
         socket.connect(&SocketAddr::new(0, 0))?;
         socket.set_cap_ack(true)?;
-        // Room for an acknowledgement of each message in the longest batch.
+        // Room for an acknowledgment of each message in the longest batch.
         socket.set_rx_buf_sz(1_i32 << 20)?;
         // A batch is one datagram of any length. Without the right to raise the limit, the default
         // is enough for some thousand set elements.
@@ -131,7 +131,7 @@ impl Messages {
         Ok(())
     }
 
-    /// Counts the acknowledgements in a datagram.
+    /// Counts the acknowledgments in a datagram.
     fn read(&self, mut datagram: &[u8]) -> Result<usize, NetlinkError> {
         let mut acknowledged = 0;
         while let Some((length, kind, sequence)) = header(datagram) {
@@ -228,7 +228,7 @@ mod tests {
     fn an_error_names_its_message() {
         let mut messages = Messages::default();
         messages.add_silent("begin", 16, &[0; 4]);
-        messages.add("make a table", 1, 0, &[0; 4], &Attributes::default());
+        messages.add("create a table", 1, 0, &[0; 4], &Attributes::default());
         let mut answer = Vec::new();
         answer.extend(36_u32.to_ne_bytes());
         answer.extend(NLMSG_ERROR.to_ne_bytes());
@@ -239,7 +239,7 @@ mod tests {
         answer.extend([0; 16]);
         let error = messages.read(&answer).expect_err("refused");
         assert_eq!(error.errno(), Some(1));
-        assert!(error.to_string().starts_with("the kernel refused to make a table"));
-        assert_eq!(messages.read(&[1, 2, 3]).expect("nothing in it"), 0);
+        assert!(error.to_string().starts_with("the kernel refused to create a table"));
+        assert_eq!(messages.read(&[1, 2, 3]).expect("a truncated header is ignored"), 0);
     }
 }

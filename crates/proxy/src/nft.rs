@@ -80,18 +80,18 @@ pub(crate) struct SetElements {
 pub(crate) fn install_table(settings: &TableSettings, elements: &SetElements) -> Result<(), NetlinkError> {
     let mut transaction = Transaction::new();
     let table = || Attributes::default().text(1, TABLE);
-    transaction.add("make the nftables table", NEW_TABLE, NLM_F_CREATE, &table());
-    transaction.add("drop the old nftables table", DELETE_TABLE, 0, &table());
-    transaction.add("make the nftables table", NEW_TABLE, NLM_F_CREATE, &table());
+    transaction.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &table());
+    transaction.add("delete the old nftables table", DELETE_TABLE, 0, &table());
+    transaction.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &table());
     for set in rules::SETS {
-        transaction.add("make an nftables set", NEW_SET, NLM_F_CREATE, &set.attributes());
+        transaction.add("create an nftables set", NEW_SET, NLM_F_CREATE, &set.attributes());
     }
     for chain in rules::CHAINS {
-        transaction.add("make an nftables chain", NEW_CHAIN, NLM_F_CREATE, &chain.attributes());
+        transaction.add("create an nftables chain", NEW_CHAIN, NLM_F_CREATE, &chain.attributes());
     }
     for (chain, expressions) in rules::rules(settings) {
         let rule = Attributes::default().text(1, TABLE).text(2, chain).nested(4, &expressions);
-        transaction.add("make an nftables rule", NEW_RULE, NLM_F_CREATE | NLM_F_APPEND, &rule);
+        transaction.add("create an nftables rule", NEW_RULE, NLM_F_CREATE | NLM_F_APPEND, &rule);
     }
     transaction.change(&SetElements::default(), elements);
     transaction.commit()
@@ -120,8 +120,8 @@ pub(crate) fn table_exists() -> Result<bool, NetlinkError> {
 pub(crate) fn remove_table() -> Result<(), NetlinkError> {
     let mut transaction = Transaction::new();
     let table = Attributes::default().text(1, TABLE);
-    transaction.add("make the nftables table", NEW_TABLE, NLM_F_CREATE, &table);
-    transaction.add("drop the nftables table", DELETE_TABLE, 0, &table);
+    transaction.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &table);
+    transaction.add("delete the nftables table", DELETE_TABLE, 0, &table);
     transaction.commit()
 }
 
@@ -178,7 +178,7 @@ impl Transaction {
             ]
         };
         for (set, gone) in sets(from, to) {
-            self.elements("drop an element of an nftables set", DELETE_ELEMENT, set, gone);
+            self.elements("delete an element of an nftables set", DELETE_ELEMENT, set, gone);
         }
         for (set, new) in sets(to, from) {
             self.elements("add to an nftables set", NEW_ELEMENT, set, new);

@@ -8,7 +8,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
 use std::os::fd::AsRawFd;
 
-/// The most idle pipes in the pool. They count against the pipe memory of root on the whole host,
+/// The maximum number of idle pipes in the pool. They count against the pipe memory of root on the whole host,
 /// 64 MiB by default (`fs.pipe-user-pages-soft`). Beyond that limit, processes without
 /// `CAP_SYS_RESOURCE` get pipes of one page.
 const MAX_IDLE_PIPES: usize = 16;
@@ -62,7 +62,7 @@ impl PipePool {
 fn open() -> io::Result<PipeEnds> {
     let (read, write) = pipe2(OFlag::O_NONBLOCK | OFlag::O_CLOEXEC)?;
     // A smaller pipe works too, if a limit refuses this size.
-    let size = i32::try_from(PIPE_BYTES).expect("it fits");
+    let size = i32::try_from(PIPE_BYTES).expect("the value fits");
     let _ = fcntl(write.as_raw_fd(), FcntlArg::F_SETPIPE_SZ(size));
     Ok(PipeEnds { read, write })
 }

@@ -30,7 +30,7 @@ const SPLICES_PER_TURN: usize = 32;
 /// half-close and leaves the other open.
 ///
 /// # Errors
-/// The first failure, including that the endpoint `b` is dead. Neither connection is usable then.
+/// The first failure, including that the endpoint is dead. Neither connection is usable then.
 pub(crate) async fn relay(a: &mut TcpStream, b: &mut TcpStream, pipes: &PipePool) -> io::Result<()> {
     let ((from_a, to_a), (from_b, to_b)) = (a.split(), b.split());
     let ended = AtomicBool::new(false);

@@ -144,8 +144,8 @@ impl Routes {
         }
     }
 
-    /// Aborts connections to endpoints whose address is in no slice of their Service any more.
-    /// Their pod is gone, and nobody may be left to close the connections. If the whole Service was
+    /// Aborts connections to endpoints whose address is in no slice of their Service anymore.
+    /// Their pod is gone, and may never close the connections itself. If the whole Service was
     /// deleted, its connections continue.
     pub(crate) fn abort_removed_endpoints(&self, next: &Self) {
         let present: HashSet<Ipv4Addr> =
@@ -204,7 +204,7 @@ impl Routes {
 
 impl Route {
     /// Picks an endpoint: the `preferred` one, else the less busy of two drawn at random. Never
-    /// picks one of `tried`. Picks one that failed lately only if there is no other.
+    /// picks one of `tried`. Picks one that failed recently only if there is no other.
     pub(crate) fn pick(
         &self,
         held: Option<SocketAddrV4>,

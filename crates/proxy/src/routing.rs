@@ -38,14 +38,14 @@ pub(crate) fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
     ignore_errno(added, nix::libc::EEXIST)
 }
 
-/// Removes the rule and the routes. It is no error if they do not exist.
+/// Removes the rule and the routes. It is not an error if they do not exist.
 pub(crate) fn remove_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
     let gone = nix::libc::ESRCH;
-    let rule = send("drop the rule for marked packets", DELETE_RULE, 0, &rule());
+    let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule());
     let rule = ignore_errno(rule, nix::libc::ENOENT);
     let marked =
-        ignore_errno(send("drop the route for marked packets", DELETE_ROUTE, 0, &marked_route()), gone);
-    let service = send("drop the route for Services", DELETE_ROUTE, 0, &service_route(services));
+        ignore_errno(send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route()), gone);
+    let service = send("delete the route for Services", DELETE_ROUTE, 0, &service_route(services));
     rule.and(marked).and(ignore_errno(service, gone))
 }
 

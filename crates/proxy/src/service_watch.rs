@@ -22,7 +22,7 @@ const DEBOUNCE: Duration = Duration::from_millis(20);
 const RETRY: Duration = Duration::from_secs(1);
 /// How often to check the kernel's state, which other programs may change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// File descriptors that are reserved for other uses than connections.
+/// File descriptors that are reserved for uses other than connections.
 const RESERVED_FILES: u64 = 256;
 
 /// Why the proxy cannot run.
@@ -39,8 +39,8 @@ pub enum ProxyError {
 /// Serves this node's Services until `cancel`, then removes the proxy's state from the kernel.
 ///
 /// # Errors
-/// [`ProxyError`], if it cannot start or clean up. Unreachable masters are no error: the proxy
-/// waits for them at the start, and later continues with what it knows.
+/// [`ProxyError`], if it cannot start or clean up. Unreachable masters are not an error: the proxy
+/// waits for them at the start, and later serves its last known state.
 pub async fn run(config: Config, cancel: CancellationToken) -> Result<(), ProxyError> {
     let client = config.api.connect()?;
     Ok(watch_and_serve(client, &config, &cancel).await?)
@@ -123,7 +123,7 @@ impl ClusterWatches<'_> {
     /// This node and the addresses of the hosts around it.
     fn proxy_node(&self, config: &Config) -> ProxyNode {
         let own_addresses = host_networks::own_addresses().unwrap_or_else(|error| {
-            tracing::warn!(%error, "the node's own addresses are not known: no Service is served at them");
+            tracing::warn!(%error, "cannot list the node's addresses: Services are not served on them");
             BTreeSet::new()
         });
         ProxyNode {
@@ -137,7 +137,7 @@ impl ClusterWatches<'_> {
     /// Waits for the next step, given the outcome of the last attempt.
     async fn next_step(&mut self, outcome: &Result<(), EngineError>) -> NextStep {
         if let Err(error) = outcome {
-            tracing::error!(%error, "cannot bring the kernel's tables up to date; trying again");
+            tracing::error!(%error, "cannot update the kernel's tables; retrying");
             tokio::time::sleep(RETRY).await;
         } else if tokio::time::timeout(CHECK_INTERVAL, self.changed()).await.is_err() {
             return NextStep::CheckKernel;

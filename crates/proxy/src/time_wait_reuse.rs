@@ -1,7 +1,7 @@
 //! Lets the node reuse ports in TIME-WAIT for new connections.
 //!
 //! A connection that the client closes occupies its port for a minute. All clients of a node reach
-//! endpoints on other nodes from the node's one address, so that some 470 connections a second
+//! endpoints on other nodes from the node's one address, so about 470 connections a second
 //! would use up the ports. With TCP timestamps a port is safe to reuse after a second (RFC 6191),
 //! but by default the kernel does so only on loopback.
 //!
@@ -38,7 +38,7 @@ impl Drop for TimeWaitReuse {
     }
 }
 
-/// Restores the default for a proxy that was killed. Nobody knows whether that proxy changed the
+/// Restores the default after a proxy was killed, even though that proxy may not have changed the
 /// value.
 pub(crate) fn restore_default() {
     change_sysctl(EVERYWHERE, LOOPBACK_ONLY);
@@ -56,7 +56,7 @@ fn change_sysctl(from: &str, to: &str) -> bool {
         return false;
     }
     if let Err(error) = fs::write(&setting, to) {
-        tracing::warn!(%error, "cannot set net.ipv4.tcp_tw_reuse: many short connections may find no port");
+        tracing::warn!(%error, "cannot set net.ipv4.tcp_tw_reuse: many short connections may exhaust the ports");
         return false;
     }
     true

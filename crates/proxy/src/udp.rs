@@ -61,7 +61,7 @@ impl UdpWorker {
     /// Makes the thread load the current routes.
     pub(crate) fn wake(&self) {
         if let Err(error) = self.signals.wake.write(1) {
-            tracing::warn!(%error, "cannot wake the thread of datagrams");
+            tracing::warn!(%error, "cannot wake the UDP thread");
         }
     }
 
@@ -70,7 +70,7 @@ impl UdpWorker {
         self.signals.stop.store(true, Ordering::Relaxed);
         self.wake();
         if self.thread.join().is_err() {
-            tracing::error!("the thread of datagrams had panicked");
+            tracing::error!("the UDP thread panicked");
         }
     }
 }

@@ -25,11 +25,11 @@ use crate::forward::{Forwarder, upstream};
 const BACKLOG: u32 = 4096;
 /// How long to wait after `accept` failed, mostly for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// The most workers. Few nodes have traffic for more, and each takes memory.
+/// The maximum number of workers. Few nodes have traffic for more, and each takes memory.
 const MAX_WORKERS: usize = 8;
-/// How many more connections than another a worker may have before it hands new ones over.
+/// By how many connections a worker may exceed the least busy one before it hands new ones over.
 const MAX_LEAD: usize = 4;
-/// The most connections on their way to one worker.
+/// The maximum number of connections on their way to one worker.
 const INBOX_CAPACITY: usize = 256;
 
 /// Bound listeners that do not accept yet.
@@ -96,7 +96,7 @@ impl Listeners {
         let count = thread::available_parallelism().map_or(1, NonZeroUsize::get).min(MAX_WORKERS);
         let first = listener(0)?;
         let SocketAddr::V4(address) = first.local_addr()? else {
-            return Err(io::Error::other("a listener on an address that is none of IPv4"));
+            return Err(io::Error::other("the listener's address is not IPv4"));
         };
         let more = (1..count).map(|_| listener(address.port()));
         let sockets = std::iter::once(Ok(first)).chain(more).collect::<io::Result<_>>()?;
@@ -145,7 +145,7 @@ impl Workers {
         self.cancel.cancel();
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a thread of connections had panicked");
+                tracing::error!("a TCP worker thread panicked");
             }
         }
     }
@@ -162,7 +162,7 @@ fn worker_inbox() -> (WorkerInbox, mpsc::Receiver<HandedOverConnection>) {
     (WorkerInbox { connections: Arc::default(), inbox }, outbox)
 }
 
-/// Runs a worker until it is cancelled. Connections that are still open are dropped with the
+/// Runs a worker until it is canceled. Connections that are still open are dropped with the
 /// runtime.
 fn run_worker(
     runtime: &Runtime,
@@ -216,7 +216,7 @@ async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shar
     {
         match TcpStream::from_std(client) {
             Ok(client) => serve(AcceptedConnection { client, peer, slot }, counted, shared),
-            Err(error) => tracing::warn!(%error, "cannot take a connection over"),
+            Err(error) => tracing::warn!(%error, "cannot register a connection from another worker"),
         }
     }
 }
@@ -266,12 +266,12 @@ mod tests {
             let (inbox, shared) = (inboxes.pop().expect("the third"), Arc::clone(&shared));
             tokio::spawn(async move { serve_handed_over(inbox, &shared).await })
         };
-        let error = near.read(&mut [0]).await.expect_err("no route leads on");
+        let error = near.read(&mut [0]).await.expect_err("there is no route");
         assert_eq!(error.kind(), io::ErrorKind::ConnectionReset);
         assert_eq!(shared.slots.available_permits(), 9, "its slot is free again");
         assert_eq!(connections(&shared), [9, 5, 4]);
         cancel.cancel();
-        taking.await.expect("it ends when it is told to");
+        taking.await.expect("the task ends when canceled");
     }
 
     /// Connections on their way count, so that a burst goes to several workers.
@@ -292,7 +292,7 @@ mod tests {
         assert_eq!(inboxes.iter().map(mpsc::Receiver::len).collect::<Vec<_>>(), [0, 2, 1]);
         assert_eq!(connections(&shared), [9, 2, 1]);
         drop(inboxes);
-        assert_eq!(connections(&shared), [9, 0, 0], "what nobody takes over counts no more");
+        assert_eq!(connections(&shared), [9, 0, 0], "dropped handovers are no longer counted");
         assert_eq!(shared.slots.available_permits(), 9);
     }
 

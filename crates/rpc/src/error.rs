@@ -139,7 +139,7 @@ mod tests {
         error.causes = (0..1000).map(|n| FieldError::invalid(format!("f{n}"), "x".repeat(n))).collect();
         let status = to_status(&error);
         let json = status.metadata().get_bin(STATUS_TRAILER).expect("a trailer").to_bytes().expect("bytes");
-        // A byte of the message takes three as a header, of the JSON four thirds.
+        // Percent-encoding triples the message at worst, and base64 adds a third to the JSON.
         assert!(status.message().len() * 3 + json.len() * 4 / 3 < 15_000, "{}", json.len());
         let read = from_status(&status);
         assert!(read.message.ends_with('…') && !read.causes.is_empty());

@@ -42,7 +42,7 @@ pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
             serde_json::from_slice(&json).map_err(|error| bad(format!("object.json: {error}")))
         }
         Some(Body::Struct(fields)) => Ok(Value::Object(from_struct(fields))),
-        None => Err(bad("object: give one, as `struct` or as `json`".into())),
+        None => Err(bad("object: required, as `struct` or as `json`".into())),
     }
 }
 
@@ -108,11 +108,11 @@ mod tests {
     #[test]
     fn non_objects_are_refused() {
         let list = v1::Object { body: Some(Body::Json("[1]".into())) };
-        let error = decode(Some(list)).expect_err("a list is no object");
+        let error = decode(Some(list)).expect_err("a list is not an object");
         assert_eq!(error.message, "object: expected a JSON object, got [1]");
         assert_eq!(
-            decode(None).expect_err("nothing is no object").message,
-            "object: give one, as `struct` or as `json`"
+            decode(None).expect_err("the object is missing").message,
+            "object: required, as `struct` or as `json`"
         );
     }
 }

@@ -1,5 +1,5 @@
-//! Connects to a cluster of which only the CA's hash is known, from a join token. The server must
-//! present a CA with this hash in its chain, and a certificate that this CA signed for the address.
+//! Connects to a cluster when only the hash of its CA is known, from a join token. The server's
+//! chain must contain a CA with this hash, and a certificate that this CA signed for the address.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Endpoint};
 use crate::tls;
 
 /// The error text if another cluster answered. Retrying does not help.
-pub const OTHER_CLUSTER: &str = "this is another cluster than the token's: its CA has another hash";
+pub const OTHER_CLUSTER: &str = "the token belongs to a different cluster: the CA hash does not match";
 
 /// The SHA-256 hash of a DER certificate, in lower-case hex.
 #[must_use]
@@ -30,7 +30,7 @@ pub async fn connect(address: &str, ca_hash: &str) -> Result<Channel, tonic::tra
     let verifier = PinnedCa { ca_hash: ca_hash.to_owned() };
     let config = ClientConfig::builder_with_provider(tls::provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
-        .expect("ring speaks TLS 1.3")
+        .expect("ring supports TLS 1.3")
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
@@ -74,7 +74,7 @@ impl ServerCertVerifier for PinnedCa {
         _certificate: &CertificateDer<'_>,
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(Error::General("TLS 1.2 is not spoken here".to_owned()))
+        Err(Error::General("TLS 1.2 is not supported".to_owned()))
     }
 
     fn verify_tls13_signature(

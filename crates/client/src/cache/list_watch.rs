@@ -205,7 +205,7 @@ mod tests {
     }
 
     fn error(reason: Reason) -> ApiError {
-        ApiError::new(reason, "why")
+        ApiError::new(reason, "test error")
     }
 
     fn open(revision: &str) -> WatchAction {
@@ -222,7 +222,7 @@ mod tests {
                 Change::Applied(o) => format!("+{}@{}", o.name(), o.resource_version()),
                 Change::Deleted(o) => format!("-{}", o.name()),
             });
-            (words.collect(), u64::try_from(wait.as_millis()).expect("short"), action)
+            (words.collect(), u64::try_from(wait.as_millis()).expect("the value fits"), action)
         }
     }
 
@@ -270,7 +270,7 @@ mod tests {
             changes.into_iter().map(|change| format!("{change:?}")).collect::<String>()
         };
         assert_eq!(changes_at(1), "Applied(\"x\")");
-        assert_eq!(changes_at(2), "", "another version, of which the same is kept");
+        assert_eq!(changes_at(2), "", "the version changed, but the extract did not");
     }
 
     #[test]

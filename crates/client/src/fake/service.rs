@@ -49,7 +49,7 @@ fn merge(base: &mut Value, patch: &Value) {
     if !base.is_object() {
         *base = Value::Object(Map::new());
     }
-    let base = base.as_object_mut().expect("made a map above");
+    let base = base.as_object_mut().expect("base is a map");
     for (key, value) in patch {
         if value.is_null() {
             base.remove(key);
@@ -209,7 +209,9 @@ impl Resources for FakeResources {
         check(&target, version.unwrap_or_default(), old.resource_version())?;
         let mut value = old.into_value();
         merge(&mut value, &patch);
-        let Value::Object(map) = value else { return Err(Status::invalid_argument("no object")) };
+        let Value::Object(map) = value else {
+            return Err(Status::invalid_argument("the patched value is not an object"));
+        };
         respond(fail, object(&self.store.put_at(&storage_name(&target), Object::from_map(map))))
     }
 
@@ -240,10 +242,10 @@ fn token(request: &Object) -> Object {
     token_object
 }
 
-type Sender = tokio::sync::mpsc::Sender<Result<WatchEvent, Status>>;
+type EventSender = tokio::sync::mpsc::Sender<Result<WatchEvent, Status>>;
 
 /// Sends events until the receiver is gone.
-async fn stream_events(store: Arc<Store>, target: Target, mut from: u64, sender: Sender) {
+async fn stream_events(store: Arc<Store>, target: Target, mut from: u64, sender: EventSender) {
     let mut revisions = store.revisions();
     loop {
         revisions.mark_unchanged();

@@ -61,7 +61,8 @@ impl Store {
     /// # Panics
     /// The object's kind is not in the resource table.
     pub fn put(&self, object: Object) -> Object {
-        let row = resource_table::by_kind(object.api_version(), object.kind()).expect("a kind of the table");
+        let row = resource_table::by_kind(object.api_version(), object.kind())
+            .expect("the kind is in the resource table");
         self.put_at(&row.storage_name(), object)
     }
 

@@ -105,14 +105,14 @@ impl File {
     pub(super) fn resolve(self, folder: &Path) -> Result<Kubeconfig, String> {
         let wanted = match (self.current_context.as_str(), self.contexts.as_slice()) {
             ("", [only]) => only.name.clone(),
-            ("", _) => return Err("current-context: there are several contexts or none, name one".into()),
+            ("", _) => return Err("current-context: required unless the file has exactly one context".into()),
             (name, _) => name.to_owned(),
         };
         let context = self.contexts.into_iter().find(|named| named.name == wanted);
-        let context = context.ok_or_else(|| format!("contexts: there is none named {wanted:?}"))?.context;
+        let context = context.ok_or_else(|| format!("contexts: no entry named {wanted:?}"))?.context;
         let cluster = self.clusters.into_iter().find(|named| named.name == context.cluster);
         let NamedCluster { name, cluster } =
-            cluster.ok_or_else(|| format!("clusters: there is none named {:?}", context.cluster))?;
+            cluster.ok_or_else(|| format!("clusters: no entry named {:?}", context.cluster))?;
         let user = self.users.into_iter().find(|named| named.name == context.user);
         let user = user.map(|named| named.user).unwrap_or_default();
         let servers = cluster.servers(&name)?;

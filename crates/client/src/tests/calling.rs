@@ -24,7 +24,7 @@ async fn objects_can_be_created_changed_and_deleted() {
     let mut changed = made.clone();
     changed.set(&["data", "key"], "2");
     client.update(rows, &changed).await.expect("updated");
-    let error = client.update(rows, &changed).await.expect_err("made from an old version");
+    let error = client.update(rows, &changed).await.expect_err("the resource version is stale");
     assert_eq!(error.reason, Reason::Conflict);
     let patch = Patch::Merge(json!({"data": {"key": null, "more": "3"}}));
     let patched = client.patch(rows, "default", "a", &patch).await.expect("patched");
@@ -79,10 +79,11 @@ async fn a_create_is_repeated_only_if_it_was_not_executed() {
     first.fail_next(Fault::Refuse(no_leader()));
     client.create(config_maps(), &config_map("a", "1")).await.expect("created by the second");
     second.fail_next(Fault::DoThenFail(ApiError::new(Reason::Timeout, "no quorum in time")));
-    let error = client.create(config_maps(), &config_map("b", "1")).await.expect_err("nobody knows");
+    let error =
+        client.create(config_maps(), &config_map("b", "1")).await.expect_err("the outcome is unknown");
     assert_eq!(error.reason, Reason::Timeout);
     let message = format!(
-        "{}: no quorum in time: it is not known whether the request took effect, look before trying again",
+        "{}: no quorum in time: the request may or may not have taken effect; check before retrying",
         second.server()
     );
     assert_eq!(error.message, message);
@@ -102,5 +103,5 @@ async fn the_deadline_error_lists_all_masters() {
     assert_eq!(error.reason, Reason::ServiceUnavailable);
     let words =
         error.message.replace(&first.server().to_string(), "A").replace(&second.server().to_string(), "B");
-    assert_eq!(words, "no master answers: A: Connection refused (os error 111); B: no leader");
+    assert_eq!(words, "no master is available: A: Connection refused (os error 111); B: no leader");
 }

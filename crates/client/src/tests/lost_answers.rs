@@ -35,7 +35,7 @@ fn set(value: &str) -> Patch {
 
 fn assert_unknown(error: &ApiError) {
     assert_eq!(error.reason, Reason::Timeout);
-    let words = "it is not known whether the request took effect, look before trying again";
+    let words = "the request may or may not have taken effect; check before retrying";
     assert!(error.message.ends_with(words), "{error}");
 }
 
@@ -46,16 +46,17 @@ async fn writes_bound_to_a_version_or_object_are_repeated() {
     let patch = Patch::Merge(
         json!({"metadata": {"resourceVersion": stored.resource_version()}, "data": {"key": "2"}}),
     );
-    let patched = client.patch(config_maps(), "default", "a", &patch).await.expect("by the second");
+    let patched =
+        client.patch(config_maps(), "default", "a", &patch).await.expect("the second master responds");
     assert_eq!(patched.text(&["data", "key"]), "2");
     second.fail_next(Fault::Hang);
     let mut changed = patched.clone();
     changed.set(&["data", "key"], "3");
-    client.update(config_maps(), &changed).await.expect("by the first");
+    client.update(config_maps(), &changed).await.expect("the first master responds");
     assert_eq!(value(&first).as_deref(), Some("3"));
     first.fail_next(Fault::Hang);
     let params = DeleteParams { uid: stored.uid().to_owned(), ..DeleteParams::default() };
-    client.delete(config_maps(), "default", "a", &params).await.expect("by the second");
+    client.delete(config_maps(), "default", "a", &params).await.expect("the second master responds");
     assert_eq!(value(&first), None);
 }
 
@@ -68,7 +69,8 @@ async fn repeated_writes_do_not_undo_later_changes() {
     let patch = Patch::Merge(
         json!({"metadata": {"resourceVersion": stored.resource_version()}, "data": {"key": "2"}}),
     );
-    let error = client.patch(config_maps(), "default", "a", &patch).await.expect_err("it moved on");
+    let error =
+        client.patch(config_maps(), "default", "a", &patch).await.expect_err("the resource version is stale");
     assert_eq!((error.reason, value(&first).as_deref()), (Reason::Conflict, Some("2")));
 }
 
@@ -82,11 +84,12 @@ async fn a_patch_without_a_version_is_verified_instead_of_repeated() {
 
     // Changes by others stay, whether the patch was executed before them or not at all.
     second.fail_next(Fault::Hang);
-    first.store.put(config_map("a", "somebody's"));
+    first.store.put(config_map("a", "another writer"));
     for patch in [set("3"), Patch::Strategic(json!({"data": {"key": null}}))] {
-        let error = client.patch(config_maps(), "default", "a", &patch).await.expect_err("nobody knows");
+        let error =
+            client.patch(config_maps(), "default", "a", &patch).await.expect_err("the outcome is unknown");
         assert_unknown(&error);
-        assert_eq!(value(&first).as_deref(), Some("somebody's"));
+        assert_eq!(value(&first).as_deref(), Some("another writer"));
         first.fail_next(Fault::Hang);
     }
 }
@@ -95,11 +98,12 @@ async fn a_patch_without_a_version_is_verified_instead_of_repeated() {
 async fn unbound_updates_and_deletes_are_not_repeated() {
     let (first, second, client, _) = two_masters().await;
     first.fail_next(lost());
-    let error = client.update(config_maps(), &config_map("a", "2")).await.expect_err("nobody knows");
+    let error =
+        client.update(config_maps(), &config_map("a", "2")).await.expect_err("the outcome is unknown");
     assert_unknown(&error);
     second.fail_next(lost());
     let error = client.delete(config_maps(), "default", "a", &DeleteParams::default()).await;
-    assert_unknown(&error.expect_err("nobody knows"));
+    assert_unknown(&error.expect_err("the outcome is unknown"));
     assert_eq!(first.take_calls(), ["update configmaps default/a"]);
     assert_eq!(second.take_calls(), ["delete configmaps default/a"]);
 }
@@ -110,7 +114,7 @@ async fn a_dry_run_is_repeated() {
     let settings = Settings { dry_run: true, ..client.settings().clone() };
     first.fail_next(Fault::Hang);
     let tried = client.with_settings(settings).create(config_maps(), &config_map("b", "1")).await;
-    assert_eq!(tried.expect("by the second").name(), "b");
+    assert_eq!(tried.expect("the second master responds").name(), "b");
     assert_eq!(second.take_calls(), ["create configmaps default/b"]);
 }
 
@@ -132,6 +136,6 @@ async fn requests_that_a_master_did_not_read_are_repeated() {
     let servers = vec![first.parse().expect("a server"), second.server()];
     let nobody = crate::Credentials { trust: crate::Trust::Nobody, identity: crate::Identity::Anonymous };
     let client = Client::new(servers, &nobody).expect("usable");
-    client.patch(config_maps(), "default", "a", &set("2")).await.expect("by the second");
+    client.patch(config_maps(), "default", "a", &set("2")).await.expect("the second master responds");
     assert_eq!(second.take_calls(), ["patch configmaps default/a"]);
 }

@@ -52,7 +52,7 @@ async fn only_the_right_authority_is_trusted() {
     let address = serve(&ours).await;
     assert_eq!(outcome(&address, Trust::Ca(ours.pem.clone().into())).await, Ok(()));
     assert_eq!(outcome(&address, Trust::Pinned(ours.digest)).await, Ok(()));
-    // It fails at once, as waiting does not change it.
+    // A certificate error fails at once, because a retry cannot succeed.
     let refused = Err(Reason::Unauthorized);
     assert_eq!(outcome(&address, Trust::Ca(foreign.pem.clone().into())).await, refused);
     assert_eq!(outcome(&address, Trust::Pinned(foreign.digest)).await, refused);

@@ -6,7 +6,7 @@ use std::fmt;
 /// The longest name in bytes, including length bytes and the root.
 pub const MAX_NAME_BYTES: usize = 255;
 const MAX_LABEL_BYTES: usize = 63;
-/// The most labels in a name: each takes at least two bytes.
+/// The maximum number of labels in a name: each takes at least two bytes.
 const MAX_LABELS: usize = MAX_NAME_BYTES / 2;
 
 /// A fully qualified name.

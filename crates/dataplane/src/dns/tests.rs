@@ -61,7 +61,7 @@ fn lookup_all(table: &DnsTable, questions: &[&str]) -> String {
 
 fn print(lookup: &LookupResult<'_>) -> String {
     match lookup {
-        LookupResult::OutsideZones => "elsewhere".to_owned(),
+        LookupResult::OutsideZones => "outside the zones".to_owned(),
         LookupResult::Alias(name) => format!("alias {name}"),
         LookupResult::NoData(zone) => format!("no data in {zone}"),
         LookupResult::NoSuchName(zone) => format!("no name in {zone}"),
@@ -72,7 +72,7 @@ fn print(lookup: &LookupResult<'_>) -> String {
         },
         LookupResult::Found(Records::Srv { service, port, service_at }) => {
             let target = |target: &SrvTarget| {
-                let (label, addresses) = service.target(*target).expect("a target is there");
+                let (label, addresses) = service.target(*target).expect("the target exists");
                 let label = label.map_or("the Service".to_owned(), |label| label.escape_ascii().to_string());
                 format!("{label}:{} {:?}", target.port, addresses.v4)
             };

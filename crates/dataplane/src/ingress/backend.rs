@@ -43,20 +43,21 @@ impl<'a> ServiceIndex<'a> {
     /// Finds the Service port that an Ingress names as `backend` in its namespace.
     pub(super) fn find(&self, namespace: &str, backend: &Value) -> Result<IngressBackend, BackendError> {
         let Some(reference) = backend.get("service") else {
-            return Err(("UnsupportedBackend", "only Services can be backends here: name one".to_owned()));
+            return Err((
+                "UnsupportedBackend",
+                "only Service backends are supported: specify a Service".to_owned(),
+            ));
         };
         let name = text(reference, "name");
         let service = self.services.get(&(namespace, name));
         let Some(service) = service else {
             let why = format!(
-                "service {name:?} does not exist in namespace {namespace:?}: create it, or name another"
+                "service {name:?} does not exist in namespace {namespace:?}: create it, or specify another"
             );
             return Err(("ServiceNotFound", why));
         };
         if service.text(&["spec", "type"]) == "ExternalName" {
-            let why = format!(
-                "service {name:?} is a name of something outside (ExternalName): use one with endpoints"
-            );
+            let why = format!("service {name:?} is of type ExternalName: use a Service with endpoints");
             return Err(("UnsupportedBackend", why));
         }
         let requested = reference.get("port").unwrap_or(&Value::Null);

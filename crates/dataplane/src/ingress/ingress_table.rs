@@ -53,7 +53,7 @@ fn parent_domain(host: &str) -> Option<&str> {
     (!label.is_empty()).then_some(rest)
 }
 
-/// Normalises a host: removes the port, which may be empty, and a trailing dot, and converts it to
+/// Normalizes a host: removes the port, which may be empty, and a trailing dot, and converts it to
 /// lower case.
 fn normalize_host(host: &str) -> std::borrow::Cow<'_, str> {
     let is_port = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! Normalises request paths for matching.
+//! Normalizes request paths for matching.
 //!
 //! Endpoints treat `//a`, `/x/../a` and `/%61` as `/a`. If rules did not, a client could bypass the
 //! rule for `/a` and reach the endpoints of another one. The forwarded path is not changed.

@@ -84,7 +84,7 @@ impl TableBuilder<'_> {
         let backend = self.backend(&rule_description, rule.get("backend").unwrap_or(&Value::Null));
         let owner = Arc::clone(&self.owner);
         if let Some(first) = self.rules(host).add(kind, path, backend, &owner) {
-            self.problem(
+            self.report_problem(
                 "Conflict",
                 format!(
                     "{rule_description}: ingress {first} has the same rule and is older; this one is not used"
@@ -108,7 +108,7 @@ impl TableBuilder<'_> {
             let owner = Arc::clone(&self.owner);
             if let Some(first) = self.rules(&host).add_default(Arc::clone(&backend), &owner) {
                 let host = if host.is_empty() { "*" } else { &host };
-                self.problem("Conflict", format!("default backend of host {host:?}: ingress {first} has one and is older; this one is not used"));
+                self.report_problem("Conflict", format!("default backend of host {host:?}: ingress {first} has one and is older; this one is not used"));
             }
         }
     }
@@ -119,7 +119,7 @@ impl TableBuilder<'_> {
         let namespace = self.ingress.namespace();
         let found = self.services.find(namespace, named);
         let mut backend = found.unwrap_or_else(|(reason, why)| {
-            self.problem(reason, format!("{rule}: {why}"));
+            self.report_problem(reason, format!("{rule}: {why}"));
             IngressBackend { namespace: namespace.to_owned(), ..IngressBackend::default() }
         });
         backend.read_timeout_seconds = self.read_timeout();
@@ -130,7 +130,7 @@ impl TableBuilder<'_> {
         let given = self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?;
         let seconds = given.parse().ok().filter(|seconds| (1..=LONGEST_READ_TIMEOUT).contains(seconds));
         if seconds.is_none() {
-            self.problem("InvalidAnnotation", format!("{READ_TIMEOUT_ANNOTATION}: {given:?} is no number of seconds from 1 to {LONGEST_READ_TIMEOUT}; the default is used"));
+            self.report_problem("InvalidAnnotation", format!("{READ_TIMEOUT_ANNOTATION}: {given:?} is not a number of seconds from 1 to {LONGEST_READ_TIMEOUT}; the default is used"));
         }
         seconds
     }
@@ -152,7 +152,7 @@ impl TableBuilder<'_> {
         }
         let secret = (self.ingress.namespace().to_owned(), name.to_owned());
         if secrets.binary_search(&secret).is_err() {
-            self.problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
+            self.report_problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
             return;
         }
         let named: Vec<String> =
@@ -168,13 +168,13 @@ impl TableBuilder<'_> {
                 Entry::Occupied(first) if *first.get() == secret => {}
                 Entry::Occupied(first) => {
                     let (namespace, first) = first.get().clone();
-                    self.problem("Conflict", format!("tls: host {host:?} has its certificate from secret {namespace}/{first} by an older Ingress; {name:?} is not used"));
+                    self.report_problem("Conflict", format!("tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"));
                 }
             }
         }
     }
 
-    fn problem(&mut self, reason: &'static str, message: String) {
+    fn report_problem(&mut self, reason: &'static str, message: String) {
         self.table.problems.push(IngressProblem::new(self.ingress, reason, message));
     }
 }

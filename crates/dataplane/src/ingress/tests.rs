@@ -232,15 +232,15 @@ fn problems_are_reported_and_affect_no_other_rule() {
     cluster.ingresses[2]
         .set(&["metadata", "annotations"], json!({"ingress.xebec.io/read-timeout-seconds": "soon"}));
     expect![[r#"
-        broken InvalidAnnotation: ingress.xebec.io/read-timeout-seconds: "soon" is no number of seconds from 1 to 86400; the default is used
+        broken InvalidAnnotation: ingress.xebec.io/read-timeout-seconds: "soon" is not a number of seconds from 1 to 86400; the default is used
         broken PortNotFound: host "y.com" path "/name" (Prefix): service "a" has no TCP port "grpc": it has 80 (http)
         broken PortNotFound: host "y.com" path "/udp" (Prefix): service "a" has no TCP port 90: it has 80 (http)
         broken SecretNotFound: tls: there is no Secret "gone" of type kubernetes.io/tls in namespace "default"; its hosts get the default certificate
-        broken ServiceNotFound: host "y.com" path "/gone" (Prefix): service "gone" does not exist in namespace "default": create it, or name another
-        broken UnsupportedBackend: host "y.com" path "/bucket" (Prefix): only Services can be backends here: name one
-        broken UnsupportedBackend: host "y.com" path "/outside" (Prefix): service "outside" is a name of something outside (ExternalName): use one with endpoints
+        broken ServiceNotFound: host "y.com" path "/gone" (Prefix): service "gone" does not exist in namespace "default": create it, or specify another
+        broken UnsupportedBackend: host "y.com" path "/bucket" (Prefix): only Service backends are supported: specify a Service
+        broken UnsupportedBackend: host "y.com" path "/outside" (Prefix): service "outside" is of type ExternalName: use a Service with endpoints
         young Conflict: host "x.com" path "/" (Prefix): ingress default/good has the same rule and is older; this one is not used
-        young Conflict: tls: host "x.com" has its certificate from secret default/site by an older Ingress; "other" is not used
+        young Conflict: tls: host "x.com" already uses secret default/site of an older Ingress; "other" is not used
     "#]]
     .assert_eq(&cluster.problems());
     let table = cluster.table();
@@ -298,5 +298,8 @@ fn classes_select_the_controller() {
     assert_eq!(served(None, None), [true, false], "the default class decides");
     assert_eq!(served(None, Some("xebec")), [true, true]);
     assert_eq!(served(None, Some("nginx")), [false, false]);
-    assert!(is_served::<Object>(&ingress(Some("xebec"), None), &[]), "also while there is no class");
+    assert!(
+        is_served::<Object>(&ingress(Some("xebec"), None), &[]),
+        "the built-in class needs no IngressClass"
+    );
 }

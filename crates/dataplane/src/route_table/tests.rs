@@ -169,7 +169,7 @@ fn an_address_does_not_override_an_older_node_port() {
     let both = json!([{"name": "a", "port": 30443}, {"name": "b", "port": 443}]);
     let thief = |second| service_with_address("thief", second, "10.43.0.6", &["10.99.0.21"], both.clone());
     assert_eq!(claimed_addresses(&[ingress.clone(), thief(2)], &[]), ["default/thief:b 10.99.0.21:443"]);
-    assert_eq!(claimed_addresses(&[ingress, thief(0)], &[]).len(), 2, "it was there first");
+    assert_eq!(claimed_addresses(&[ingress, thief(0)], &[]).len(), 2, "the address was claimed first");
 }
 
 /// Addresses of pods, other hosts and masters cannot be claimed.
@@ -316,7 +316,7 @@ proptest! {
         for port in build_route_table(&services, &[], &ProxyNode::default()) {
             let others = port.external_addresses.into_iter().chain(port.load_balancer_addresses);
             for address in port.addresses.into_iter().chain(others) {
-                prop_assert!(seen.insert((port.protocol, address)), "{} stands twice", address);
+                prop_assert!(seen.insert((port.protocol, address)), "{} is served twice", address);
             }
         }
     }

@@ -30,11 +30,11 @@ const RECEIVE_BYTES: usize = 4096;
 pub(super) enum ExchangeError {
     #[error("{0}")]
     Io(#[from] io::Error),
-    #[error("the question cannot be written: {0}")]
+    #[error("cannot encode the query: {0}")]
     Encode(#[from] ProtoError),
-    #[error("it did not answer within {EXCHANGE_TIMEOUT:?}")]
+    #[error("no response within {EXCHANGE_TIMEOUT:?}")]
     Timeout,
-    #[error("its answer by TCP is none to the question")]
+    #[error("the TCP response does not match the query")]
     Mismatch,
 }
 
@@ -42,7 +42,7 @@ pub(super) enum ExchangeError {
 ///
 /// # Errors
 /// The resolver is unreachable or does not respond in time.
-pub(super) async fn ask(
+pub(super) async fn send_query(
     upstream: SocketAddr,
     question: &UpstreamQuery,
 ) -> Result<UpstreamResponse, ExchangeError> {
@@ -61,7 +61,7 @@ async fn retry_by_tcp(upstream: SocketAddr, message: &Message, part: Message) ->
     match timeout(EXCHANGE_TIMEOUT, exchange_by_tcp(upstream, message)).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) => {
-            tracing::debug!(%upstream, %error, "no answer by TCP");
+            tracing::debug!(%upstream, %error, "the retry over TCP failed");
             part
         }
         Err(_) => part,
@@ -93,7 +93,7 @@ async fn exchange_by_udp(upstream: SocketAddr, message: &Message) -> Result<Mess
     loop {
         let bytes = socket.recv(&mut buffer).await?;
         // A datagram that does not match may be spoofed: keep waiting for the real response.
-        if let Some(answer) = answer(&buffer[..bytes], message) {
+        if let Some(answer) = parse_response(&buffer[..bytes], message) {
             return Ok(answer);
         }
     }
@@ -106,11 +106,11 @@ async fn exchange_by_tcp(upstream: SocketAddr, message: &Message) -> Result<Mess
     stream.write_all(&[&length.to_be_bytes(), &*bytes].concat()).await?;
     let mut buffer = vec![0; usize::from(stream.read_u16().await?)];
     stream.read_exact(&mut buffer).await?;
-    answer(&buffer, message).ok_or(ExchangeError::Mismatch)
+    parse_response(&buffer, message).ok_or(ExchangeError::Mismatch)
 }
 
 /// Parses a response, if it matches this query.
-fn answer(bytes: &[u8], query: &Message) -> Option<Message> {
+fn parse_response(bytes: &[u8], query: &Message) -> Option<Message> {
     use hickory_proto::op::MessageType::Response;
     let answer = Message::from_vec(bytes).ok()?;
     let ours = answer.metadata.id == query.metadata.id && answer.metadata.message_type == Response;

@@ -17,7 +17,7 @@ pub(crate) fn read_upstreams(resolv_conf: &str, own: &[IpAddr]) -> Vec<SocketAdd
         }
         let Some(address) = words.next().and_then(|word| word.parse::<IpAddr>().ok()) else { continue };
         if own.contains(&address) || address.is_loopback() || address.is_unspecified() {
-            tracing::warn!(%address, "left out of the resolvers: it is no other host's");
+            tracing::warn!(%address, "ignoring a nameserver that points back to this server");
         } else if !found.contains(&SocketAddr::new(address, DNS_PORT)) {
             found.push(SocketAddr::new(address, DNS_PORT));
         }

@@ -69,15 +69,15 @@ mod tests {
         let response = |ttl, bytes| Arc::new(UpstreamResponse::for_test(now, ttl, bytes));
         cache.insert(question(0), response(10, 100));
         assert!(cache.get(&question(0), now + Duration::from_secs(9)).is_some());
-        assert!(cache.get(&question(0), now + Duration::from_secs(10)).is_none(), "its time is over");
+        assert!(cache.get(&question(0), now + Duration::from_secs(10)).is_none(), "the TTL has expired");
         cache.insert(question(1), response(0, 100));
-        assert!(cache.get(&question(1), now).is_none(), "good for no time");
+        assert!(cache.get(&question(1), now).is_none(), "a TTL of zero is not cached");
 
         for number in 2..MAX_RESPONSES + 2 {
             cache.insert(question(number), response(10, 100));
         }
         assert_eq!(cache.responses.len(), MAX_RESPONSES);
-        assert!(cache.get(&question(0), now).is_none(), "the first made room");
+        assert!(cache.get(&question(0), now).is_none(), "the oldest entry is evicted");
         for number in 0..100 {
             cache.insert(question(number), response(10, 60_000));
         }

@@ -21,7 +21,7 @@ enum UpstreamBehavior {
     Fails,
     /// Truncates its UDP responses.
     Truncates,
-    /// The same with some records, and without TCP.
+    /// Truncates its UDP responses but includes a record, and does not serve TCP.
     TruncatesWithoutTcp,
     /// Sends mismatched responses first.
     SendsForgedResponses,
@@ -64,7 +64,7 @@ impl Upstream {
                 let mut query = vec![0; stream.read_u16().await.expect("a length").into()];
                 stream.read_exact(&mut query).await.expect("a query");
                 let answer = answers(UpstreamBehavior::Knows, &query).remove(0);
-                stream.write_u16(u16::try_from(answer.len()).expect("short")).await.expect("sent");
+                stream.write_u16(u16::try_from(answer.len()).expect("the value fits")).await.expect("sent");
                 stream.write_all(&answer).await.expect("sent");
             }
         });
@@ -134,13 +134,13 @@ async fn responses_are_forwarded_and_cached() {
     let resolver = resolver(vec![upstream.address]);
     let mut text = ask(&resolver, "A WWW.example.com.").await;
     text += &ask(&resolver, "A www.Example.com.").await;
-    assert_eq!(upstream.asked(), 1, "in any case of letters");
+    assert_eq!(upstream.asked(), 1, "the cache ignores case");
     text += &ask(&resolver, "A out.default.svc.cluster.local.").await;
-    assert_eq!(upstream.asked(), 1, "an alias of what is known");
+    assert_eq!(upstream.asked(), 1, "the alias target is cached");
     let with_options = with_edns(query("A www.example.com."), 1232, 0);
     let answer = resolver.answer(&bytes(&with_options), Transport::Udp).await;
     text += &print(&answer.expect("an answer"));
-    assert_eq!(upstream.asked(), 2, "with signatures it is another question");
+    assert_eq!(upstream.asked(), 2, "the DNSSEC flag is part of the cache key");
     expect![[r#"
         No Error rd ra
         ? WWW.example.com. A
@@ -225,7 +225,7 @@ async fn a_lost_query_is_repeated() {
     assert_eq!(upstream.asked(), 2);
 }
 
-/// An application that repeats such a query does not block others.
+/// An application that repeats an unanswered query does not block other clients.
 #[tokio::test]
 async fn repeated_queries_without_a_response_do_not_block_others() {
     let upstream = Upstream::start(UpstreamBehavior::IgnoresOneName).await;
@@ -244,7 +244,7 @@ async fn repeated_queries_without_a_response_do_not_block_others() {
     }
     let text = ask(&resolver, "A www.example.com.").await;
     assert!(text.contains("192.0.2.1"), "{text}");
-    assert_eq!(upstream.asked(), 2, "and all of them are one question");
+    assert_eq!(upstream.asked(), 2, "identical queries share one upstream request");
 }
 
 #[tokio::test]
@@ -279,5 +279,5 @@ async fn forwarding_loops_end() {
     });
     let text = ask(&resolver, "A www.example.com.").await;
     assert!(text.starts_with("Server Failure"), "{text}");
-    assert_eq!(asked.load(Ordering::Relaxed), 2, "once a round");
+    assert_eq!(asked.load(Ordering::Relaxed), 2, "one query per round");
 }

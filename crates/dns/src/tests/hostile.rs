@@ -10,8 +10,8 @@ const UDP_BYTES: usize = 1232;
 
 fn assert_sane(message: &[u8], transport: Transport) {
     let Some(answer) = answer_to(message, transport) else { return };
-    assert_eq!(answer[..2], message[..2], "the query's own number");
-    assert_ne!(answer[2] & 0x80, 0, "an answer");
+    assert_eq!(answer[..2], message[..2], "the response has the ID of the query");
+    assert_ne!(answer[2] & 0x80, 0, "the response flag is set");
     if transport == Transport::Udp {
         assert!(answer.len() <= UDP_BYTES, "{} bytes", answer.len());
     }
@@ -80,7 +80,7 @@ proptest! {
     fn odd_names(labels in prop::collection::vec(prop::collection::vec(0_u8..12, 1..20), 0..20)) {
         let mut message = vec![0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
         for label in &labels {
-            message.push(u8::try_from(label.len()).expect("short"));
+            message.push(u8::try_from(label.len()).expect("the value fits"));
             message.extend(label);
         }
         message.extend(b"\x03svc\x07cluster\x05local\0\0\x01\0\x01");

@@ -5,7 +5,8 @@ use expect_test::expect;
 use super::*;
 
 fn all(questions: &[&str]) -> String {
-    let ask = |question: &&str| answer_to(&bytes(&query(question)), Transport::Udp).expect("at once");
+    let ask =
+        |question: &&str| answer_to(&bytes(&query(question)), Transport::Udp).expect("answered from memory");
     questions.iter().map(ask).map(|answer| print(&answer)).collect()
 }
 
@@ -115,8 +116,8 @@ fn missing_names_and_types() {
 fn responses_respect_the_edns_size() {
     let big = || query("A big.default.svc.cluster.local.");
     let size = |message: &Message, transport| {
-        let answer = answer_to(&bytes(message), transport).expect("at once");
-        let read = Message::from_vec(&answer).expect("it can be read");
+        let answer = answer_to(&bytes(message), transport).expect("answered from memory");
+        let read = Message::from_vec(&answer).expect("the message decodes");
         (answer.len(), read.answers.len(), read.metadata.truncation, read.edns.is_some())
     };
     assert_eq!(size(&big(), Transport::Udp), (511, 29, true, false));
@@ -124,7 +125,7 @@ fn responses_respect_the_edns_size() {
     assert_eq!(
         size(&with_edns(big(), 4096, 0), Transport::Udp),
         (1226, 73, true, true),
-        "no path takes more"
+        "the size is capped to avoid fragmentation"
     );
     assert_eq!(size(&big(), Transport::Tcp), (3247, 200, false, false));
 }
@@ -134,8 +135,8 @@ fn addresses_are_rotated() {
     let first = |id: u16| {
         let mut message = query("A big.default.svc.cluster.local.");
         message.metadata.id = id;
-        let answer = answer_to(&bytes(&message), Transport::Tcp).expect("at once");
-        Message::from_vec(&answer).expect("it can be read").answers[0].data.to_string()
+        let answer = answer_to(&bytes(&message), Transport::Tcp).expect("answered from memory");
+        Message::from_vec(&answer).expect("the message decodes").answers[0].data.to_string()
     };
     assert_eq!([first(0), first(1), first(200)], ["10.42.1.1", "10.42.1.2", "10.42.1.1"]);
 }
@@ -159,27 +160,27 @@ fn unsupported_messages_are_refused() {
     show("a header", &good[..12]);
     show("an update", &patched(2, 0x28));
     show("two questions", &patched(5, 2));
-    show("a record that is not there", &patched(11, 1));
-    show("a cut question", &good[..20]);
-    show("a name that points", &patched(12, 0xC0));
+    show("a missing record", &patched(11, 1));
+    show("a truncated question", &good[..20]);
+    show("a compressed name", &patched(12, 0xC0));
     show("another class", &patched(good.len() - 1, 3));
     show("a transfer", &bytes(&query("AXFR cluster.local.")));
-    show("EDNS of the future", &bytes(&with_edns(query("A web.default.svc.cluster.local."), 1232, 1)));
+    show("an unknown EDNS version", &bytes(&with_edns(query("A web.default.svc.cluster.local."), 1232, 1)));
     expect![[r#"
         an answer: no answer
         eleven bytes: no answer
         a header: Form Error rd ra
         an update: Not Implemented ra
         two questions: Form Error rd ra
-        a record that is not there: Form Error rd ra
+        a missing record: Form Error rd ra
         ? web.default.svc.cluster.local. A
-        a cut question: Form Error rd ra
-        a name that points: Form Error rd ra
+        a truncated question: Form Error rd ra
+        a compressed name: Form Error rd ra
         another class: Query Refused rd ra
         ? web.default.svc.cluster.local. A
         a transfer: Query Refused rd ra
         ? cluster.local. AXFR
-        EDNS of the future: TSIG Failure rd ra edns 1232
+        an unknown EDNS version: TSIG Failure rd ra edns 1232
         ? web.default.svc.cluster.local. A
     "#]]
     .assert_eq(&texts);

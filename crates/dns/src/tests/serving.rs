@@ -24,7 +24,7 @@ fn config(test: u8) -> Config {
         "XEBEC_DNS_RESOLV_CONF" => Some("/nowhere".to_owned()),
         _ => None,
     });
-    Config { drain: Duration::ZERO, ..config.expect("complete") }
+    Config { drain: Duration::ZERO, ..config.expect("a valid configuration") }
 }
 
 fn service(name: &str, address: &str) -> Object {
@@ -49,7 +49,7 @@ fn by_tcp(server: SocketAddrV4, questions: &[&str]) -> std::io::Result<Vec<Strin
     let mut sent = Vec::new();
     for question in questions {
         let message = bytes(&query(question));
-        sent.extend(u16::try_from(message.len()).expect("short").to_be_bytes());
+        sent.extend(u16::try_from(message.len()).expect("the value fits").to_be_bytes());
         sent.extend(message);
     }
     stream.write_all(&sent)?;
@@ -78,7 +78,7 @@ async fn until(what: &'static str, condition: impl Fn() -> bool + Send + 'static
     let poll = move || {
         let start = Instant::now();
         while !condition() {
-            assert!(start.elapsed() < PATIENCE, "gave up waiting: {what}");
+            assert!(start.elapsed() < PATIENCE, "timed out waiting for {what}");
             std::thread::park_timeout(Duration::from_millis(10));
         }
     };
@@ -98,7 +98,7 @@ async fn it_follows_changes_and_survives_without_masters() {
     };
     until("the first answer", answers("web", "10.43.0.5")).await;
     let seen = config.clone();
-    until("ready", move || healthy(&seen, "/readyz") && healthy(&seen, "/healthz")).await;
+    until("readiness", move || healthy(&seen, "/readyz") && healthy(&seen, "/healthz")).await;
     master.store.put(service("late", "10.43.0.6"));
     until("a new Service", answers("late", "10.43.0.6")).await;
     assert!(master.store.remove("services", "default", "web").is_some());
@@ -106,14 +106,14 @@ async fn it_follows_changes_and_survives_without_masters() {
     master.stop().await;
     until("an answer without a master", answers("late", "10.43.0.6")).await;
     let both = ["A late.default.svc.cluster.local.", "PTR 6.0.43.10.in-addr.arpa."];
-    let answers = tokio::task::spawn_blocking(move || by_tcp(at, &both)).await.expect("asked");
+    let answers = tokio::task::spawn_blocking(move || by_tcp(at, &both)).await.expect("no panic");
     let answers = answers.expect("answered").concat();
     assert!(
         answers.contains("10.43.0.6") && answers.contains("late.default.svc.cluster.local."),
         "{answers}"
     );
     stop.cancel();
-    server.await.expect("no panic").expect("it ended well");
+    server.await.expect("no panic").expect("a clean shutdown");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,16 +124,16 @@ async fn without_a_complete_list_it_is_alive_but_not_ready() {
     let (config, stop) = (config(1), CancellationToken::new());
     let server = tokio::spawn(serve(client, config.clone(), stop.clone()));
     let (seen, at) = (config.clone(), config.listen);
-    until("alive", move || healthy(&seen, "/healthz")).await;
+    until("liveness", move || healthy(&seen, "/healthz")).await;
     let ready = tokio::task::spawn_blocking(move || {
         (healthy(&config, "/readyz"), by_udp(at, "A web.default.svc.cluster.local."), by_tcp(at, &[]).is_ok())
     });
-    assert_eq!(ready.await.expect("asked"), (false, None, false));
+    assert_eq!(ready.await.expect("no panic"), (false, None, false));
     stop.cancel();
-    server.await.expect("no panic").expect("it ended well");
+    server.await.expect("no panic").expect("a clean shutdown");
 }
 
-/// Slow, invalid and numerous TCP clients do not keep others from a response.
+/// Slow, invalid and numerous TCP clients do not block other clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_tcp_clients_are_closed() {
     let master = Fake::start().await;
@@ -154,14 +154,14 @@ async fn bad_tcp_clients_are_closed() {
             matches!(stream.read(&mut [0; 16]), Ok(0) | Err(_))
         };
         assert!(closed(b"\xff\xffGET / HTTP/1.1"), "a query that is too long");
-        assert!(closed(b"\0\0"), "an empty one");
+        assert!(closed(b"\0\0"), "an empty query");
         let idle: Vec<_> = (0..crate::tcp::MAX_CONNECTIONS + 50).map(|_| TcpStream::connect(at)).collect();
-        assert!(idle.iter().all(Result::is_ok), "the kernel takes them");
+        assert!(idle.iter().all(Result::is_ok), "the backlog holds the excess connections");
         idle
     });
-    let idle = clients.await.expect("as said");
-    until("an answer beside idle clients", asks).await;
+    let idle = clients.await.expect("no panic");
+    until("an answer despite idle clients", asks).await;
     drop(idle);
     stop.cancel();
-    server.await.expect("no panic").expect("it ended well");
+    server.await.expect("no panic").expect("a clean shutdown");
 }

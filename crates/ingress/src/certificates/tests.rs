@@ -19,7 +19,8 @@ fn object(value: &Value) -> Arc<Object> {
 }
 
 fn pair() -> (String, String) {
-    let generated = rcgen::generate_simple_self_signed(vec!["a.com".to_owned()]).expect("made");
+    let generated =
+        rcgen::generate_simple_self_signed(vec!["a.com".to_owned()]).expect("a certificate is generated");
     (generated.cert.pem(), generated.signing_key.serialize_pem())
 }
 
@@ -41,7 +42,8 @@ fn table() -> IngressTable {
 
 #[test]
 fn unknown_names_get_the_default_certificate() {
-    let (certificates, mut cache) = (Certificates::new().expect("made"), CertificateCache::default());
+    let (certificates, mut cache) =
+        (Certificates::new().expect("a certificate is generated"), CertificateCache::default());
     let ((certificate, key), (_, other)) = (pair(), pair());
     let good = secret("good", "1", &certificate, &key);
     let bad = secret("bad", "1", &certificate, &other);
@@ -58,7 +60,8 @@ fn unknown_names_get_the_default_certificate() {
 
 #[test]
 fn only_changed_secrets_are_parsed_again() {
-    let (certificates, mut cache) = (Certificates::new().expect("made"), CertificateCache::default());
+    let (certificates, mut cache) =
+        (Certificates::new().expect("a certificate is generated"), CertificateCache::default());
     let update = |cache: &mut CertificateCache, version: &str, (certificate, key): &(String, String)| {
         let good = secret("good", version, certificate, key);
         certificates.update(&table(), cache, |name| (name.1 == "good").then(|| Arc::clone(&good)));

@@ -2,7 +2,7 @@
 
 use super::{Refusal, refuse};
 
-/// The most digits in a Content-Length, which keeps it within 63 bits.
+/// The maximum number of digits in a Content-Length, which keeps it within 63 bits.
 const MAX_DIGITS: usize = 18;
 
 /// The meaning of a field for the framing.
@@ -24,10 +24,10 @@ pub(super) fn parse(line: &[u8]) -> Result<Field, Refusal> {
         return refuse(400, "a header field has no colon");
     };
     if !is_token(name) {
-        return refuse(400, "a header field's name has characters that it must not have");
+        return refuse(400, "invalid characters in a header field name");
     }
     if value.iter().any(|byte| byte.is_ascii_control() && *byte != b'\t') {
-        return refuse(400, "a header field's value has control characters");
+        return refuse(400, "control characters in a header field value");
     }
     classify(name, value.trim_ascii())
 }
@@ -40,7 +40,9 @@ fn classify(name: &[u8], value: &[u8]) -> Result<Field, Refusal> {
         7 if is(b"upgrade") => Field::Upgrade,
         14 if is(b"content-length") => Field::ContentLength(length(value)?),
         17 if is(b"transfer-encoding") && value.eq_ignore_ascii_case(b"chunked") => Field::Chunked,
-        17 if is(b"transfer-encoding") => return refuse(400, "a Transfer-Encoding that is not chunked"),
+        17 if is(b"transfer-encoding") => {
+            return refuse(400, "unsupported Transfer-Encoding: only chunked is allowed");
+        }
         _ => Field::Other,
     })
 }
@@ -48,7 +50,7 @@ fn classify(name: &[u8], value: &[u8]) -> Result<Field, Refusal> {
 fn length(value: &[u8]) -> Result<u64, Refusal> {
     let digits = !value.is_empty() && value.len() <= MAX_DIGITS && value.iter().all(u8::is_ascii_digit);
     if !digits {
-        return refuse(400, "a Content-Length that is no number");
+        return refuse(400, "Content-Length is not a valid number");
     }
     Ok(value.iter().fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0')))
 }

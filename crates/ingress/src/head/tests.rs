@@ -114,12 +114,12 @@ fn ambiguous_heads_are_refused() {
 fn heads_have_limits() {
     let long = "a".repeat(MAX_LINE_BYTES);
     assert_eq!(expect_refusal(&format!("GET /{long} HTTP/1.1\r\n")).0, 414);
-    assert_eq!(expect_refusal(&format!("GET /{long}")).0, 414, "also while it has no end");
+    assert_eq!(expect_refusal(&format!("GET /{long}")).0, 414, "before the line is complete");
     let fields = "X: y\r\n".repeat(MAX_FIELDS + 1);
     assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nHost: a\r\n{fields}\r\n")).0, 431);
     let long = "a".repeat(MAX_HEAD_BYTES);
     assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nX: {long}\r\n\r\n")).0, 431);
-    assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nX: {long}")).0, 431, "also while it has no end");
+    assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nX: {long}")).0, 431, "before the line is complete");
 }
 
 /// Pieces that form heads and near misses.
@@ -160,7 +160,7 @@ proptest! {
         if let ScanResult::Request(head) = HeadScanner::default().scan(&bytes) {
             let mut fields = [httparse::EMPTY_HEADER; MAX_FIELDS];
             let parsed = httparse::Request::new(&mut fields).parse(&bytes).expect("no error");
-            prop_assert_eq!(parsed, httparse::Status::Complete(head.len), "the same end");
+            prop_assert_eq!(parsed, httparse::Status::Complete(head.len), "both parsers find the same end");
         }
     }
 }

@@ -6,8 +6,7 @@ use tokio::net::TcpListener;
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{TestIngress, table};
 
-const FULL: &str =
-    "503 Service Unavailable: the ingress has as many connections to endpoints as it may have\n";
+const FULL: &str = "503 Service Unavailable: the ingress has reached its limit of connections to endpoints\n";
 
 #[tokio::test]
 async fn requests_beyond_the_connection_limit_get_503() {
@@ -19,17 +18,17 @@ async fn requests_beyond_the_connection_limit_get_503() {
     for _ in 0..2 {
         let mut client = ingress.connect().await;
         client.send("GET / HTTP/1.1\r\nHost: busy.com\r\n\r\n").await;
-        let (mut endpoint, _) = busy.accept().await.expect("the ingress");
+        let (mut endpoint, _) = busy.accept().await.expect("the ingress connects");
         assert!(endpoint.read(&mut [0; 1024]).await.expect("a request") > 0);
         waiting.push((client, endpoint));
     }
     let refused = ingress.get("a.com", "/").await;
     assert_eq!((refused.status, refused.body.as_str()), (503, FULL));
     let (mut client, mut endpoint) = waiting.remove(0);
-    endpoint.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.expect("it takes an answer");
+    endpoint.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.expect("the response is sent");
     assert_eq!(client.response().await.status, 204);
-    assert_eq!(ingress.get("a.com", "/").await.status, 200, "the one that waits now makes room");
-    assert_eq!(endpoint.read(&mut [0; 1024]).await.expect("in order"), 0, "it is closed");
+    assert_eq!(ingress.get("a.com", "/").await.status, 200, "the idle connection is evicted");
+    assert_eq!(endpoint.read(&mut [0; 1024]).await.expect("an orderly close"), 0, "the connection is closed");
 }
 
 #[tokio::test]
@@ -46,6 +45,6 @@ async fn a_websocket_holds_its_connection() {
     assert_eq!(client.response().await.status, 101);
     client.send("echo").await;
     let mut echo = [0; 4];
-    client.0.read_exact(&mut echo).await.expect("it stands");
+    client.0.read_exact(&mut echo).await.expect("the connection is open");
     assert_eq!(ingress.get("a.com", "/").await.body, FULL);
 }

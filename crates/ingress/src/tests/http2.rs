@@ -1,4 +1,4 @@
-//! Behaviour that is specific to HTTP/2.
+//! Behavior that is specific to HTTP/2.
 
 use h2::client::SendRequest;
 use tokio::net::TcpStream;
@@ -17,7 +17,7 @@ async fn connect(ingress: &TestIngress) -> Connection {
 }
 
 async fn connect_as(ingress: &TestIngress, builder: &h2::client::Builder) -> Connection {
-    let stream = TcpStream::connect(ingress.http).await.expect("it listens");
+    let stream = TcpStream::connect(ingress.http).await.expect("the server is listening");
     let (send, connection) = builder.handshake(stream).await.expect("HTTP/2");
     (send, tokio::spawn(connection))
 }
@@ -26,9 +26,9 @@ async fn connect_as(ingress: &TestIngress, builder: &h2::client::Builder) -> Con
 async fn a_head_request_gets_no_error_body() {
     let ingress = TestIngress::start(table(&[("empty.com", &[])]));
     let (mut send, connection) = connect(&ingress).await;
-    for (host, status) in [("nobody.com", 404), ("empty.com", 503)] {
+    for (host, status) in [("unknown.com", 404), ("empty.com", 503)] {
         let request = http::Request::head(format!("http://{host}/")).body(()).expect("a request");
-        send = send.ready().await.expect("it takes more");
+        send = send.ready().await.expect("the connection accepts requests");
         let response = send.send_request(request, true).expect("sent").0.await.expect("answered");
         assert_eq!(response.status(), status);
         assert!(response.headers().contains_key("content-length"), "{response:?}");
@@ -42,12 +42,12 @@ async fn a_head_request_gets_no_error_body() {
 async fn idle_http2_connections_are_closed_despite_pings() {
     let ingress = TestIngress::start(table(&[]));
     let (mut send, connection) = connect(&ingress).await;
-    let request = http::Request::get("http://nobody.com/").body(()).expect("a request");
+    let request = http::Request::get("http://unknown.com/").body(()).expect("a request");
     let answer = send.send_request(request, true).expect("sent").0.await.expect("answered");
     assert_eq!(answer.status(), 404);
     drop(answer);
     // Only the end counts, whether it is orderly or not.
-    let _ = tokio::time::timeout(3 * IDLE_TIMEOUT, connection).await.expect("it is ended");
+    let _ = tokio::time::timeout(3 * IDLE_TIMEOUT, connection).await.expect("the connection is closed");
 }
 
 /// The paused clock advances while all tasks wait.
@@ -62,11 +62,11 @@ async fn a_blocked_response_is_reset_and_the_connection_continues() {
     let answer = send.send_request(request, true).expect("sent").0.await.expect("answered");
     assert_eq!(answer.status(), 200);
     let mut body = answer.into_body();
-    let end = tokio::time::timeout(3 * STREAM_TIMEOUT, body.data()).await.expect("it is given up");
-    let error = end.expect("no end in order").expect_err("nothing was taken");
+    let end = tokio::time::timeout(3 * STREAM_TIMEOUT, body.data()).await.expect("the stream times out");
+    let error = end.expect("the body does not end normally").expect_err("the stream is reset");
     assert_eq!(error.reason(), Some(h2::Reason::CANCEL));
-    send = send.ready().await.expect("it takes more");
-    let request = http::Request::head("http://nobody.com/").body(()).expect("a request");
+    send = send.ready().await.expect("the connection accepts requests");
+    let request = http::Request::head("http://unknown.com/").body(()).expect("a request");
     let answer = send.send_request(request, true).expect("sent").0.await.expect("answered");
     assert_eq!(answer.status(), 404);
     drop((send, body));
@@ -74,5 +74,5 @@ async fn a_blocked_response_is_reset_and_the_connection_continues() {
     ingress.server.stop().await;
     let log = ingress.log.text();
     let first = log.lines().next().expect("a line");
-    assert!(first.ends_with(&format!("{} the client took nothing of it", a.address)), "{first}");
+    assert!(first.ends_with(&format!("{} the client stopped reading the response", a.address)), "{first}");
 }

@@ -47,8 +47,12 @@ async fn empty_lines_do_not_change_the_deadline() {
     assert_eq!(client.get("a.com", "/").await.status, 404);
     client.send("\r\n").await;
     let early = timeout(IDLE_TIMEOUT - Duration::from_secs(5), client.rest()).await;
-    early.expect_err("it waits for its next request as if nothing had come");
-    assert_eq!(timeout(2 * HEAD_TIMEOUT, client.rest()).await.as_deref(), Ok(""), "and no longer");
+    early.expect_err("the empty line does not shorten the idle timeout");
+    assert_eq!(
+        timeout(2 * HEAD_TIMEOUT, client.rest()).await.as_deref(),
+        Ok(""),
+        "the empty line does not extend the idle timeout"
+    );
 }
 
 #[tokio::test]

@@ -18,17 +18,17 @@ const SHORT: Duration = Duration::from_millis(300);
 async fn a_lost_first_packet_is_retransmitted() {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind("127.0.0.1:0".parse().expect("an address")).expect("a free port");
-    let listener = socket.listen(0).expect("it listens");
+    let listener = socket.listen(0).expect("the server is listening");
     let address = listener.local_addr().expect("bound");
-    let first = TcpStream::connect(address).await.expect("there is one place");
+    let first = TcpStream::connect(address).await.expect("the backlog holds one connection");
     let ingress = TestIngress::start(table(&[("a.com", &[address])]));
     let mut client = ingress.connect().await;
     client.send("GET / HTTP/1.1\r\nHost: a.com\r\n\r\n").await;
-    timeout(SHORT, client.0.readable()).await.expect_err("the endpoint has no place for it");
+    timeout(SHORT, client.0.readable()).await.expect_err("the backlog is full");
     drop((listener.accept().await.expect("the first"), first));
-    let (mut ingress, _) = listener.accept().await.expect("the repeated packet");
+    let (mut ingress, _) = listener.accept().await.expect("the SYN is retransmitted");
     assert!(ingress.read(&mut [0; 1024]).await.expect("a request") > 0);
-    ingress.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.expect("it takes an answer");
+    ingress.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.expect("the response is sent");
     assert_eq!(client.response().await.status, 204);
 }
 

@@ -80,8 +80,8 @@ async fn connect_requests_are_refused() {
     let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
     let mut client = ingress.connect().await;
     client.send("CONNECT a.com:80 HTTP/1.1\r\nHost: a.com:80\r\n\r\n").await;
-    assert_eq!(client.response().await.body, "501 Not Implemented: an ingress makes no tunnels\n");
-    assert_eq!(client.get("a.com", "/").await.status, 200, "what comes after it is a request");
+    assert_eq!(client.response().await.body, "501 Not Implemented: CONNECT is not supported\n");
+    assert_eq!(client.get("a.com", "/").await.status, 200, "the connection continues as HTTP");
 }
 
 #[tokio::test]
@@ -142,9 +142,12 @@ async fn slow_heads_time_out() {
         send_refused_request(&ingress, "GET / HTTP/1.1\r\nHost: a").await,
         "HTTP/1.1 408 Request Timeout"
     );
-    assert_eq!(ingress.raw("").await, "", "who says nothing is told nothing");
+    assert_eq!(ingress.raw("").await, "", "a silent client gets no response");
     let mut client = ingress.connect().await;
     assert_eq!(client.get("a.com", "/").await.status, 404);
     client.send("GET / HT").await;
-    assert!(client.rest().await.starts_with("HTTP/1.1 408"), "also on a kept connection");
+    assert!(
+        client.rest().await.starts_with("HTTP/1.1 408"),
+        "the timeout also applies to a reused connection"
+    );
 }

@@ -136,20 +136,20 @@ async fn failures_have_their_status() {
         ("silent.com", &[silent.address]),
         ("garbage.com", &[garbage.address]),
         ("hang-up.com", &[hang_up.address]),
-        ("nobody.com", &[nobody]),
+        ("unknown.com", &[nobody]),
     ]));
     let status = async |host: &str| ingress.get(host, "/").await.body;
     assert_eq!(status("empty.com").await, "503 Service Unavailable: the service has no ready endpoints\n");
     assert_eq!(status("silent.com").await, "504 Gateway Timeout: the endpoint did not answer in time\n");
     assert_eq!(
         status("garbage.com").await,
-        "502 Bad Gateway: the endpoint broke off, or its answer is no HTTP\n"
+        "502 Bad Gateway: the endpoint closed the connection or sent an invalid response\n"
     );
     assert_eq!(
         status("hang-up.com").await,
-        "502 Bad Gateway: the endpoint broke off, or its answer is no HTTP\n"
+        "502 Bad Gateway: the endpoint closed the connection or sent an invalid response\n"
     );
-    assert_eq!(status("nobody.com").await, "502 Bad Gateway: the endpoint takes no connection\n");
+    assert_eq!(status("unknown.com").await, "502 Bad Gateway: cannot connect to the endpoint\n");
 }
 
 #[tokio::test]
@@ -194,7 +194,7 @@ async fn websockets_are_relayed_in_both_directions() {
     for frame in ["\u{1}one", "two"] {
         client.send(frame).await;
         let mut back = vec![0; frame.len()];
-        tokio::io::AsyncReadExt::read_exact(&mut client.0, &mut back).await.expect("it comes back");
+        tokio::io::AsyncReadExt::read_exact(&mut client.0, &mut back).await.expect("the frame is echoed");
         assert_eq!(back, frame.as_bytes());
     }
 }

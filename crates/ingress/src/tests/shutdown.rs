@@ -24,9 +24,9 @@ async fn running_requests_finish_and_close_their_connection() {
     assert!(response.status == 200 && response.head.contains("connection: close"), "{response:?}");
     busy.send("k").await;
     assert!(busy.response().await.body.ends_with("ok"));
-    assert_eq!(idle.rest().await, "", "one that waits is closed without a word");
-    stopping.await.expect("it ends");
-    tokio::net::TcpStream::connect(address).await.expect_err("nobody listens");
+    assert_eq!(idle.rest().await, "", "an idle connection is closed without a response");
+    stopping.await.expect("the server stops");
+    tokio::net::TcpStream::connect(address).await.expect_err("the listener is closed");
 }
 
 #[tokio::test(start_paused = true)]

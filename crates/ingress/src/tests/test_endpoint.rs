@@ -1,4 +1,4 @@
-//! A test endpoint on loopback with one behaviour.
+//! A test endpoint on loopback with one behavior.
 
 use std::net::SocketAddr;
 

@@ -26,7 +26,7 @@ pub(super) struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl Log {
     pub(super) fn text(&self) -> String {
-        String::from_utf8(self.0.lock().expect("whole").clone()).expect("text")
+        String::from_utf8(self.0.lock().expect("lock is not poisoned").clone()).expect("text")
     }
 }
 
@@ -36,7 +36,7 @@ impl AsyncWrite for Log {
         _: &mut std::task::Context<'_>,
         bytes: &[u8],
     ) -> std::task::Poll<std::io::Result<usize>> {
-        self.0.lock().expect("whole").extend_from_slice(bytes);
+        self.0.lock().expect("lock is not poisoned").extend_from_slice(bytes);
         std::task::Poll::Ready(Ok(bytes.len()))
     }
 
@@ -97,14 +97,14 @@ impl TestIngress {
         let here = SocketAddr::from(([127, 0, 0, 1], 0));
         let settings = ServerSettings { http: here, https: here, max_connections: 100 };
         let log = Log::default();
-        let mut server = Server::new(log.clone(), max_endpoint_connections).expect("it starts");
+        let mut server = Server::new(log.clone(), max_endpoint_connections).expect("the server starts");
         server.set_table(table, |_| None);
         let [http, https] = server.listen(&settings).expect("free ports");
         Self { server, http, https, log }
     }
 
     pub(super) async fn connect(&self) -> Client<TcpStream> {
-        Client(TcpStream::connect(self.http).await.expect("it listens"))
+        Client(TcpStream::connect(self.http).await.expect("the server is listening"))
     }
 
     /// Sends a GET on a new connection.
@@ -133,7 +133,7 @@ pub(super) struct Response {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     pub(super) async fn send(&mut self, bytes: &str) {
-        self.0.write_all(bytes.as_bytes()).await.expect("it takes them");
+        self.0.write_all(bytes.as_bytes()).await.expect("the bytes are sent");
     }
 
     pub(super) async fn get(&mut self, host: &str, path: &str) -> Response {
@@ -169,6 +169,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
 /// A certificate and its key in PEM, and the certificate in the form that a client trusts.
 pub(super) fn certificate(host: &str) -> (String, String, CertificateDer<'static>) {
-    let made = rcgen::generate_simple_self_signed(vec![host.to_owned()]).expect("made");
+    let made = rcgen::generate_simple_self_signed(vec![host.to_owned()]).expect("a certificate is generated");
     (made.cert.pem(), made.signing_key.serialize_pem(), made.cert.der().clone())
 }

@@ -58,17 +58,17 @@ async fn a_new_certificate_applies_to_new_handshakes_only() {
     let mut ingress = TestIngress::start(table(&[]));
     let ((first_pem, first_key, first), (second_pem, second_key, second)) =
         (certificate("a.com"), certificate("a.com"));
-    shake(&ingress, &first, b"http/1.1").await.expect_err("the default certificate is nobody's");
+    shake(&ingress, &first, b"http/1.1").await.expect_err("the default certificate is not trusted");
     ingress.server.set_table(secured(a.address), |_| Some(secret("1", &first_pem, &first_key)));
     let mut client = Client(shake(&ingress, &first, b"http/1.1").await.expect("trusted"));
     assert!(client.get("a.com", "/").await.body.contains("x-forwarded-proto: https"));
     ingress.server.set_table(secured(a.address), |_| Some(secret("2", &second_pem, &second_key)));
-    shake(&ingress, &first, b"http/1.1").await.expect_err("the old one is not shown any more");
+    shake(&ingress, &first, b"http/1.1").await.expect_err("the old certificate is no longer served");
     assert_eq!(
         Client(shake(&ingress, &second, b"http/1.1").await.expect("trusted")).get("a.com", "/").await.status,
         200
     );
-    assert_eq!(client.get("a.com", "/").await.status, 200, "what stood still stands");
+    assert_eq!(client.get("a.com", "/").await.status, 200, "the open connection is not affected");
 }
 
 async fn over_http2<S>(stream: S, scheme: &str) -> (u16, String)
@@ -101,7 +101,7 @@ async fn http2_is_spoken_with_tls_and_without() {
         "{status} {body}"
     );
     let (status, body) =
-        over_http2(TcpStream::connect(ingress.http).await.expect("it listens"), "http").await;
+        over_http2(TcpStream::connect(ingress.http).await.expect("the server is listening"), "http").await;
     assert!(status == 200 && body.contains("x-forwarded-proto: http\n"), "{status} {body}");
     ingress.server.stop().await;
     assert!(ingress.log.text().contains("\"GET https://a.com/two HTTP/2.0\" 200 "), "{}", ingress.log.text());
@@ -121,7 +121,8 @@ async fn a_client_that_negotiates_http2_must_use_it() {
     other.send("GET / HTTP/1.1\r\nHost: a.com\r\n\r\n").await;
     let said = other.rest().await;
     assert!(
-        said.starts_with("HTTP/1.1 400 ") && said.ends_with("HTTP/1 where HTTP/2 was agreed on\n"),
+        said.starts_with("HTTP/1.1 400 ")
+            && said.ends_with("HTTP/1 request on a connection that negotiated HTTP/2\n"),
         "{said}"
     );
 }

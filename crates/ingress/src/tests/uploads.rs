@@ -37,6 +37,6 @@ async fn an_early_response_is_not_lost_by_a_reset() {
         client.send(&"x".repeat(10_000)).await;
     }
     let mut rest = Vec::new();
-    client.0.read_to_end(&mut rest).await.expect("it is closed in order");
+    client.0.read_to_end(&mut rest).await.expect("an orderly close");
     assert!(rest.is_empty(), "{rest:?}");
 }

@@ -50,9 +50,13 @@ fn connections_reach_endpoints_from_pods_the_host_and_outside() {
     assert_eq!(net.ask("node", "10.43.0.5:80"), "10.42.0.2:8080 from 10.99.0.1");
     assert_eq!(net.ask("node", "127.0.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1");
     assert_eq!(net.ask("node", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1");
-    assert_eq!(net.ask("outside", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.9", "its own address");
+    assert_eq!(
+        net.ask("outside", "10.99.0.1:30080"),
+        "10.42.0.2:8080 from 10.99.0.9",
+        "the source is preserved"
+    );
     assert_eq!(net.ask("pod3", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.1.2");
-    assert_eq!(net.ask("pod1", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1", "itself, the other way");
+    assert_eq!(net.ask("pod1", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1", "hairpin by node port");
     assert_eq!(net.ask("pod2", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.0.3");
     engine.apply(&[web(&BOTH[1..])]);
     assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.1.2:8080 from 10.99.0.1");
@@ -81,7 +85,7 @@ fn the_kernel_tracks_no_connection_of_the_proxy() {
         }
     }
     net.ask("pod2", "10.99.0.9:7000");
-    assert_eq!(tracked(), "1", "a pod's own way out");
+    assert_eq!(tracked(), "1", "a pod's egress is masqueraded");
     engine.stop();
     drop((near, far, outside));
 }
@@ -106,7 +110,7 @@ fn addresses_without_a_service_are_refused() {
         net.try_ask("outside", "10.99.0.1:30080").expect_err("refused").kind(),
         ErrorKind::ConnectionRefused
     );
-    assert!(net.ask("outside", "10.99.0.1:9100").ends_with("from 10.99.0.9"), "the host's own ports stay");
+    assert!(net.ask("outside", "10.99.0.1:9100").ends_with("from 10.99.0.9"), "host ports stay reachable");
     engine.stop();
     drop(daemon);
 }
@@ -151,7 +155,7 @@ fn open_connections_continue_and_the_cleanup_is_complete() {
     engine.stop();
     assert_eq!(net.node_state(), before);
     net.in_namespace("node", || {
-        remove_leftovers("10.43.0.0/16".parse().expect("a network")).expect("nothing is there")
+        remove_leftovers("10.43.0.0/16".parse().expect("a network")).expect("the cleanup is idempotent")
     });
     drop((near, outside));
 }
@@ -190,7 +194,7 @@ fn direct_connections_of_a_client_are_not_affected() {
         assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
     }
     for mut stream in own {
-        stream.write_all(b"who?").expect("it stands");
+        stream.write_all(b"who?").expect("the connection is open");
         stream.shutdown(Shutdown::Write).expect("half-closed");
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("answered");
@@ -200,7 +204,7 @@ fn direct_connections_of_a_client_are_not_affected() {
     drop(near);
 }
 
-/// The proxy refuses to start if it would cut the node off from its neighbours.
+/// The proxy refuses to start if it would cut the node off from its neighbors.
 #[test]
 fn a_service_network_that_contains_a_node_network_is_refused() {
     let Some(net) = TestNetwork::new() else { return };
@@ -210,9 +214,14 @@ fn a_service_network_that_contains_a_node_network_is_refused() {
         let network = |text: &str| text.parse().expect("a network");
         let started = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), 100).await;
         let error = started.err().expect("it is refused").to_string();
-        assert!(error.starts_with("10.43.7.0/24 of outside lies in 10.43.0.0/16"), "{error}");
+        assert!(
+            error.starts_with(
+                "network 10.43.7.0/24 of interface outside is inside the Service network 10.43.0.0/16"
+            ),
+            "{error}"
+        );
     });
-    started.join().expect("as said");
+    started.join().expect("no panic");
     assert_eq!(net.node_state(), before);
 }
 
@@ -236,7 +245,7 @@ fn ports_in_time_wait_are_reused() {
     let clean_up = || net.in_namespace("node", || clean_up(services).expect("cleaned up"));
     let now = || net.in_namespace("node", || std::fs::read_to_string(path)).expect("a sysctl");
     clean_up();
-    assert_eq!(now().trim(), "1", "without a table no proxy was there");
+    assert_eq!(now().trim(), "1", "without a table, the sysctl is left alone");
     let engine = net.engine();
     engine.apply(&[web(&BOTH[..1])]);
     clean_up();
@@ -251,7 +260,8 @@ fn net_admin_suffices_to_enable_port_reuse() {
     let Some(net) = TestNetwork::new() else { return };
     net.in_namespace("node", || {
         let rights = [Capability::CAP_NET_ADMIN, Capability::CAP_NET_BIND_SERVICE];
-        caps::set(None, CapSet::Effective, &rights.into_iter().collect()).expect("fewer than before");
+        caps::set(None, CapSet::Effective, &rights.into_iter().collect())
+            .expect("capabilities can be dropped");
         let now = || std::fs::read_to_string("/proc/sys/net/ipv4/tcp_tw_reuse").expect("a sysctl");
         assert_eq!(now().trim(), "2");
         let time_wait_reuse = TimeWaitReuse::enable();
@@ -270,9 +280,9 @@ fn removed_kernel_state_is_restored_without_a_change() {
     engine.apply(&[web(&BOTH[..1])]);
     let before = net.node_state();
     engine.restore_kernel_state();
-    assert_eq!(net.node_state(), before, "nothing was taken");
+    assert_eq!(net.node_state(), before, "intact state is unchanged");
     let services = "10.43.0.0/16".parse().expect("a network");
-    net.in_namespace("node", || remove_leftovers(services).expect("taken out"));
+    net.in_namespace("node", || remove_leftovers(services).expect("removed"));
     assert_ne!(net.node_state(), before);
     engine.restore_kernel_state();
     assert_eq!(net.node_state(), before);

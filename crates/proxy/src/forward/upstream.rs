@@ -20,7 +20,7 @@ const LAST_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long an endpoint may be idle before the kernel sends keepalive probes.
 const IDLE_SECONDS: u32 = 10;
-/// The same for clients.
+/// How long a client may be idle before the kernel sends keepalive probes.
 pub(crate) const CLIENT_IDLE_SECONDS: u32 = 120;
 /// Source ports for connections that use a client's address. They lie below the ports that the
 /// client's own kernel picks (`ip_local_port_range`): neither kernel knows the other's connections,
@@ -36,7 +36,7 @@ pub(super) fn connect_timeout(remaining_attempts: usize) -> Duration {
     if remaining_attempts == 0 { LAST_CONNECT_TIMEOUT } else { CONNECT_TIMEOUT }
 }
 
-/// Connects within `timeout`. With a `source`, connects from that address and a random port.
+/// Connects within `connect_timeout`. With a `source`, connects from that address and a random port.
 pub(super) async fn connect(
     backend: &Backend,
     source: Option<Ipv4Addr>,
@@ -63,7 +63,7 @@ async fn connect_from(endpoint: SocketAddr, source: Option<Ipv4Addr>) -> io::Res
                 outcome => return outcome,
             }
         }
-        tracing::debug!(%endpoint, "cannot keep the client's address");
+        tracing::debug!(%endpoint, "cannot preserve the client's address: no free source port");
     }
     open()?.connect(endpoint).await
 }
@@ -94,7 +94,7 @@ pub(crate) fn set_tcp_options(stream: &impl AsFd, idle_seconds: u32) {
         setsockopt(stream, sockopt::TcpKeepCount, &PROBES)
     };
     if let Err(error) = set() {
-        tracing::debug!(%error, "TCP_NODELAY and keepalive");
+        tracing::debug!(%error, "cannot set TCP_NODELAY and keepalive");
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! In nft syntax, with these abbreviations:
 //! - TAKE is `notrack meta mark set mark accept`;
-//! - OUTSIDE is `ip saddr != PODS ip saddr != @nodes fib saddr type != to_local_address`.
+//! - OUTSIDE is `ip saddr != PODS ip saddr != @nodes fib saddr type != local`.
 //!
 //! ```text
 //! chain prerouting { type filter hook prerouting priority raw
@@ -32,7 +32,7 @@
 //!   Service's address are transparent too and must not receive requests.
 //! - **Ports of the host.** A socket that is not transparent belongs to the host, and keeps its
 //!   port whatever a Service declares.
-//! - **The tunnel between nodes** accepts packets from nodes only. Anybody else could send to pods
+//! - **The tunnel between nodes** accepts packets from nodes only. Any other host could send to pods
 //!   with a forged source address.
 //! - **`externalTrafficPolicy: Local`** without a local endpoint drops packets from outside here.
 //!   If the proxy accepted the connection first, the health check of a load balancer would keep the

@@ -14,15 +14,15 @@ use tokio::net::TcpStream;
 
 /// How often a connection is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// An endpoint is dead if it has acknowledged nothing for this long,
+/// The minimum time without an acknowledgment before an endpoint counts as dead.
 const DEAD_AFTER_MS: u32 = 15_000;
-/// and this many retransmissions or window probes were not answered.
+/// The minimum number of unanswered retransmissions or window probes for a dead endpoint.
 const MIN_UNANSWERED: u8 = 3;
 
 /// The kernel's view of a connection (`TCP_INFO`).
 #[derive(Clone, Copy, Debug, Default)]
 struct ConnectionHealth {
-    /// Time since the last acknowledgement.
+    /// Time since the last acknowledgment.
     silent_ms: u32,
     /// Unanswered retransmissions of the same data.
     retransmits: u8,
@@ -32,7 +32,7 @@ struct ConnectionHealth {
 
 impl ConnectionHealth {
     fn from_socket(stream: &TcpStream) -> io::Result<Self> {
-        // SAFETY: the structure is plain numbers, for which zero is a value.
+        // SAFETY: the structure is plain integers, for which zero is valid.
         let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
         let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
         let (socket, into) = (stream.as_raw_fd(), (&raw mut info).cast());
@@ -58,7 +58,7 @@ pub(super) async fn wait_until_dead(stream: &TcpStream) {
         match ConnectionHealth::from_socket(stream) {
             Ok(health) if health.is_dead() => return,
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "TCP_INFO"),
+            Err(error) => tracing::debug!(%error, "cannot read TCP_INFO"),
         }
     }
 }
@@ -72,12 +72,12 @@ mod tests {
     #[test]
     fn a_peer_is_dead_only_after_unanswered_retransmits_or_probes() {
         let cases = [
-            ("an idle one", 3_600_000, 0, 0, false),
-            ("one that is asked for the first time after a while", 60_000, 0, 1, false),
-            ("one with a closed window that answers", 100, 0, 0, false),
-            ("a path that loses a lot", 14_000, 5, 0, false),
-            ("one that acknowledges nothing", 15_000, 3, 0, true),
-            ("one that went while its window was closed", 15_000, 0, 3, true),
+            ("an idle peer", 3_600_000, 0, 0, false),
+            ("the first probe after a long pause", 60_000, 0, 1, false),
+            ("a closed window with answered probes", 100, 0, 0, false),
+            ("a lossy path", 14_000, 5, 0, false),
+            ("unacknowledged retransmissions", 15_000, 3, 0, true),
+            ("a closed window with unanswered probes", 15_000, 0, 3, true),
         ];
         for (what, silent_ms, retransmits, probes, gone) in cases {
             assert_eq!(ConnectionHealth { silent_ms, retransmits, probes }.is_dead(), gone, "{what}");
@@ -91,7 +91,7 @@ mod tests {
         let near = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (_far, _) = listener.accept().await.expect("accepted");
         while near.try_write(&[0; 1 << 16]).is_ok() {}
-        let health = ConnectionHealth::from_socket(&near).expect("it is known");
+        let health = ConnectionHealth::from_socket(&near).expect("the socket option is readable");
         assert!(health.silent_ms < DEAD_AFTER_MS && !health.is_dead(), "{health:?}");
     }
 }

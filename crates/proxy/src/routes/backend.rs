@@ -1,4 +1,4 @@
-//! The state of one endpoint: its connections, whether it failed lately, and whether it was
+//! The state of one endpoint: its connections, whether it failed recently, and whether it was
 //! removed.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -59,7 +59,7 @@ impl Backend {
         self.active_relays().gone
     }
 
-    /// A connection failed: other endpoints are preferred until then.
+    /// Deprioritizes the endpoint until `until_ms`, after a failed connection.
     pub(crate) fn mark_suspect(&self, until_ms: u64) {
         self.suspect_until_ms.store(until_ms, Ordering::Relaxed);
     }

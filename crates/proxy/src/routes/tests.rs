@@ -88,7 +88,7 @@ fn external_routes_depend_on_the_origin_of_a_client() {
     let routes =
         build(std::slice::from_ref(&web)).with_nodes(&["198.51.100.1".parse().expect("a node")].into());
     assert_eq!(all_of(&routes), [[1, 1, 1], [1, 2, 2], [1, 0, 0], [1, 2, 2]]);
-    // The kernel redirects it for clients inside, although there is no endpoint for the others,
+    // The inside-only sets are empty as long as outside clients have an endpoint.
     assert!(
         routes.elements().inside_only_external.is_empty()
             && routes.elements().inside_only_node_ports.is_empty()
@@ -97,7 +97,7 @@ fn external_routes_depend_on_the_origin_of_a_client() {
     assert_eq!(all_of(&routes), [[1, 1, 1], [0, 0, 2], [0, 0, 0], [0, 0, 2]]);
     let elements = routes.elements();
     assert!(elements.external.contains(&(Protocol::Tcp, address("203.0.113.1:80"))));
-    // and drops the packets of the others.
+    // Without an endpoint for outside clients, the kernel drops their packets.
     assert_eq!((&elements.inside_only_external, elements.external.len()), (&elements.external, 2));
     assert_eq!((&elements.inside_only_node_ports, elements.node_ports.len()), (&elements.node_ports, 1));
     assert!(routes.serves(Protocol::Tcp, address("203.0.113.1:80")));
@@ -122,7 +122,7 @@ fn only_connections_to_removed_endpoints_are_aborted() {
     let retired = ServicePort { retired: endpoints(&["10.42.0.2:1"]), ..of(&["10.42.0.3:1"]) };
     let other_port = of(&["10.42.0.2:9"]);
     let cases: [(&str, Vec<ServicePort>, bool); 4] = [
-        ("it gets nothing new", vec![retired], false),
+        ("the endpoint is retired", vec![retired], false),
         ("its Service changed its port", vec![other_port], false),
         ("its Service is gone", vec![], false),
         ("its pod is gone", vec![of(&["10.42.0.3:1"])], true),
@@ -136,7 +136,7 @@ fn only_connections_to_removed_endpoints_are_aborted() {
         // The endpoint was retired first, and is removed now.
         let last = Routes::build(&next, &[of(&["10.42.0.4:1"])]);
         next.abort_removed_endpoints(&last);
-        assert_eq!(backend.is_gone(), ends || what == "it gets nothing new", "{what}, then gone");
+        assert_eq!(backend.is_gone(), ends || what == "the endpoint is retired", "{what}, then gone");
     }
 }
 
@@ -175,6 +175,9 @@ fn picks_are_even_and_avoid_busy_failed_and_tried_endpoints() {
     drop(busy);
     route.backends[0].mark_suspect(101);
     assert!(!picked(None, &[]).contains(&Some(addresses[0])));
-    assert!(!picked(Some(addresses[0]), &[]).contains(&Some(addresses[0])), "nor when it is held");
-    assert_eq!(picked(None, &addresses[1..]), [Some(addresses[0])].into(), "rather than none");
+    assert!(
+        !picked(Some(addresses[0]), &[]).contains(&Some(addresses[0])),
+        "affinity does not select a suspect endpoint"
+    );
+    assert_eq!(picked(None, &addresses[1..]), [Some(addresses[0])].into(), "a suspect is the last resort");
 }

@@ -13,11 +13,11 @@ use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::libc;
 
-/// The most datagrams per call.
+/// The maximum number of datagrams per call.
 pub(super) const MAX_DATAGRAMS: usize = 32;
 /// The longest possible datagram.
 const DATAGRAM_BYTES: usize = 1 << 16;
-/// The most bytes in one segmented message.
+/// The maximum number of bytes in one segmented message.
 const SEGMENTED_BYTES: usize = 60_000;
 /// The longest segment. The kernel does not fragment segments.
 const SEGMENT_BYTES: usize = 1_400;

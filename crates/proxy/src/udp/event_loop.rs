@@ -22,13 +22,13 @@ use super::sockets;
 use crate::forward::Forwarder;
 use crate::routes::{BackendConnection, Route, Routes};
 
-/// The most ready sockets per iteration.
+/// The maximum number of ready sockets per iteration.
 const MAX_EVENTS: usize = 64;
 /// How often to remove idle flows, while there are any.
 const SWEEP_MS: u16 = 1000;
 /// How long to wait after an error of the loop itself.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
-/// The most endpoints to try for one flow.
+/// The maximum number of endpoints to try for one flow.
 const MAX_ATTEMPTS: usize = 4;
 
 const LISTENER_TOKEN: u64 = u64::MAX;
@@ -73,7 +73,7 @@ impl EventLoop {
     pub(super) fn run(&mut self) {
         while !self.signals.stop.load(Ordering::Relaxed) {
             if let Err(error) = self.poll_once() {
-                tracing::warn!(%error, "datagrams");
+                tracing::warn!(%error, "the UDP event loop failed; retrying");
                 std::thread::sleep(ERROR_PAUSE);
             }
         }
@@ -91,7 +91,10 @@ impl EventLoop {
             match event.data() {
                 WAKE_TOKEN => self.update_routes(),
                 LISTENER_TOKEN => self.receive_from_clients(now_ms)?,
-                flow => self.receive_from_endpoint(usize::try_from(flow).expect("it was one"), now_ms),
+                flow => self.receive_from_endpoint(
+                    usize::try_from(flow).expect("the token is a flow number"),
+                    now_ms,
+                ),
             }
         }
         if now_ms.saturating_sub(self.swept_ms) >= u64::from(SWEEP_MS) {
@@ -142,7 +145,7 @@ impl EventLoop {
             match self.batch.send(&flow.socket, run.clone(), None) {
                 Err(error) if is_refusal(&error) => self.drop_refused_flow(number),
                 Err(error) if error.kind() != ErrorKind::WouldBlock => {
-                    return tracing::debug!(%error, meant = %key.destination, "cannot send to an endpoint");
+                    return tracing::debug!(%error, destination = %key.destination, "cannot send to an endpoint");
                 }
                 _ => return,
             }
@@ -177,10 +180,10 @@ impl EventLoop {
 
     fn add(&mut self, key: FlowKey, flow: EndpointSocket, now_ms: u64) -> Option<usize> {
         let number = self.flows.add(key, flow, now_ms);
-        let event = EpollEvent::new(EpollFlags::EPOLLIN, u64::try_from(number).expect("it fits"));
+        let event = EpollEvent::new(EpollFlags::EPOLLIN, u64::try_from(number).expect("the value fits"));
         let registered = self.epoll.add(&self.flows.get(number)?.socket, event);
         if let Err(error) = registered {
-            tracing::warn!(%error, "cannot wait for an endpoint's answers");
+            tracing::warn!(%error, "cannot register an endpoint socket with epoll");
             self.flows.remove(number);
             return None;
         }
@@ -202,7 +205,7 @@ impl EventLoop {
             Ok(received) => received,
             Err(error) if error.kind() == ErrorKind::WouldBlock => return,
             Err(error) => {
-                tracing::debug!(%error, endpoint = %flow.backend.endpoint.address, "an endpoint is left");
+                tracing::debug!(%error, endpoint = %flow.backend.endpoint.address, "cannot receive from an endpoint; dropping the flow");
                 return self.drop_refused_flow(number);
             }
         };
@@ -211,7 +214,7 @@ impl EventLoop {
             Err(error) => Err(error),
         };
         if let Err(error) = sent {
-            tracing::debug!(%error, meant = %key.destination, client = %key.client, "cannot answer");
+            tracing::debug!(%error, destination = %key.destination, client = %key.client, "cannot send a reply");
         }
     }
 }

@@ -2,7 +2,7 @@
 //! the time as an argument.
 //!
 //! There are two kinds of flows: short exchanges of one request and one reply, such as DNS, and
-//! lasting ones. When the table is full, each kind keeps at least half of it, so that neither can
+//! long-lived ones. When the table is full, each kind keeps at least half of it, so that neither can
 //! evict the other.
 
 use std::net::SocketAddrV4;

@@ -22,7 +22,7 @@ pub(super) fn listener(address: SocketAddrV4) -> io::Result<OwnedFd> {
     setsockopt(&socket, sockopt::IpTransparent, &true)?;
     setsockopt(&socket, sockopt::Ipv4OrigDstAddr, &true)?;
     if let Err(error) = setsockopt(&socket, sockopt::RcvBufForce, &LISTENER_BYTES) {
-        tracing::debug!(%error, "SO_RCVBUFFORCE");
+        tracing::debug!(%error, "cannot set SO_RCVBUFFORCE");
     }
     bind(socket.as_raw_fd(), &SockaddrIn::from(address))?;
     Ok(socket)

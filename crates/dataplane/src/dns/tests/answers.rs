@@ -127,13 +127,13 @@ fn zone_records_pods_and_missing_names() {
         A 10-42-1-5.other.pod.cluster.local: no name in cluster.local.
         A web.default.pod.cluster.local: no name in cluster.local.
         A a.b.cluster.local: no name in cluster.local.
-        A example.com: elsewhere
-        A local: elsewhere
+        A example.com: outside the zones
+        A local: outside the zones
         PTR 9.9.42.10.in-addr.arpa: no name in 42.10.in-addr.arpa.
         SOA 42.10.in-addr.arpa: Soa(42.10.in-addr.arpa.)
         PTR 9.42.10.in-addr.arpa: no data in 42.10.in-addr.arpa.
-        PTR 1.2.0.192.in-addr.arpa: elsewhere
-        PTR 10.in-addr.arpa: elsewhere
+        PTR 1.2.0.192.in-addr.arpa: outside the zones
+        PTR 10.in-addr.arpa: outside the zones
     "#]]
     .assert_eq(&lookup_all(
         &table(),

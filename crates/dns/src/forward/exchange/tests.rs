@@ -55,15 +55,15 @@ fn good(kind: usize) -> Vec<u8> {
         }
         _ => answer.metadata.truncation = true,
     }
-    answer.to_vec().expect("it can be written")
+    answer.to_vec().expect("the message encodes")
 }
 
 /// Parses bytes as a response and forwards it. Returns whether it was valid.
 fn exercise(bytes: &[u8]) -> bool {
     let query_message = query_message();
-    let Some(answer) = answer(bytes, &query_message) else { return false };
+    let Some(answer) = parse_response(bytes, &query_message) else { return false };
     let Ok(response) = UpstreamResponse::new(answer, Instant::now()) else { return false };
-    let client = query_message.to_vec().expect("it can be written");
+    let client = query_message.to_vec().expect("the message encodes");
     let query = query::Query::read(&client).expect("a query");
     let aliases = ["b.test", "www.example.com"].map(|name| dns::Name::parse(name).expect("a name"));
     assert!(response.expires_at() >= response.received_at());
@@ -109,7 +109,7 @@ proptest! {
         cut in prop::option::of(any::<prop::sample::Index>()),
     ) {
         let mut bytes = good(kind);
-        // Corruption behind the question leaves the response recognisable, so that it reaches more
+        // Corruption behind the question leaves the response recognizable, so that it reaches more
         // code.
         let first = if records_only { HEADER_BYTES + QUESTION.len() } else { 0 };
         for (at, value) in changes {
@@ -132,7 +132,7 @@ proptest! {
         low_types in any::<bool>(),
     ) {
         let [high, low] = ID.to_be_bytes();
-        let count = u8::try_from(records.len()).expect("a few");
+        let count = u8::try_from(records.len()).expect("the count fits");
         let mut bytes = vec![high, low, 0x81, 0x80, 0, 1, 0, count, 0, 0, 0, 0];
         bytes.extend_from_slice(QUESTION);
         for (kind, data, ttl) in &records {
@@ -142,7 +142,7 @@ proptest! {
             bytes.extend_from_slice(&kind.to_be_bytes());
             bytes.extend_from_slice(&[0, 1]);
             bytes.extend_from_slice(&ttl.to_be_bytes());
-            bytes.extend_from_slice(&u16::try_from(data.len()).expect("short").to_be_bytes());
+            bytes.extend_from_slice(&u16::try_from(data.len()).expect("the value fits").to_be_bytes());
             bytes.extend_from_slice(data);
         }
         exercise(&bytes);

@@ -35,7 +35,9 @@ fn changes_of_services_and_endpoints_take_effect() {
     let proxy = net.start_on_node(move || async move {
         let mut master = Fake::with_store(seen).await;
         let config = Config::from_environment(|key| (key == "XEBEC_SERVERS").then(|| "unused".to_owned()));
-        watch_and_serve(client_of(&[&master]), &config.expect("complete"), &stop).await.expect("served");
+        watch_and_serve(client_of(&[&master]), &config.expect("a valid configuration"), &stop)
+            .await
+            .expect("served");
         master.stop().await;
     });
     put(
@@ -57,6 +59,6 @@ fn changes_of_services_and_endpoints_take_effect() {
     };
     net.ask_until("pod2", "10.43.0.5:80", refused);
     cancel.cancel();
-    proxy.join().expect("it ended well");
+    proxy.join().expect("a clean shutdown");
     drop((near, far));
 }

@@ -57,7 +57,7 @@ fn a_local_external_policy_applies_to_outside_connections_only() {
         assert_eq!(
             net.ask("outside", to),
             "10.42.0.2:8080 from 10.99.0.9",
-            "the node's own, by its own address"
+            "the local endpoint sees the client's address"
         );
     }
     let mut connection = net.connect("outside", "10.99.0.1:30080").expect("connected");
@@ -70,7 +70,7 @@ fn a_local_external_policy_applies_to_outside_connections_only() {
     assert!(is_dropped(&net, "10.99.0.1:30080") && is_dropped(&net, EXTERNAL));
     connection.shutdown(Shutdown::Write).expect("half-closed");
     let mut answer = String::new();
-    connection.read_to_string(&mut answer).expect("what stands goes on");
+    connection.read_to_string(&mut answer).expect("the open connection continues");
     assert_eq!(answer, "10.42.0.2:8080 from 10.99.0.9");
 
     // Clients on other nodes, and pods that use the address of their node, count as inside.
@@ -109,7 +109,7 @@ fn a_local_external_policy_applies_to_datagrams() {
     }
     engine.apply(&[udp(local(&[]))]);
     for to in ["10.99.0.1:30080", EXTERNAL] {
-        let dropped = ask("outside", to, SHORT).expect_err("nobody is here for it");
+        let dropped = ask("outside", to, SHORT).expect_err("there is no local endpoint");
         assert_eq!(dropped.kind(), ErrorKind::WouldBlock, "{to}");
         assert!(answer("pod2", to).starts_with("who? 10.42.1.2:8080 "), "{to}");
     }

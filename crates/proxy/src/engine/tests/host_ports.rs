@@ -1,4 +1,4 @@
-//! Ports that both a Service and the host use, and who may send to the node's end of the tunnel.
+//! Ports that both a Service and the host use, and the senders that the node's tunnel accepts.
 
 use std::net::UdpSocket;
 use std::time::Duration;
@@ -33,7 +33,7 @@ fn tcp_ports_of_the_host_take_precedence() {
     }
     assert!(
         net.ask("pod2", "192.0.2.7:22").starts_with("10.42.0.2:8080 "),
-        "an address of nobody's is served"
+        "an address that the host does not own is served"
     );
     assert!(net.ask("node", "127.0.0.1:30080").starts_with("10.42.0.2:8080 "), "the daemon has one address");
     drop((ssh, daemon));
@@ -62,7 +62,7 @@ fn udp_ports_of_the_host_take_precedence() {
         String::from_utf8_lossy(&answer[..length]).into_owned()
     };
     assert!(ask("10.99.0.1:22").starts_with("who? 0.0.0.0:22 "));
-    assert!(ask("10.99.0.1:30080").starts_with("who? 10.42.0.2:8080 "), "nobody has that one");
+    assert!(ask("10.99.0.1:30080").starts_with("who? 10.42.0.2:8080 "), "the host does not use this port");
     engine.stop();
     drop((near, daemon));
 }
@@ -85,17 +85,17 @@ fn the_tunnel_accepts_packets_from_nodes_only() {
     };
     let heard = || {
         let mut packet = [0; 64];
-        let length = end.recv(&mut packet).expect("one arrives");
+        let length = end.recv(&mut packet).expect("a packet arrives");
         String::from_utf8_lossy(&packet[8..length]).into_owned()
     };
     let engine = net.engine();
     engine.apply_with_nodes(&[], &[Ipv4Addr::new(10, 99, 0, 7)]);
-    send(pod_tunnel::NETWORK_ID, "a stranger's");
+    send(pod_tunnel::NETWORK_ID, "from an unknown host");
     // Packets arrive in order: the first one was dropped.
-    send(1, "another tunnel's");
-    assert_eq!(heard(), "another tunnel's");
+    send(1, "for another tunnel");
+    assert_eq!(heard(), "for another tunnel");
     engine.apply_with_nodes(&[], &[Ipv4Addr::new(10, 99, 0, 9)]);
-    send(pod_tunnel::NETWORK_ID, "a node's");
-    assert_eq!(heard(), "a node's");
+    send(pod_tunnel::NETWORK_ID, "from a node");
+    assert_eq!(heard(), "from a node");
     engine.stop();
 }

@@ -62,7 +62,7 @@ fn client_affinity_lasts_until_its_timeout() {
     let first = who(&net, "outside");
     (0..20).for_each(|_| assert_eq!(who(&net, "outside"), first));
     engine.apply(&[sticky(&FOUR, 3600)]);
-    (0..20).for_each(|_| assert_eq!(who(&net, "outside"), first, "a new endpoint takes nobody away"));
+    (0..20).for_each(|_| assert_eq!(who(&net, "outside"), first, "a new endpoint does not move the client"));
     let others: Vec<(&str, bool)> = FOUR.into_iter().filter(|(address, _)| *address != first).collect();
     engine.apply(&[sticky(&others, 3600)]);
     let second = who(&net, "outside");

@@ -7,7 +7,7 @@ use super::*;
 const FAR: Endpoint =
     Endpoint { address: SocketAddrV4::new(std::net::Ipv4Addr::new(10, 42, 1, 2), 8080), local: false };
 
-/// Opens a connection to `endpoint`, which has accepted it when this returns.
+/// Opens a connection and waits until the remote endpoint has accepted it.
 fn open_connection(net: &TestNetwork) -> TcpStream {
     let mut stream = net.connect("outside", "10.99.0.1:30080").expect("connected");
     stream.write_all(b"one").expect("sent");
@@ -24,14 +24,17 @@ fn a_connection_to_a_terminating_endpoint_ends_with_it() {
     engine.apply(&[web(&BOTH[1..])]);
     let (mut drained, mut cut) = (open_connection(&net), open_connection(&net));
     engine.apply(&[ServicePort { retired: vec![FAR], ..web(&BOTH[..1]) }]);
-    assert!(net.ask("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"), "new ones go elsewhere");
+    assert!(
+        net.ask("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"),
+        "new connections use the ready endpoint"
+    );
     drained.write_all(b"two").expect("sent");
     drained.shutdown(Shutdown::Write).expect("half-closed");
     let mut answer = String::new();
     drained.read_to_string(&mut answer).expect("answered");
     assert_eq!(answer, "10.42.1.2:8080 from 10.99.0.1");
     engine.apply(&[web(&BOTH[..1])]);
-    let error = cut.read(&mut [0; 8]).expect_err("the endpoint is gone, and the client is told");
+    let error = cut.read(&mut [0; 8]).expect_err("the client is reset when the endpoint is removed");
     assert_eq!(error.kind(), ErrorKind::ConnectionReset);
     engine.stop();
     drop((near, far));

@@ -2,7 +2,7 @@
 //!
 //! `node` has the pods `pod1` (10.42.0.2) and `pod2` (10.42.0.3) behind /32 routes. `pod3`
 //! (10.42.1.2) plays a pod on another node, and `outside` (10.99.0.9) a host beside the node
-//! (10.99.0.1). Names are unique, and the namespaces are deleted with the lab.
+//! (10.99.0.1). Names are unique, and the namespaces are deleted on drop.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -206,17 +206,17 @@ impl TestNetwork {
             let network = |text: &str| text.parse().expect("a network");
             let start = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), 100);
             let mut engine = start.await.expect("started");
-            done.send(()).expect("awaited");
+            done.send(()).expect("the test is waiting");
             while let Some(command) = inbox.recv().await {
                 match command {
                     EngineCommand::Apply(ports, nodes) => {
                         engine.apply(&ports, &nodes).await.expect("applied")
                     }
                     EngineCommand::RestoreKernelState => {
-                        engine.restore_kernel_state().await.expect("looked after")
+                        engine.restore_kernel_state().await.expect("restored")
                     }
                 }
-                done.send(()).expect("awaited");
+                done.send(()).expect("the test is waiting");
             }
             engine.stop().await.expect("stopped");
         });
@@ -281,13 +281,13 @@ impl EngineHandle {
     }
 
     fn send(&self, command: EngineCommand) {
-        self.commands.blocking_send(command).expect("it runs");
+        self.commands.blocking_send(command).expect("the engine is running");
         self.outbox.recv_timeout(PATIENCE).expect("done");
     }
 
     pub(super) fn stop(self) {
         drop(self.commands);
-        self.thread.join().expect("it ended well");
+        self.thread.join().expect("a clean shutdown");
     }
 }
 

@@ -116,9 +116,9 @@ fn a_flow_keeps_its_endpoint_until_that_is_removed() {
     engine.apply(&[dns(&[])]);
     // The socket reports the refusal of the first datagram at the next send or receive.
     client.send(b"who?").expect("sent");
-    assert_eq!(hear(&client).expect_err("nobody is there").kind(), ErrorKind::ConnectionRefused);
+    assert_eq!(hear(&client).expect_err("the Service has no endpoints").kind(), ErrorKind::ConnectionRefused);
     engine.apply(&[dns(stays)]);
-    assert_eq!(say(&client, "who?"), seen, "and back again");
+    assert_eq!(say(&client, "who?"), seen, "the flow recovers");
     engine.stop();
     drop((near, far));
 }

@@ -27,7 +27,7 @@ fn short_flows_expire_before_lasting_ones() {
     }
     assert_eq!(flows.find_by_client(key(2), 20), Some((lasting, &2)));
     flows.expire(SHORT_IDLE_MS + 9);
-    assert_eq!(flows.get(short), Some(&1), "its answer began its time anew");
+    assert_eq!(flows.get(short), Some(&1), "the reply restarted the idle timeout");
     flows.expire(SHORT_IDLE_MS + 10);
     assert_eq!((flows.get(short), flows.get(lasting)), (None, Some(&2)));
     flows.expire(LASTING_IDLE_MS + 20);
@@ -57,7 +57,7 @@ fn each_kind_of_flow_keeps_half_of_the_table() {
     for client in 2..100 {
         flows.add(key(client), client, 1);
     }
-    assert_eq!(flows.get(first), Some(&1), "a conversation goes on, whoever asks");
+    assert_eq!(flows.get(first), Some(&1), "short flows do not evict a long-lived one");
     for client in 100..200 {
         talk(&mut flows, client);
     }
