@@ -21,7 +21,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     ];
     let descriptors = protox::compile(files, [root])?;
     let out = std::env::var("OUT_DIR")?;
-    std::fs::write(Path::new(&out).join("descriptors.bin"), prost_bytes(&descriptors))?;
+    std::fs::write(Path::new(&out).join("descriptors.bin"), encode_message(&descriptors))?;
     let paths = format!("&{:?}", client_streaming(&descriptors));
     std::fs::write(Path::new(&out).join("client_streaming.rs"), paths)?;
     tonic_prost_build::configure().bytes(".").compile_fds(descriptors)?;
@@ -41,6 +41,6 @@ fn client_streaming(descriptors: &FileDescriptorSet) -> Vec<String> {
     paths
 }
 
-fn prost_bytes(set: &impl protox::prost::Message) -> Vec<u8> {
+fn encode_message(set: &impl protox::prost::Message) -> Vec<u8> {
     set.encode_to_vec()
 }

@@ -20,16 +20,16 @@ type Header = MetadataValue<Ascii>;
 
 /// Adds the bearer token to every request, if there is one.
 #[derive(Clone, Debug)]
-pub struct Bearer(TokenSource);
+pub struct BearerInterceptor(TokenSource);
 
 #[derive(Clone, Debug)]
 enum TokenSource {
     None,
     Fixed(Header),
-    File { path: PathBuf, read: Arc<Mutex<Option<(Instant, Header)>>> },
+    File { path: PathBuf, cache: Arc<Mutex<Option<(Instant, Header)>>> },
 }
 
-impl Bearer {
+impl BearerInterceptor {
     /// Creates the interceptor for an identity.
     ///
     /// # Errors
@@ -38,7 +38,7 @@ impl Bearer {
         Ok(Self(match identity {
             Identity::Anonymous | Identity::Certificate { .. } => TokenSource::None,
             Identity::Token(token) => TokenSource::Fixed(header(token)?),
-            Identity::TokenFile(path) => TokenSource::File { path: path.clone(), read: Arc::default() },
+            Identity::TokenFile(path) => TokenSource::File { path: path.clone(), cache: Arc::default() },
         }))
     }
 }
@@ -51,9 +51,9 @@ fn header(token: &str) -> Result<Header, Status> {
     Ok(header)
 }
 
-fn read_token_file(path: &PathBuf, read: &Mutex<Option<(Instant, Header)>>) -> Result<Header, Status> {
-    let mut cached = read.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((_, header)) = cached.as_ref().filter(|(when, _)| when.elapsed() < TOKEN_FILE_TTL) {
+fn read_token_file(path: &PathBuf, cache: &Mutex<Option<(Instant, Header)>>) -> Result<Header, Status> {
+    let mut cached = cache.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, header)) = cached.as_ref().filter(|(read_at, _)| read_at.elapsed() < TOKEN_FILE_TTL) {
         return Ok(header.clone());
     }
     let token = fs::read(path).and_then(text_file::decode).map_err(|error| {
@@ -64,12 +64,12 @@ fn read_token_file(path: &PathBuf, read: &Mutex<Option<(Instant, Header)>>) -> R
     Ok(header)
 }
 
-impl Interceptor for Bearer {
+impl Interceptor for BearerInterceptor {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         let header = match &self.0 {
             TokenSource::None => return Ok(request),
             TokenSource::Fixed(header) => header.clone(),
-            TokenSource::File { path, read } => read_token_file(path, read)?,
+            TokenSource::File { path, cache } => read_token_file(path, cache)?,
         };
         request.metadata_mut().insert("authorization", header);
         Ok(request)

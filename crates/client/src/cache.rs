@@ -218,8 +218,8 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
         let params =
             ListParams { label_selector: label_selector.clone(), field_selector: field_selector.clone() };
         let extract = self.extract;
-        let listed = |object| list_watch::cache_entry(object, extract);
-        self.client.list_with(resource, namespace, &params, listed).await
+        let to_entry = |object| list_watch::cache_entry(object, extract);
+        self.client.list_with(resource, namespace, &params, to_entry).await
     }
 
     async fn open(&self, revision: String) -> Result<WatchStream, ApiError> {

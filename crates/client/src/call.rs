@@ -59,8 +59,9 @@ impl AttemptRound {
     fn into_error(mut self) -> ApiError {
         let first = &self.0[0].1;
         // Identical errors about one object, such as a lost node, are not failures of the masters.
-        let same = !first.error.details.is_empty() && self.0.iter().all(|(_, it)| it.error == first.error);
-        if (self.0.len() == 1 || same) && !first.broken && first.error.reason != Reason::Timeout {
+        let all_identical =
+            !first.error.details.is_empty() && self.0.iter().all(|(_, failure)| failure.error == first.error);
+        if (self.0.len() == 1 || all_identical) && !first.broken && first.error.reason != Reason::Timeout {
             return self.0.remove(0).1.error;
         }
         let reason = self.0.last().map_or(Reason::ServiceUnavailable, |(_, failure)| failure.error.reason);
@@ -90,7 +91,7 @@ impl Client {
         loop {
             let server = self.pool.current();
             let failure = match self.attempt(&server, deadline, &send).await {
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(failure) => failure,
             };
             // A master that decided a request works, whatever the decision.
@@ -124,9 +125,9 @@ impl Client {
         let remaining = deadline.saturating_duration_since(Instant::now()).max(FIRST_WAIT);
         let time_limit = remaining.min(self.settings.try_timeout);
         let channel = timeout(time_limit, self.pool.channel(server)).await;
-        let channel = channel.unwrap_or_else(|_| Err(RequestFailure::no_connection_in_time()))?;
+        let channel = channel.unwrap_or_else(|_| Err(RequestFailure::connect_timed_out()))?;
         match timeout(time_limit, send(channel, time_limit)).await {
-            Ok(answer) => answer.map_err(|status| RequestFailure::from_status(&status)),
+            Ok(response) => response.map_err(|status| RequestFailure::from_status(&status)),
             Err(_) => Err(RequestFailure::timed_out()),
         }
     }

@@ -40,14 +40,14 @@ impl Default for Settings {
     }
 }
 
-type OnWarning = Arc<dyn Fn(&str) + Send + Sync>;
+type WarningHook = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// A client of the cluster. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
     pub(crate) pool: Arc<MasterPool>,
     pub(crate) settings: Arc<Settings>,
-    on_warning: Option<OnWarning>,
+    on_warning: Option<WarningHook>,
 }
 
 impl Client {
@@ -130,8 +130,8 @@ impl Client {
     where
         F: Future<Output = Result<T, tonic::Status>>,
     {
-        let repeat = if repeatable { RetryPolicy::Always } else { RetryPolicy::IfNotExecuted };
-        self.call(repeat, |channel, _| send(channel)).await
+        let policy = if repeatable { RetryPolicy::Always } else { RetryPolicy::IfNotExecuted };
+        self.call(policy, |channel, _| send(channel)).await
     }
 
     /// The server's version and resource table.
@@ -149,12 +149,12 @@ impl Client {
     /// The object in a response. Passes warnings to the hook.
     pub(crate) fn decode_response(
         &self,
-        answer: v1::ObjectResponse,
+        response: v1::ObjectResponse,
     ) -> Result<xebec_api::object::Object, ApiError> {
         if let Some(hook) = &self.on_warning {
-            answer.warnings.iter().for_each(|warning| hook(warning));
+            response.warnings.iter().for_each(|warning| hook(warning));
         }
-        xebec_rpc::object::decode(answer.object).map_err(|error| invalid_response(&error))
+        xebec_rpc::object::decode(response.object).map_err(|error| invalid_response(&error))
     }
 }
 

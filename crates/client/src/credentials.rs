@@ -57,7 +57,7 @@ pub enum TlsError {
     #[error("{field}: invalid PEM: {source}")]
     Pem {
         /// The kubeconfig field or the setting at fault.
-        what: &'static str,
+        field: &'static str,
         /// The parser's error.
         source: rustls_pki_types::pem::Error,
     },
@@ -68,10 +68,10 @@ pub enum TlsError {
     #[error("token: contains control characters")]
     Token,
     /// rustls rejects the certificate or key.
-    #[error("{what}: {source}")]
-    Refused {
+    #[error("{field}: {source}")]
+    Rejected {
         /// The kubeconfig field or the setting at fault.
-        what: &'static str,
+        field: &'static str,
         /// The error of rustls.
         source: rustls::Error,
     },
@@ -89,10 +89,10 @@ impl Credentials {
             Identity::Certificate { certificate, key } => {
                 let chain = certificates(certificate, CERTIFICATE)?;
                 let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|source| TlsError::Pem { what: KEY, source })?;
+                    .map_err(|source| TlsError::Pem { field: KEY, source })?;
                 builder
                     .with_client_auth_cert(chain, key)
-                    .map_err(|source| TlsError::Refused { what: CERTIFICATE, source })?
+                    .map_err(|source| TlsError::Rejected { field: CERTIFICATE, source })?
             }
             Identity::Anonymous | Identity::Token(_) | Identity::TokenFile(_) => {
                 builder.with_no_client_auth()
@@ -105,7 +105,7 @@ impl Credentials {
     fn builder_with_trust(&self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
         let builder = ClientConfig::builder_with_provider(xebec_rpc::tls::provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(|source| TlsError::Refused { what: "TLS 1.3", source })?;
+            .map_err(|source| TlsError::Rejected { field: "TLS 1.3", source })?;
         Ok(match &self.trust {
             Trust::Ca(pem) => builder.with_root_certificates(root_store(pem)?),
             Trust::Nobody => builder.with_root_certificates(RootCertStore::empty()),
@@ -119,16 +119,16 @@ impl Credentials {
 fn root_store(pem: &[u8]) -> Result<RootCertStore, TlsError> {
     let mut root_store = RootCertStore::empty();
     for certificate in certificates(pem, CA)? {
-        root_store.add(certificate).map_err(|source| TlsError::Refused { what: CA, source })?;
+        root_store.add(certificate).map_err(|source| TlsError::Rejected { field: CA, source })?;
     }
     Ok(root_store)
 }
 
-fn certificates(pem: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let all: Vec<_> = CertificateDer::pem_slice_iter(pem)
+fn certificates(pem: &[u8], field: &'static str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(pem)
         .collect::<Result<_, _>>()
-        .map_err(|source| TlsError::Pem { what, source })?;
-    if all.is_empty() { Err(TlsError::Empty(what)) } else { Ok(all) }
+        .map_err(|source| TlsError::Pem { field, source })?;
+    if certificates.is_empty() { Err(TlsError::Empty(field)) } else { Ok(certificates) }
 }
 
 #[cfg(test)]

@@ -125,6 +125,6 @@ impl Drop for Fake {
 #[must_use]
 pub fn client_of(fakes: &[&Fake]) -> Client {
     let servers = fakes.iter().map(|fake| fake.server()).collect();
-    let nobody = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
-    Client::new(servers, &nobody).expect("anonymous credentials are valid")
+    let anonymous = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
+    Client::new(servers, &anonymous).expect("anonymous credentials are valid")
 }

@@ -9,18 +9,18 @@ use crate::credentials::{Credentials, Identity, TlsError, Trust};
 use crate::server::{Server, ServerError};
 
 /// The folder with the files of a pod's ServiceAccount.
-const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const SERVICE_ACCOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The servers and credentials of a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InPod {
+pub struct InClusterConfig {
     servers: Vec<Server>,
     credentials: PathBuf,
 }
 
 /// Why a pod cannot reach the API.
 #[derive(Debug, thiserror::Error)]
-pub enum InPodError {
+pub enum InClusterError {
     /// There is no server.
     #[error(
         "neither XEBEC_SERVERS nor KUBERNETES_SERVICE_HOST is set: list the masters as host:port,host:port"
@@ -43,14 +43,14 @@ pub enum InPodError {
     Tls(#[from] TlsError),
 }
 
-impl InPod {
+impl InClusterConfig {
     /// Reads the servers from the environment through `lookup`. First come the masters in
     /// `XEBEC_SERVERS` (`host:port`, optional), then the Service `kubernetes`, which balances over
     /// all masters and is in `KUBERNETES_SERVICE_HOST` and `KUBERNETES_SERVICE_PORT` of every pod.
     ///
     /// # Errors
     /// There is no server, or an address is invalid.
-    pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InPodError> {
+    pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InClusterError> {
         let mut servers = listed_masters(&lookup);
         if let Some(host) = lookup("KUBERNETES_SERVICE_HOST").filter(|host| !host.is_empty()) {
             let port = lookup("KUBERNETES_SERVICE_PORT").unwrap_or_else(|| "443".to_owned());
@@ -59,12 +59,12 @@ impl InPod {
         Self::from_servers(servers)
     }
 
-    fn from_servers(servers: Vec<String>) -> Result<Self, InPodError> {
+    fn from_servers(servers: Vec<String>) -> Result<Self, InClusterError> {
         if servers.is_empty() {
-            return Err(InPodError::NoServers);
+            return Err(InClusterError::NoServers);
         }
         let servers = servers.iter().map(|server| server.parse()).collect::<Result<_, ServerError>>()?;
-        Ok(Self { servers, credentials: PathBuf::from(CREDENTIALS) })
+        Ok(Self { servers, credentials: PathBuf::from(SERVICE_ACCOUNT_PATH) })
     }
 
     /// The servers, in the order in which they are tried.
@@ -77,7 +77,7 @@ impl InPod {
     ///
     /// # Errors
     /// The account's files cannot be read or are invalid.
-    pub fn connect(&self) -> Result<Client, InPodError> {
+    pub fn connect(&self) -> Result<Client, InClusterError> {
         let trust = Trust::Ca(read(&self.credentials.join("ca.crt"))?);
         let identity = Identity::TokenFile(self.credentials.join("token"));
         Ok(Client::new(self.servers.clone(), &Credentials { trust, identity })?)
@@ -89,8 +89,8 @@ fn listed_masters(lookup: &impl Fn(&str) -> Option<String>) -> Vec<String> {
     list.split(',').map(str::trim).filter(|server| !server.is_empty()).map(str::to_owned).collect()
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, InPodError> {
-    std::fs::read(path).map_err(|source| InPodError::File { path: path.to_owned(), source })
+fn read(path: &Path) -> Result<Vec<u8>, InClusterError> {
+    std::fs::read(path).map_err(|source| InClusterError::File { path: path.to_owned(), source })
 }
 
 #[cfg(test)]
@@ -103,38 +103,45 @@ mod tests {
         move |key| pairs.iter().find(|(name, _)| *name == key).map(|(_, value)| (*value).to_owned())
     }
 
-    fn server_names(found: Result<InPod, InPodError>) -> Vec<String> {
+    fn server_names(found: Result<InClusterConfig, InClusterError>) -> Vec<String> {
         found.expect("a valid configuration").servers().iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn listed_masters_come_before_the_service() {
         let both = [("XEBEC_SERVERS", "a:1, b:2,"), SERVICE];
-        assert_eq!(server_names(InPod::from_environment(lookup(&both[..1]))), ["https://a:1", "https://b:2"]);
         assert_eq!(
-            server_names(InPod::from_environment(lookup(&both))),
+            server_names(InClusterConfig::from_environment(lookup(&both[..1]))),
+            ["https://a:1", "https://b:2"]
+        );
+        assert_eq!(
+            server_names(InClusterConfig::from_environment(lookup(&both))),
             ["https://a:1", "https://b:2", "https://10.43.0.1:443"]
         );
-        let at = [SERVICE, ("KUBERNETES_SERVICE_PORT", "6443")];
-        assert_eq!(server_names(InPod::from_environment(lookup(&at))), ["https://10.43.0.1:6443"]);
+        let with_port = [SERVICE, ("KUBERNETES_SERVICE_PORT", "6443")];
+        assert_eq!(
+            server_names(InClusterConfig::from_environment(lookup(&with_port))),
+            ["https://10.43.0.1:6443"]
+        );
     }
 
     #[test]
     fn missing_or_invalid_settings_are_named() {
-        let none = InPod::from_environment(lookup(&[])).expect_err("no master");
+        let none = InClusterConfig::from_environment(lookup(&[])).expect_err("no master");
         assert_eq!(
             none.to_string(),
             "neither XEBEC_SERVERS nor KUBERNETES_SERVICE_HOST is set: list the masters as host:port,host:port"
         );
-        let wrong = InPod::from_environment(lookup(&[("XEBEC_SERVERS", "a:1/x")])).expect_err("no server");
-        assert_eq!(wrong.to_string(), "XEBEC_SERVERS: server \"a:1/x\": expected https://host:port");
+        let invalid =
+            InClusterConfig::from_environment(lookup(&[("XEBEC_SERVERS", "a:1/x")])).expect_err("no server");
+        assert_eq!(invalid.to_string(), "XEBEC_SERVERS: server \"a:1/x\": expected https://host:port");
     }
 
     #[test]
     fn the_service_accounts_files_are_used() {
         let folder = tempfile::tempdir().expect("a folder");
         let servers = vec!["a:1".parse().expect("a server")];
-        let pod = InPod { servers, credentials: folder.path().to_owned() };
+        let pod = InClusterConfig { servers, credentials: folder.path().to_owned() };
         let missing = pod.connect().map(drop).expect_err("ca.crt is missing").to_string();
         assert!(
             missing.starts_with(&format!("cannot read {}/ca.crt: ", folder.path().display())),
@@ -143,8 +150,8 @@ mod tests {
         std::fs::write(folder.path().join("ca.crt"), "no certificate").expect("written");
         let empty = pod.connect().map(drop).expect_err("no certificate").to_string();
         assert_eq!(empty, "invalid ServiceAccount credentials: certificate-authority: no certificate found");
-        let made = rcgen::generate_simple_self_signed(vec!["ca".to_owned()]).expect("a certificate");
-        std::fs::write(folder.path().join("ca.crt"), made.cert.pem()).expect("written");
+        let generated = rcgen::generate_simple_self_signed(vec!["ca".to_owned()]).expect("a certificate");
+        std::fs::write(folder.path().join("ca.crt"), generated.cert.pem()).expect("written");
         pod.connect().map(drop).expect("a client");
     }
 }

@@ -23,7 +23,7 @@ use xebec_api::text_file;
 
 use crate::credentials::Credentials;
 use crate::server::Server;
-use file::File;
+use file::KubeconfigFile;
 
 /// The content of one context.
 #[derive(Clone)]
@@ -84,7 +84,7 @@ impl Kubeconfig {
     }
 
     fn parse_context(yaml: &str, folder: &Path, context: Option<&str>) -> Result<Self, String> {
-        let mut file: File = serde_yaml_ng::from_str(yaml).map_err(|error| error.to_string())?;
+        let mut file: KubeconfigFile = serde_yaml_ng::from_str(yaml).map_err(|error| error.to_string())?;
         if let Some(context) = context {
             file.use_context(context);
         }
@@ -94,7 +94,8 @@ impl Kubeconfig {
     /// Formats the file, with all data embedded.
     #[must_use]
     pub fn to_yaml(&self) -> String {
-        serde_yaml_ng::to_string(&File::from_config(self)).expect("strings and lists always serialize")
+        serde_yaml_ng::to_string(&KubeconfigFile::from_config(self))
+            .expect("strings and lists always serialize")
     }
 
     /// Writes the file atomically, readable only by its owner.

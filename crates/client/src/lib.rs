@@ -31,11 +31,11 @@ mod write;
 mod tests;
 
 pub use backoff::Backoff;
-pub use bearer::Bearer;
+pub use bearer::BearerInterceptor;
 pub use cache::{Cache, Change, Selection};
 pub use client::{Client, Settings};
 pub use credentials::{Credentials, Identity, TlsError, Trust};
-pub use in_pod::{InPod, InPodError};
+pub use in_pod::{InClusterConfig, InClusterError};
 pub use kubeconfig::Kubeconfig;
 pub use master_pool::Channel;
 pub use read::{ListParams, ObjectList};

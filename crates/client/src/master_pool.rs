@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rustls::ClientConfig;
 use tonic::service::interceptor::InterceptedService;
 
-use crate::bearer::Bearer;
+use crate::bearer::BearerInterceptor;
 use crate::request_failure::RequestFailure;
 use crate::server::Server;
 use crate::{connector, credentials::Credentials, credentials::TlsError};
 
 /// A connection to a master that adds the client's token, for any service.
-pub type Channel = InterceptedService<tonic::transport::Channel, Bearer>;
+pub type Channel = InterceptedService<tonic::transport::Channel, BearerInterceptor>;
 
 pub(crate) struct MasterPool {
     state: Mutex<PoolState>,
@@ -22,7 +22,7 @@ struct PoolState {
     masters: Vec<MasterConnection>,
     current: usize,
     tls: Arc<ClientConfig>,
-    bearer: Bearer,
+    bearer: BearerInterceptor,
 }
 
 struct MasterConnection {
@@ -101,7 +101,10 @@ impl MasterPool {
         Ok(InterceptedService::new(channel, bearer))
     }
 
-    fn cached(&self, server: &Server) -> (Option<tonic::transport::Channel>, Arc<ClientConfig>, Bearer) {
+    fn cached(
+        &self,
+        server: &Server,
+    ) -> (Option<tonic::transport::Channel>, Arc<ClientConfig>, BearerInterceptor) {
         let state = self.lock();
         let master = state.masters.iter().find(|master| master.server == *server);
         (master.and_then(|master| master.channel.clone()), Arc::clone(&state.tls), state.bearer.clone())
@@ -120,8 +123,8 @@ impl MasterPool {
     }
 }
 
-fn tls_and_bearer(credentials: &Credentials) -> Result<(Arc<ClientConfig>, Bearer), TlsError> {
-    let bearer = Bearer::new(&credentials.identity).map_err(|_| TlsError::Token)?;
+fn tls_and_bearer(credentials: &Credentials) -> Result<(Arc<ClientConfig>, BearerInterceptor), TlsError> {
+    let bearer = BearerInterceptor::new(&credentials.identity).map_err(|_| TlsError::Token)?;
     Ok((credentials.tls()?, bearer))
 }
 

@@ -62,13 +62,13 @@ impl Client {
     ) -> Result<Object, ApiError> {
         let target = resource.into().target(namespace, name, subresource);
         let message = GetRequest { target: Some(target), encoding: Encoding::Json.into() };
-        let answer = self
+        let response = self
             .call(RetryPolicy::Always, |channel, timeout| {
                 let request = call::with_timeout(message.clone(), timeout);
                 async move { Ok(resources(channel).get(request).await?.into_inner()) }
             })
             .await?;
-        self.decode_response(answer)
+        self.decode_response(response)
     }
 
     /// Reads an object, or returns `None` if it does not exist.

@@ -62,7 +62,7 @@ impl RequestFailure {
     }
 
     /// There was no connection in time.
-    pub(crate) fn no_connection_in_time() -> Self {
+    pub(crate) fn connect_timed_out() -> Self {
         let error = ApiError::new(Reason::ServiceUnavailable, "timed out connecting");
         Self { error, outcome: RequestOutcome::NotExecuted, broken: true }
     }

@@ -92,8 +92,8 @@ mod tests {
             ("[fd00::1]:6443", "https://[fd00::1]:6443"),
             ("http://127.0.0.1:80", "http://127.0.0.1:80"),
         ];
-        for (text, shown) in cases {
-            assert_eq!(text.parse::<Server>().map(|s| s.to_string()), Ok(shown.to_owned()));
+        for (text, expected) in cases {
+            assert_eq!(text.parse::<Server>().map(|s| s.to_string()), Ok(expected.to_owned()));
         }
     }
 

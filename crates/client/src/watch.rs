@@ -42,7 +42,7 @@ pub enum Event {
 
 /// The changes in order.
 pub struct WatchStream {
-    inner: Streaming<WatchEvent>,
+    events: Streaming<WatchEvent>,
     server: Server,
     client: Client,
 }
@@ -72,8 +72,8 @@ impl Client {
             let (request, server, client) =
                 (Request::new(message.clone()), self.pool.current(), self.clone());
             async move {
-                let inner = resources(channel).watch(request).await?.into_inner();
-                Ok(WatchStream { inner, server, client })
+                let events = resources(channel).watch(request).await?.into_inner();
+                Ok(WatchStream { events, server, client })
             }
         })
         .await
@@ -87,9 +87,9 @@ impl WatchStream {
     /// # Errors
     /// The connection broke, or `Expired`.
     pub async fn next(&mut self) -> Result<Option<(Event, String)>, ApiError> {
-        match self.inner.message().await {
+        match self.events.message().await {
             Ok(None) => Ok(None),
-            Ok(Some(event)) => read(event).map(Some),
+            Ok(Some(event)) => decode_event(event).map(Some),
             Err(status) => {
                 let failure = RequestFailure::from_status(&status);
                 if failure.broken {
@@ -106,12 +106,12 @@ impl WatchStream {
     /// Makes later requests use the next master. With a single address, drops the connection
     /// instead, as a load balancer may lead a new one to another master.
     pub(crate) fn abandon_master(&self) {
-        let single = self.client.pool.servers().len() == 1;
-        self.client.pool.mark_failed(&self.server, single);
+        let is_only_address = self.client.pool.servers().len() == 1;
+        self.client.pool.mark_failed(&self.server, is_only_address);
     }
 }
 
-fn read(event: WatchEvent) -> Result<(Event, String), ApiError> {
+fn decode_event(event: WatchEvent) -> Result<(Event, String), ApiError> {
     let kind = event.r#type();
     let revision = event.resource_version;
     if kind == Type::Bookmark {

@@ -58,7 +58,7 @@ fn json(object: &Object) -> Option<v1::Object> {
 
 impl Patch {
     /// Whether the patch names the version it is for.
-    fn names_version(&self) -> bool {
+    fn has_resource_version(&self) -> bool {
         let (Self::Merge(value) | Self::Strategic(value)) = self else { return false };
         let version = value.pointer("/metadata/resourceVersion").and_then(Value::as_str);
         version.is_some_and(|version| !version.is_empty())
@@ -121,13 +121,13 @@ impl Client {
             field_manager: self.settings.field_manager.clone(),
             dry_run: self.settings.dry_run,
         };
-        let answer = self
+        let response = self
             .call(self.retry_policy(false), |channel, timeout| {
                 let request = call::with_timeout(message.clone(), timeout);
                 async move { Ok(resources(channel).create(request).await?.into_inner()) }
             })
             .await?;
-        self.decode_response(answer)
+        self.decode_response(response)
     }
 
     /// Replaces an object. If it has a resourceVersion, replaces only that version.
@@ -172,13 +172,13 @@ impl Client {
             field_manager: self.settings.field_manager.clone(),
             dry_run: self.settings.dry_run,
         };
-        let answer = self
+        let response = self
             .call(self.retry_policy(!object.resource_version().is_empty()), |channel, timeout| {
                 let request = call::with_timeout(message.clone(), timeout);
                 async move { Ok(resources(channel).update(request).await?.into_inner()) }
             })
             .await?;
-        self.decode_response(answer)
+        self.decode_response(response)
     }
 
     /// Changes fields of an object. With `metadata.resourceVersion` in a merge patch, changes only
@@ -224,19 +224,19 @@ impl Client {
             field_manager: self.settings.field_manager.clone(),
             dry_run: self.settings.dry_run,
         };
-        let answer = self
-            .call(self.retry_policy(patch.names_version()), |channel, timeout| {
+        let response = self
+            .call(self.retry_policy(patch.has_resource_version()), |channel, timeout| {
                 let request = call::with_timeout(message.clone(), timeout);
                 async move { Ok(resources(channel).patch(request).await?.into_inner()) }
             })
             .await;
-        match answer {
-            Err(error) if error.reason == Reason::Timeout && !patch.names_version() => {
-                let present = self.get_subresource(resource, namespace, name, subresource).await;
+        match response {
+            Err(error) if error.reason == Reason::Timeout && !patch.has_resource_version() => {
+                let current = self.get_subresource(resource, namespace, name, subresource).await;
                 let is_patched = |object: &Object| patch.is_satisfied_by(&object.clone().into_value());
-                present.ok().filter(is_patched).ok_or(error)
+                current.ok().filter(is_patched).ok_or(error)
             }
-            answer => self.decode_response(answer?),
+            response => self.decode_response(response?),
         }
     }
 
@@ -267,12 +267,12 @@ impl Client {
             propagation: propagation.into(),
             dry_run: self.settings.dry_run,
         };
-        let answer = self
+        let response = self
             .call(self.retry_policy(has_precondition), |channel, timeout| {
                 let request = call::with_timeout(message.clone(), timeout);
                 async move { Ok(resources(channel).delete(request).await?.into_inner()) }
             })
             .await?;
-        self.decode_response(answer)
+        self.decode_response(response)
     }
 }

@@ -41,11 +41,13 @@ impl<'a> AddressClaims<'a> {
     /// the oldest Service first.
     pub(crate) fn claim(&mut self, port: &mut ServicePort) {
         let protocol = port.protocol;
-        for chosen in [&mut port.external_addresses, &mut port.load_balancer_addresses] {
-            chosen.retain(|address| !self.belongs_to_other(protocol, *address));
+        for requested in [&mut port.external_addresses, &mut port.load_balancer_addresses] {
+            requested.retain(|address| !self.belongs_to_other(protocol, *address));
         }
-        for all in [&mut port.addresses, &mut port.external_addresses, &mut port.load_balancer_addresses] {
-            all.retain(|address| self.claimed.insert((protocol, *address)));
+        for addresses in
+            [&mut port.addresses, &mut port.external_addresses, &mut port.load_balancer_addresses]
+        {
+            addresses.retain(|address| self.claimed.insert((protocol, *address)));
         }
         self.node_ports.extend(port.node_port.map(|number| (protocol, number)));
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ipnet::{IpAdd as _, Ipv4Net};
-use xebec_client::{InPod, InPodError};
+use xebec_client::{InClusterConfig, InClusterError};
 use xebec_dataplane::dns::{Name, ZoneSettings};
 
 /// The host's resolvers, in a pod with `dnsPolicy: Default`.
@@ -29,7 +29,7 @@ pub struct Config {
     /// The parameters of the cluster's zone.
     pub zone: ZoneSettings,
     /// Addresses that lead back to this server.
-    pub own: Vec<IpAddr>,
+    pub own_addresses: Vec<IpAddr>,
     /// The file with the resolvers for all other names.
     pub resolv_conf: PathBuf,
 }
@@ -38,7 +38,7 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ApiAccess {
     /// With the ServiceAccount of this pod.
-    Pod(InPod),
+    Pod(InClusterConfig),
     /// With a kubeconfig, outside a cluster.
     Kubeconfig(PathBuf),
 }
@@ -53,7 +53,7 @@ pub enum ConfigError {
     NoServers,
     /// The address or the credentials of the masters are invalid.
     #[error(transparent)]
-    Api(InPodError),
+    Api(InClusterError),
     /// A variable has an invalid value.
     #[error("{variable}: expected {expected}, not {found:?}")]
     Invalid {
@@ -79,14 +79,14 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] names the variable.
     pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
-        let text = |variable: &str, otherwise: &str| lookup(variable).unwrap_or_else(|| otherwise.to_owned());
-        let network = |variable, otherwise| {
-            let found = text(variable, otherwise);
+        let text = |variable: &str, default: &str| lookup(variable).unwrap_or_else(|| default.to_owned());
+        let network = |variable, default| {
+            let found = text(variable, default);
             let expected = "an IPv4 network such as 10.43.0.0/16";
             found.parse::<Ipv4Net>().map_err(|_| ConfigError::Invalid { variable, expected, found })
         };
-        let address = |variable, otherwise| {
-            let found = text(variable, otherwise);
+        let address = |variable, default| {
+            let found = text(variable, default);
             let expected = "an IPv4 address and a port such as 0.0.0.0:53";
             found.parse().map_err(|_| ConfigError::Invalid { variable, expected, found })
         };
@@ -94,22 +94,22 @@ impl Config {
         let pods = network("XEBEC_POD_CIDR", "10.42.0.0/16")?;
         let pod_ip = lookup("POD_IP").and_then(|text| text.parse::<Ipv4Addr>().ok());
         let service_ip = services.network().saturating_add(SERVICE_OFFSET);
-        let own = std::iter::once(service_ip).chain(pod_ip).map(IpAddr::V4).collect();
+        let own_addresses = std::iter::once(service_ip).chain(pod_ip).map(IpAddr::V4).collect();
         Ok(Self {
             api: api(&lookup)?,
             listen: address("XEBEC_DNS_LISTEN", "0.0.0.0:53")?,
             health: address("XEBEC_DNS_HEALTH", "0.0.0.0:8080")?,
             workers: std::thread::available_parallelism().map_or(1, Into::into).min(MAX_WORKERS),
-            drain: DRAIN,
+            drain: DRAIN_TIME,
             zone: zone(text("XEBEC_CLUSTER_DOMAIN", "cluster.local"), [services, pods])?,
-            own,
+            own_addresses,
             resolv_conf: PathBuf::from(text("XEBEC_DNS_RESOLV_CONF", RESOLV_CONF)),
         })
     }
 }
 
 /// Long enough for the proxies of all nodes to learn that the endpoint is terminating.
-const DRAIN: Duration = Duration::from_secs(2);
+const DRAIN_TIME: Duration = Duration::from_secs(2);
 /// One thread answers 100,000 queries a second, so a few are enough.
 const MAX_WORKERS: usize = 4;
 
@@ -118,18 +118,19 @@ fn api(lookup: &impl Fn(&str) -> Option<String>) -> Result<ApiAccess, ConfigErro
     if let Some(path) = lookup("KUBECONFIG").filter(|path| !path.is_empty()) {
         return Ok(ApiAccess::Kubeconfig(path.into()));
     }
-    match InPod::from_environment(lookup) {
+    match InClusterConfig::from_environment(lookup) {
         Ok(pod) => Ok(ApiAccess::Pod(pod)),
-        Err(InPodError::NoServers) => Err(ConfigError::NoServers),
+        Err(InClusterError::NoServers) => Err(ConfigError::NoServers),
         Err(error) => Err(ConfigError::Api(error)),
     }
 }
 
 fn zone(domain: String, networks: [Ipv4Net; 2]) -> Result<ZoneSettings, ConfigError> {
-    let named = || Some((Name::parse(&domain)?, Name::parse(&format!("kube-dns.kube-system.svc.{domain}"))?));
+    let parse_names =
+        || Some((Name::parse(&domain)?, Name::parse(&format!("kube-dns.kube-system.svc.{domain}"))?));
     let variable = "XEBEC_CLUSTER_DOMAIN";
     let expected = "a domain name such as cluster.local";
-    let Some((domain, server)) = named() else {
+    let Some((domain, server)) = parse_names() else {
         return Err(ConfigError::Invalid { variable, expected, found: domain });
     };
     Ok(ZoneSettings { domain, server, networks: networks.into() })
@@ -152,7 +153,7 @@ mod tests {
         let outside = read(&[service, ("KUBECONFIG", "/admin")]).expect("a valid configuration");
         assert_eq!(outside.api, ApiAccess::Kubeconfig("/admin".into()));
         assert_eq!(
-            config.own.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            config.own_addresses.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["10.43.0.10", "10.42.0.7"]
         );
         assert_eq!(config.zone.server.to_string(), "kube-dns.kube-system.svc.cluster.local.");

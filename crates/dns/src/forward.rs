@@ -64,7 +64,7 @@ impl UpstreamQuery {
 struct UpstreamResolver {
     address: SocketAddr,
     /// Until when other resolvers are preferred.
-    avoided: Mutex<Option<Instant>>,
+    avoided_until: Mutex<Option<Instant>>,
 }
 
 type SharedRequest = Arc<OnceCell<Option<Arc<UpstreamResponse>>>>;
@@ -80,7 +80,7 @@ pub(crate) struct Forwarder {
 impl Forwarder {
     /// Forwards to these resolvers, the first one preferred.
     pub(crate) fn new(addresses: Vec<SocketAddr>) -> Self {
-        let upstream = |address| UpstreamResolver { address, avoided: Mutex::default() };
+        let upstream = |address| UpstreamResolver { address, avoided_until: Mutex::default() };
         Self {
             upstreams: addresses.into_iter().map(upstream).collect(),
             cache: Mutex::new(ResponseCache::default()),
@@ -102,10 +102,10 @@ impl Forwarder {
         }
         let _slot = self.waiting.try_acquire().ok()?;
         let request = self.join_or_start(&question)?;
-        let asked = request.get_or_init(|| self.ask_upstreams(&question));
-        let response = timeout(CLIENT_TIMEOUT, asked).await.ok().cloned().flatten();
+        let pending = request.get_or_init(|| self.ask_upstreams(&question));
+        let response = timeout(CLIENT_TIMEOUT, pending).await.ok().cloned().flatten();
         let mut in_flight = lock(&self.in_flight);
-        if in_flight.get(&question).is_some_and(|known| Arc::ptr_eq(known, &request)) {
+        if in_flight.get(&question).is_some_and(|current| Arc::ptr_eq(current, &request)) {
             in_flight.remove(&question);
         }
         response
@@ -157,19 +157,19 @@ impl Forwarder {
     /// The resolvers, with those that responded last time first.
     fn upstreams_in_order(&self) -> Vec<&UpstreamResolver> {
         let now = Instant::now();
-        let mut all: Vec<&UpstreamResolver> = self.upstreams.iter().collect();
-        all.sort_by_key(|upstream| upstream.is_avoided(now));
-        all
+        let mut upstreams: Vec<&UpstreamResolver> = self.upstreams.iter().collect();
+        upstreams.sort_by_key(|upstream| upstream.is_avoided(now));
+        upstreams
     }
 }
 
 impl UpstreamResolver {
     fn is_avoided(&self, now: Instant) -> bool {
-        lock(&self.avoided).is_some_and(|until| now < until)
+        lock(&self.avoided_until).is_some_and(|until| now < until)
     }
 
     fn avoid(&self, until: Option<Instant>) {
-        *lock(&self.avoided) = until;
+        *lock(&self.avoided_until) = until;
     }
 }
 

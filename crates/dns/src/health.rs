@@ -17,14 +17,14 @@ use tokio_util::sync::CancellationToken;
 
 /// The state of the servers.
 #[derive(Default)]
-pub(crate) struct Health {
+pub(crate) struct HealthState {
     /// The servers respond to queries.
     pub(crate) ready: AtomicBool,
     /// A server ended unexpectedly.
     pub(crate) failed: AtomicBool,
 }
 
-impl Health {
+impl HealthState {
     fn status(is_ok: bool) -> (StatusCode, &'static str) {
         if is_ok { (StatusCode::OK, "ok") } else { (StatusCode::SERVICE_UNAVAILABLE, "no") }
     }
@@ -36,13 +36,13 @@ impl Health {
 /// The address is not available.
 pub(crate) async fn serve(
     address: SocketAddrV4,
-    health: Arc<Health>,
+    health: Arc<HealthState>,
     stop: CancellationToken,
 ) -> io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     let (alive, ready) = (Arc::clone(&health), health);
-    let alive = move || std::future::ready(Health::status(!alive.failed.load(Ordering::Relaxed)));
-    let ready = move || std::future::ready(Health::status(ready.ready.load(Ordering::Relaxed)));
+    let alive = move || std::future::ready(HealthState::status(!alive.failed.load(Ordering::Relaxed)));
+    let ready = move || std::future::ready(HealthState::status(ready.ready.load(Ordering::Relaxed)));
     let router = Router::new().route("/healthz", get(alive)).route("/readyz", get(ready));
     axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
 }

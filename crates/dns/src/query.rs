@@ -63,7 +63,7 @@ pub(crate) struct Query<'a> {
 
 /// An invalid or unsupported message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal<'a> {
+pub(crate) enum QueryRejection<'a> {
     /// No response: the message is too short for a header, or is itself a response.
     NoResponse,
     /// Respond with this code, and with the question if it was readable.
@@ -75,14 +75,15 @@ impl<'a> Query<'a> {
     ///
     /// # Errors
     /// How to respond to an invalid or unsupported message.
-    pub(crate) fn read(message: &'a [u8]) -> Result<Self, Refusal<'a>> {
-        let mut reader = MessageReader { message, at: 0 };
-        let header = reader.header().ok_or(Refusal::NoResponse)?;
+    pub(crate) fn read(message: &'a [u8]) -> Result<Self, QueryRejection<'a>> {
+        let mut reader = MessageReader { message, offset: 0 };
+        let header = reader.header().ok_or(QueryRejection::NoResponse)?;
         let [id, flags, questions, answers, authorities, additionals] = header;
         if flags & bits::RESPONSE != 0 {
-            return Err(Refusal::NoResponse);
+            return Err(QueryRejection::NoResponse);
         }
-        let refuse = |question, rcode, edns| Err(Refusal::Respond { id, flags, question, rcode, edns });
+        let refuse =
+            |question, rcode, edns| Err(QueryRejection::Respond { id, flags, question, rcode, edns });
         if flags & bits::OPCODE != 0 {
             return refuse(&[], Rcode::NotImp, false);
         }
@@ -111,22 +112,22 @@ impl<'a> Query<'a> {
     }
 
     /// The largest UDP response that the client accepts.
-    pub(crate) fn udp_limit(&self, most: usize) -> usize {
-        self.edns.map_or(PLAIN_UDP_BYTES, |edns| edns.udp_bytes.clamp(PLAIN_UDP_BYTES, most))
+    pub(crate) fn udp_limit(&self, max_bytes: usize) -> usize {
+        self.edns.map_or(PLAIN_UDP_BYTES, |edns| edns.udp_bytes.clamp(PLAIN_UDP_BYTES, max_bytes))
     }
 }
 
 /// A position in a message.
 pub(crate) struct MessageReader<'a> {
     pub(crate) message: &'a [u8],
-    pub(crate) at: usize,
+    pub(crate) offset: usize,
 }
 
 impl<'a> MessageReader<'a> {
     pub(crate) fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        let end = self.at.checked_add(count)?;
-        let taken = self.message.get(self.at..end)?;
-        self.at = end;
+        let end = self.offset.checked_add(count)?;
+        let taken = self.message.get(self.offset..end)?;
+        self.offset = end;
         Some(taken)
     }
 
@@ -146,26 +147,26 @@ impl<'a> MessageReader<'a> {
     /// Reads the question: its bytes, the length of its name, its type and its class. Refuses a
     /// compressed name, as there is nothing before it to point to.
     fn question(&mut self, name: &mut [u8; MAX_NAME_BYTES]) -> Option<(&'a [u8], usize, u16, u16)> {
-        let start = self.at;
+        let start = self.offset;
         loop {
             let length = usize::from(*self.take(1)?.first()?);
             if length > 63 {
                 return None;
             }
             self.take(length)?;
-            if self.at - start > MAX_NAME_BYTES {
+            if self.offset - start > MAX_NAME_BYTES {
                 return None;
             }
             if length == 0 {
                 break;
             }
         }
-        let wire = self.message.get(start..self.at)?;
+        let wire = self.message.get(start..self.offset)?;
         name[..wire.len()].copy_from_slice(wire);
         // Length bytes are below 64 and therefore not letters: they stay unchanged.
         name[..wire.len()].make_ascii_lowercase();
         let (kind, class) = (self.read_u16()?, self.read_u16()?);
-        Some((self.message.get(start..self.at)?, wire.len(), kind, class))
+        Some((self.message.get(start..self.offset)?, wire.len(), kind, class))
     }
 
     /// Skips a name, compressed or not.
@@ -188,9 +189,9 @@ impl<'a> MessageReader<'a> {
         }
         let mut options = None;
         for _ in 0..records {
-            let start = self.at;
+            let start = self.offset;
             self.skip_name()?;
-            let is_root = self.at == start + 1;
+            let is_root = self.offset == start + 1;
             let (kind, class) = (self.read_u16()?, self.read_u16()?);
             let (extended, flags, length) = (self.read_u16()?, self.read_u16()?, self.read_u16()?);
             self.take(usize::from(length))?;

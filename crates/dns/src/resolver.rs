@@ -7,8 +7,8 @@ use arc_swap::{ArcSwap, Guard};
 use xebec_dataplane::dns::{DnsTable, LookupResult, Name, RecordType};
 
 use crate::forward::{Forwarder, UpstreamQuery};
-use crate::query::{Query, Rcode, Refusal};
-use crate::response::{MAX_UDP_BYTES, Response};
+use crate::query::{Query, QueryRejection, Rcode};
+use crate::response::{MAX_UDP_BYTES, ResponseWriter};
 
 /// The maximum number of aliases to follow for one query.
 const MAX_ALIASES: usize = 8;
@@ -73,9 +73,9 @@ impl Resolver {
     ) -> AnswerOutcome {
         let query = match Query::read(message) {
             Ok(query) => query,
-            Err(Refusal::NoResponse) => return AnswerOutcome::NoResponse,
-            Err(refusal) => {
-                Response::write_refusal(out, refusal);
+            Err(QueryRejection::NoResponse) => return AnswerOutcome::NoResponse,
+            Err(rejection) => {
+                ResponseWriter::write_rejection(out, rejection);
                 return AnswerOutcome::Answered;
             }
         };
@@ -118,7 +118,7 @@ impl Resolver {
         let name = aliases.last().map_or(query.name(), Name::wire);
         let response = self.forwarder.resolve(UpstreamQuery::new(&query, name)).await;
         match response {
-            None => Response::start(out, &query, limit).finish(Rcode::ServFail),
+            None => ResponseWriter::start(out, &query, limit).finish(Rcode::ServFail),
             Some(response) if aliases.is_empty() => response.write(out, &query, limit),
             Some(response) => response.write_with_aliases(out, &query, aliases, limit),
         }
@@ -150,14 +150,14 @@ fn answer_from_table(table: &DnsTable, query: &Query<'_>, limit: usize, out: &mu
     AnswerOutcome::Answered
 }
 
-fn authoritative<'b>(out: &'b mut Vec<u8>, query: &Query<'_>, limit: usize) -> Response<'b> {
-    let mut response = Response::start(out, query, limit);
+fn authoritative<'b>(out: &'b mut Vec<u8>, query: &Query<'_>, limit: usize) -> ResponseWriter<'b> {
+    let mut response = ResponseWriter::start(out, query, limit);
     response.set_authoritative();
     response
 }
 
 fn write_negative(
-    response: &mut Response<'_>,
+    response: &mut ResponseWriter<'_>,
     lookup: LookupResult<'_>,
     query: &Query<'_>,
     table: &DnsTable,
@@ -194,7 +194,7 @@ fn follow_aliases(
             }
             // The aliases form a loop, or there are too many.
             LookupResult::Alias(_) => {
-                Response::start(out, query, limit).finish(Rcode::ServFail);
+                ResponseWriter::start(out, query, limit).finish(Rcode::ServFail);
                 return AnswerOutcome::Answered;
             }
             lookup => {

@@ -11,7 +11,7 @@ use xebec_dataplane::dns::{
     AddressFamily, Addresses, DnsTable, Name, Records, SCHEMA_VERSION, ServiceRecords, SrvPort,
 };
 
-use crate::query::{CLASS_IN, HEADER_BYTES, Query, Rcode, Refusal, bits};
+use crate::query::{CLASS_IN, HEADER_BYTES, Query, QueryRejection, Rcode, bits};
 
 /// The TTL of records. It is long enough to reduce queries and short enough to follow changes.
 pub(crate) const TTL_SECONDS: u32 = 5;
@@ -31,7 +31,7 @@ const AAAA: u16 = 28;
 const SRV: u16 = 33;
 
 /// A pointer to the question's name (RFC 1035, 4.1.4).
-const TO_QUESTION: u16 = 0xC000 | HEADER_BYTES as u16;
+const QUESTION_POINTER: u16 = 0xC000 | HEADER_BYTES as u16;
 
 /// The section of a record, as the position of its counter in the header.
 #[derive(Clone, Copy)]
@@ -42,28 +42,28 @@ enum Section {
 }
 
 /// A response that is being written.
-pub(crate) struct Response<'b> {
+pub(crate) struct ResponseWriter<'b> {
     out: &'b mut Vec<u8>,
     /// The size limit in bytes, without the EDNS record.
     limit: usize,
     edns: bool,
 }
 
-impl<'b> Response<'b> {
+impl<'b> ResponseWriter<'b> {
     /// Starts the response to a query, of at most `limit` bytes.
     pub(crate) fn start(out: &'b mut Vec<u8>, query: &Query<'_>, limit: usize) -> Self {
         Self::new(out, query.id, query.flags, query.question, query.edns.is_some(), limit)
     }
 
     /// Writes the whole response to an invalid or unsupported message.
-    pub(crate) fn write_refusal(out: &'b mut Vec<u8>, refusal: Refusal<'_>) {
-        let Refusal::Respond { id, flags, question, rcode, edns } = refusal else { return };
+    pub(crate) fn write_rejection(out: &'b mut Vec<u8>, rejection: QueryRejection<'_>) {
+        let QueryRejection::Respond { id, flags, question, rcode, edns } = rejection else { return };
         Self::new(out, id, flags, question, edns, MAX_UDP_BYTES).finish(rcode);
     }
 
     fn new(out: &'b mut Vec<u8>, id: u16, flags: u16, question: &[u8], edns: bool, limit: usize) -> Self {
-        let kept = bits::OPCODE | bits::RECURSION_DESIRED | bits::CHECKING_DISABLED;
-        let flags = bits::RESPONSE | bits::RECURSION_AVAILABLE | (flags & kept);
+        let echoed_flags = bits::OPCODE | bits::RECURSION_DESIRED | bits::CHECKING_DISABLED;
+        let flags = bits::RESPONSE | bits::RECURSION_AVAILABLE | (flags & echoed_flags);
         out.clear();
         for number in [id, flags, u16::from(!question.is_empty()), 0, 0, 0] {
             out.extend_from_slice(&number.to_be_bytes());
@@ -89,12 +89,12 @@ impl<'b> Response<'b> {
 
     /// Marks the response as authoritative.
     pub(crate) fn set_authoritative(&mut self) {
-        self.set(bits::AUTHORITATIVE);
+        self.set_flags(bits::AUTHORITATIVE);
     }
 
     /// Marks the response as truncated, so that the client retries over TCP.
     pub(crate) fn set_truncated(&mut self) {
-        self.set(bits::TRUNCATED);
+        self.set_flags(bits::TRUNCATED);
     }
 
     /// Copies all records of another message, whose header has their counts. Returns `false` and
@@ -111,15 +111,15 @@ impl<'b> Response<'b> {
 
     /// Subtracts the age of a cached response from the TTLs at these positions.
     pub(crate) fn reduce_ttls(&mut self, ttls: &[usize], seconds: u32) {
-        for at in ttls {
-            if let Some(ttl) = self.out.get_mut(*at..*at + 4) {
-                let left = u32::from_be_bytes([ttl[0], ttl[1], ttl[2], ttl[3]]).saturating_sub(seconds);
-                ttl.copy_from_slice(&left.to_be_bytes());
+        for position in ttls {
+            if let Some(ttl) = self.out.get_mut(*position..*position + 4) {
+                let remaining = u32::from_be_bytes([ttl[0], ttl[1], ttl[2], ttl[3]]).saturating_sub(seconds);
+                ttl.copy_from_slice(&remaining.to_be_bytes());
             }
         }
     }
 
-    fn set(&mut self, bits: u16) {
+    fn set_flags(&mut self, bits: u16) {
         let [high, low] = bits.to_be_bytes();
         self.out[2] |= high;
         self.out[3] |= low;
@@ -132,7 +132,7 @@ impl<'b> Response<'b> {
             Records::Address(address) => {
                 self.add_address(Section::Answer, OwnerName::Question, *address);
             }
-            Records::Srv { service, port, service_at } => self.srv(service, port, *service_at, query),
+            Records::Srv { service, port, service_at } => self.add_srv(service, port, *service_at, query),
             Records::Names(names) => {
                 for name in *names {
                     self.add_name(OwnerName::Question, PTR, name);
@@ -141,9 +141,9 @@ impl<'b> Response<'b> {
             Records::Version => {
                 let mut data = vec![SCHEMA_VERSION.len() as u8];
                 data.extend_from_slice(SCHEMA_VERSION.as_bytes());
-                self.record(Section::Answer, OwnerName::Question, TXT, VERSION_TTL_SECONDS, &[&data]);
+                self.add_record(Section::Answer, OwnerName::Question, TXT, VERSION_TTL_SECONDS, &[&data]);
             }
-            Records::Soa(zone) => self.soa(Section::Answer, zone, query, table),
+            Records::Soa(zone) => self.add_soa(Section::Answer, zone, query, table),
             Records::Ns => self.add_name(OwnerName::Question, NS, table.server()),
         }
     }
@@ -179,7 +179,7 @@ impl<'b> Response<'b> {
 
     /// Adds the SOA record, which tells how long to cache a negative response (RFC 2308).
     pub(crate) fn add_negative(&mut self, zone: &Name, query: &Query<'_>, table: &DnsTable) {
-        self.soa(Section::Authority, zone, query, table);
+        self.add_soa(Section::Authority, zone, query, table);
     }
 
     /// Rotates the addresses by `offset`, so that clients use different ones first.
@@ -203,7 +203,7 @@ impl<'b> Response<'b> {
         }
     }
 
-    fn srv(&mut self, service: &ServiceRecords, port: &SrvPort, service_at: usize, query: &Query<'_>) {
+    fn add_srv(&mut self, service: &ServiceRecords, port: &SrvPort, service_at: usize, query: &Query<'_>) {
         let parent = query.name().get(service_at..).unwrap_or_default();
         for target in port.targets() {
             let Some((label, _)) = service.target(*target) else { continue };
@@ -211,13 +211,13 @@ impl<'b> Response<'b> {
             data[4..].copy_from_slice(&target.port.to_be_bytes());
             let (length, label) = label_parts(label);
             let data: [&[u8]; 4] = [&data, length.as_slice(), label, parent];
-            if !self.record(Section::Answer, OwnerName::Question, SRV, TTL_SECONDS, &data) {
+            if !self.add_record(Section::Answer, OwnerName::Question, SRV, TTL_SECONDS, &data) {
                 return;
             }
         }
         for target in port.targets() {
             let Some((label, addresses)) = service.target(*target) else { continue };
-            let owner = OwnerName::Below { label, at: HEADER_BYTES + service_at };
+            let owner = OwnerName::QuestionSuffix { label, position: HEADER_BYTES + service_at };
             for address in addresses.v4.iter() {
                 // Missing additional records do not count as truncation.
                 if !self.fits(&owner, 4) {
@@ -228,23 +228,23 @@ impl<'b> Response<'b> {
         }
     }
 
-    fn soa(&mut self, section: Section, zone: &Name, query: &Query<'_>, table: &DnsTable) {
+    fn add_soa(&mut self, section: Section, zone: &Name, query: &Query<'_>, table: &DnsTable) {
         // An alias may lead into another zone than the question's.
         let owner = match query.name().strip_suffix(zone.wire()) {
-            Some(before) => OwnerName::Below { label: None, at: HEADER_BYTES + before.len() },
+            Some(before) => OwnerName::QuestionSuffix { label: None, position: HEADER_BYTES + before.len() },
             None => OwnerName::Name(zone.wire()),
         };
         let mut numbers = [0; 20];
         let values = [table.serial(), REFRESH_SECONDS, RETRY_SECONDS, EXPIRE_SECONDS, TTL_SECONDS];
-        for (place, value) in numbers.chunks_exact_mut(4).zip(values) {
-            place.copy_from_slice(&value.to_be_bytes());
+        for (field, value) in numbers.chunks_exact_mut(4).zip(values) {
+            field.copy_from_slice(&value.to_be_bytes());
         }
         let data: [&[u8]; 4] = [table.server().wire(), HOSTMASTER, table.server().wire(), &numbers];
-        self.record(section, owner, SOA, TTL_SECONDS, &data);
+        self.add_record(section, owner, SOA, TTL_SECONDS, &data);
     }
 
     fn add_name(&mut self, owner: OwnerName<'_>, kind: u16, name: &Name) {
-        self.record(Section::Answer, owner, kind, TTL_SECONDS, &[name.wire()]);
+        self.add_record(Section::Answer, owner, kind, TTL_SECONDS, &[name.wire()]);
     }
 
     fn add_address(&mut self, section: Section, owner: OwnerName<'_>, address: IpAddr) -> bool {
@@ -255,11 +255,11 @@ impl<'b> Response<'b> {
     }
 
     fn add_a(&mut self, section: Section, owner: OwnerName<'_>, address: Ipv4Addr) -> bool {
-        self.record(section, owner, A, TTL_SECONDS, &[&address.octets()])
+        self.add_record(section, owner, A, TTL_SECONDS, &[&address.octets()])
     }
 
     fn add_aaaa(&mut self, section: Section, owner: OwnerName<'_>, address: Ipv6Addr) -> bool {
-        self.record(section, owner, AAAA, TTL_SECONDS, &[&address.octets()])
+        self.add_record(section, owner, AAAA, TTL_SECONDS, &[&address.octets()])
     }
 
     fn fits(&self, owner: &OwnerName<'_>, data_bytes: usize) -> bool {
@@ -267,7 +267,7 @@ impl<'b> Response<'b> {
     }
 
     /// Writes a record. Returns whether it fits.
-    fn record(
+    fn add_record(
         &mut self,
         section: Section,
         owner: OwnerName<'_>,
@@ -277,7 +277,7 @@ impl<'b> Response<'b> {
     ) -> bool {
         let bytes = data.iter().map(|part| part.len()).sum::<usize>();
         if !self.fits(&owner, bytes) {
-            self.set(bits::TRUNCATED);
+            self.set_flags(bits::TRUNCATED);
             return false;
         }
         owner.write(self.out);
@@ -297,9 +297,9 @@ impl<'b> Response<'b> {
     }
 
     fn increment_count(&mut self, section: Section) {
-        let at = section as usize;
-        let count = u16::from_be_bytes([self.out[at], self.out[at + 1]]).wrapping_add(1);
-        self.out[at..at + 2].copy_from_slice(&count.to_be_bytes());
+        let position = section as usize;
+        let count = u16::from_be_bytes([self.out[position], self.out[position + 1]]).wrapping_add(1);
+        self.out[position..position + 2].copy_from_slice(&count.to_be_bytes());
     }
 }
 
@@ -317,7 +317,7 @@ enum OwnerName<'a> {
     Question,
     /// A suffix of the question that starts at this position in the message, optionally with a
     /// label in front.
-    Below { label: Option<&'a [u8]>, at: usize },
+    QuestionSuffix { label: Option<&'a [u8]>, position: usize },
     /// Any other name.
     Name(&'a [u8]),
 }
@@ -326,20 +326,20 @@ impl OwnerName<'_> {
     fn bytes(&self) -> usize {
         match self {
             Self::Question => 2,
-            Self::Below { label, .. } => 2 + label.map_or(0, |label| 1 + label.len()),
+            Self::QuestionSuffix { label, .. } => 2 + label.map_or(0, |label| 1 + label.len()),
             Self::Name(name) => name.len(),
         }
     }
 
     fn write(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Question => out.extend_from_slice(&TO_QUESTION.to_be_bytes()),
-            Self::Below { label, at } => {
+            Self::Question => out.extend_from_slice(&QUESTION_POINTER.to_be_bytes()),
+            Self::QuestionSuffix { label, position } => {
                 let (length, label) = label_parts(*label);
                 out.extend_from_slice(length.as_slice());
                 out.extend_from_slice(label);
                 // A question ends before byte 300.
-                out.extend_from_slice(&(0xC000 | *at as u16).to_be_bytes());
+                out.extend_from_slice(&(0xC000 | *position as u16).to_be_bytes());
             }
             Self::Name(name) => out.extend_from_slice(name),
         }

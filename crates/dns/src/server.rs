@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use xebec_client::kubeconfig::KubeconfigError;
-use xebec_client::{Client, InPodError};
+use xebec_client::{Client, InClusterError};
 
 use crate::config::{ApiAccess, Config};
 use crate::forward::{self, Forwarder};
-use crate::health::{self, Health};
+use crate::health::{self, HealthState};
 use crate::resolver::{Resolver, Transport};
 use crate::tcp;
 use crate::udp::{PendingQuery, UdpServers};
@@ -31,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub enum DnsError {
     /// The ServiceAccount's files are unusable.
     #[error(transparent)]
-    Api(#[from] InPodError),
+    Api(#[from] InClusterError),
     /// The kubeconfig is unusable.
     #[error(transparent)]
     Kubeconfig(#[from] KubeconfigError),
@@ -70,17 +70,17 @@ fn raise_file_limit() {
 /// Serves the cluster that `client` is connected to.
 pub(crate) async fn serve(client: Client, config: Config, stop: CancellationToken) -> Result<(), DnsError> {
     raise_file_limit();
-    let (health, stop_requested) = (Arc::new(Health::default()), stop);
+    let (health, stop_requested) = (Arc::new(HealthState::default()), stop);
     let stop = CancellationToken::new();
     let draining = tokio::spawn(drain(stop_requested, stop.clone(), Arc::clone(&health), config.drain));
-    let answering = health::serve(config.health, Arc::clone(&health), stop.clone());
-    let at = config.health;
-    let mut health_task = tokio::spawn(answering);
+    let health_server = health::serve(config.health, Arc::clone(&health), stop.clone());
+    let health_address = config.health;
+    let mut health_task = tokio::spawn(health_server);
     let serving = serve_queries(&client, &config, &health, &stop);
     let outcome = tokio::select! {
         outcome = serving => outcome,
         ended = &mut health_task => match ended {
-            Ok(Err(source)) => Err(DnsError::Listen { address: at, source }),
+            Ok(Err(source)) => Err(DnsError::Listen { address: health_address, source }),
             _ => Ok(()),
         },
     };
@@ -93,7 +93,7 @@ pub(crate) async fn serve(client: Client, config: Config, stop: CancellationToke
 async fn drain(
     stop_requested: CancellationToken,
     stop: CancellationToken,
-    health: Arc<Health>,
+    health: Arc<HealthState>,
     time: Duration,
 ) {
     stop_requested.cancelled().await;
@@ -106,13 +106,13 @@ async fn drain(
 async fn serve_queries(
     client: &Client,
     config: &Config,
-    health: &Health,
+    health: &HealthState,
     stop: &CancellationToken,
 ) -> Result<(), DnsError> {
     let mut watcher = ZoneWatcher::start(client, config.zone.clone());
     let Some(Some(table)) = stop.run_until_cancelled(watcher.first_table()).await else { return Ok(()) };
     let resolv_conf = std::fs::read_to_string(&config.resolv_conf).unwrap_or_default();
-    let upstreams = forward::read_upstreams(&resolv_conf, &config.own);
+    let upstreams = forward::read_upstreams(&resolv_conf, &config.own_addresses);
     tracing::info!(address = %config.listen, ?upstreams, "serving DNS");
     let resolver = Resolver::new(table, Forwarder::new(upstreams));
 
@@ -165,7 +165,7 @@ async fn answer_pending(
 }
 
 /// Reports a UDP thread that ended to the health check, so that the agent restarts the pod.
-async fn monitor_threads(servers: &UdpServers, health: &Health, stop: &CancellationToken) {
+async fn monitor_threads(servers: &UdpServers, health: &HealthState, stop: &CancellationToken) {
     while stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await.is_some() {
         if !servers.are_running() && !health.failed.swap(true, Ordering::Relaxed) {
             tracing::error!("a UDP thread exited unexpectedly");

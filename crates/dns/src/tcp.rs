@@ -23,7 +23,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The idle timeout while three quarters of the connections are in use.
 const BUSY_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest query. Real ones have less than 300 bytes.
-const QUERY_BYTES: u16 = 4096;
+const MAX_QUERY_BYTES: u16 = 4096;
 /// How long to wait after `accept` failed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -48,7 +48,7 @@ pub(crate) async fn serve(listener: TcpListener, resolver: Arc<Resolver>, stop: 
     while let Some(accepted) = stop.run_until_cancelled(next()).await {
         match accepted {
             Ok((stream, slot)) => {
-                let connection = Connection { stream, resolver: Arc::clone(&resolver), slot };
+                let connection = ClientConnection { stream, resolver: Arc::clone(&resolver), slot };
                 let stop = stop.clone();
                 connections.spawn(async move { stop.run_until_cancelled(connection.serve()).await });
             }
@@ -62,13 +62,13 @@ pub(crate) async fn serve(listener: TcpListener, resolver: Arc<Resolver>, stop: 
     connections.wait().await;
 }
 
-struct Connection {
+struct ClientConnection {
     stream: TcpStream,
     resolver: Arc<Resolver>,
     slot: OwnedSemaphorePermit,
 }
 
-impl Connection {
+impl ClientConnection {
     /// Serves until the client closes the connection, is too slow, or sends an invalid message.
     async fn serve(mut self) {
         while let Ok(Some(query)) = self.read_query().await {
@@ -88,7 +88,7 @@ impl Connection {
         let idle_timeout = self.idle_timeout();
         let read = async {
             let length = self.stream.read_u16().await?;
-            if length > QUERY_BYTES {
+            if length > MAX_QUERY_BYTES {
                 return Ok(None);
             }
             let mut query = vec![0; length.into()];

@@ -91,14 +91,14 @@ fn bytes(message: &Message) -> Vec<u8> {
 
 /// The response, if there is one without upstream resolvers.
 fn answer_to(message: &[u8], transport: Transport) -> Option<Vec<u8>> {
-    static ALONE: LazyLock<Arc<Resolver>> = LazyLock::new(|| resolver(Vec::new()));
+    static RESOLVER: LazyLock<Arc<Resolver>> = LazyLock::new(|| resolver(Vec::new()));
     let mut out = Vec::new();
-    let outcome = ALONE.answer_from_memory(&ALONE.table(), message, transport, &mut out);
+    let outcome = RESOLVER.answer_from_memory(&RESOLVER.table(), message, transport, &mut out);
     (outcome == AnswerOutcome::Answered).then_some(out)
 }
 
 /// A response as text: its header, then a line for each record.
-fn print(answer: &[u8]) -> String {
+fn format_response(answer: &[u8]) -> String {
     let answer = Message::from_vec(answer).expect("the message decodes");
     let head = &answer.metadata;
     let mut text = format!("{}", head.response_code);

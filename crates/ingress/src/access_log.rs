@@ -45,14 +45,14 @@ pub(crate) struct AccessRecord {
 }
 
 /// The logged status if the client disconnects before the response.
-const CLIENT_LEFT: u16 = 499;
+const CLIENT_CLOSED_REQUEST: u16 = 499;
 
 impl AccessRecord {
     pub(crate) fn new(log: &Arc<AccessLog>, request_line: &RequestLine<'_>) -> Self {
         let mut line = String::with_capacity(160);
         write_request_line(&mut line, request_line);
         let (log, started) = (Arc::clone(log), Instant::now());
-        Self { log, line, started, status: CLIENT_LEFT, bytes: 0, endpoint: None, reason: "" }
+        Self { log, line, started, status: CLIENT_CLOSED_REQUEST, bytes: 0, endpoint: None, reason: "" }
     }
 
     pub(crate) fn set_status(&mut self, status: u16) {
@@ -134,7 +134,7 @@ impl AccessLog {
             tokio::time::sleep(FLUSH_INTERVAL).await;
         };
         loop {
-            let more = stop.run_until_cancelled(wait()).await.is_some();
+            let is_running = stop.run_until_cancelled(wait()).await.is_some();
             let PendingLines { text, lost } =
                 std::mem::take(&mut *self.lines.lock().unwrap_or_else(PoisonError::into_inner));
             if lost > 0 {
@@ -147,7 +147,7 @@ impl AccessLog {
             if let Err(error) = written.await {
                 tracing::warn!(%error, "cannot write the access log");
             }
-            if !more {
+            if !is_running {
                 return;
             }
         }
@@ -164,8 +164,8 @@ fn write_request_line(line: &mut String, request_line: &RequestLine<'_>) {
 
 /// Appends text from the client, escaped so that it cannot end the line or the quotes.
 fn write_escaped(text: &mut String, part: &str) {
-    let harmless = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\\');
-    if part.len() <= MAX_PART_BYTES && part.bytes().all(harmless) {
+    let is_safe = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\\');
+    if part.len() <= MAX_PART_BYTES && part.bytes().all(is_safe) {
         return text.push_str(part);
     }
     for byte in part.bytes().take(MAX_PART_BYTES) {

@@ -28,7 +28,7 @@ pub(crate) enum BodyError {
 }
 
 /// How long a client may pause in the middle of a body.
-const UPLOAD_SILENCE: Duration = Duration::from_secs(60);
+const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An incoming body with a timeout for pauses.
 struct TimedBody {
@@ -98,7 +98,7 @@ impl RequestBody {
     }
 
     pub(crate) fn from_incoming(body: Incoming) -> Self {
-        Self { timed_body: Some(TimedBody::new(body, UPLOAD_SILENCE)), upload: Arc::default() }
+        Self { timed_body: Some(TimedBody::new(body, UPLOAD_IDLE_TIMEOUT)), upload: Arc::default() }
     }
 
     /// The progress, which is updated while the body is sent.

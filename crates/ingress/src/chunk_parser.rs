@@ -16,7 +16,7 @@ pub(crate) struct ChunkParser {
     state: ChunkState,
     size: u64,
     digits: u8,
-    line: u16,
+    line_bytes: u16,
     trailers: u8,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct InvalidChunks;
 
 impl ChunkParser {
     pub(crate) fn new() -> Self {
-        Self { state: ChunkState::Size, size: 0, digits: 0, line: 0, trailers: 0 }
+        Self { state: ChunkState::Size, size: 0, digits: 0, line_bytes: 0, trailers: 0 }
     }
 
     /// Whether the body is complete.
@@ -57,9 +57,9 @@ impl ChunkParser {
         let mut index = 0;
         while index < bytes.len() && self.state != ChunkState::Done {
             if self.state == ChunkState::Data {
-                let left = usize::try_from(self.size).unwrap_or(usize::MAX).min(bytes.len() - index);
-                self.size -= left as u64;
-                index += left;
+                let data_bytes = usize::try_from(self.size).unwrap_or(usize::MAX).min(bytes.len() - index);
+                self.size -= data_bytes as u64;
+                index += data_bytes;
                 if self.size == 0 {
                     self.state = ChunkState::DataReturn;
                 }
@@ -88,7 +88,7 @@ impl ChunkParser {
             }
             (ChunkState::Extension, byte) => self.accept_line_byte(byte, ChunkState::Extension)?,
             (ChunkState::SizeEnd, b'\n') => {
-                (self.digits, self.line) = (0, 0);
+                (self.digits, self.line_bytes) = (0, 0);
                 if self.size == 0 { ChunkState::TrailerStart } else { ChunkState::Data }
             }
             (ChunkState::DataReturn, b'\r') => ChunkState::DataEnd,
@@ -109,10 +109,10 @@ impl ChunkParser {
     }
 
     /// Accepts a byte of a line whose text does not matter.
-    fn accept_line_byte(&mut self, byte: u8, stay: ChunkState) -> Result<ChunkState, InvalidChunks> {
-        self.line += 1;
-        let allowed = self.line < MAX_LINE_BYTES && (!byte.is_ascii_control() || byte == b'\t');
-        if allowed { Ok(stay) } else { Err(InvalidChunks) }
+    fn accept_line_byte(&mut self, byte: u8, next_state: ChunkState) -> Result<ChunkState, InvalidChunks> {
+        self.line_bytes += 1;
+        let allowed = self.line_bytes < MAX_LINE_BYTES && (!byte.is_ascii_control() || byte == b'\t');
+        if allowed { Ok(next_state) } else { Err(InvalidChunks) }
     }
 }
 

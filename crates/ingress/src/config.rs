@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
-use xebec_client::{InPod, InPodError};
+use xebec_client::{InClusterConfig, InClusterError};
 
 /// The ingress's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// How to reach the masters.
-    pub api: InPod,
+    pub api: InClusterConfig,
     /// The address for HTTP.
     pub http: SocketAddr,
     /// The address for HTTPS.
@@ -20,30 +20,30 @@ pub struct Config {
 pub enum ConfigError {
     /// The address or the credentials of the masters are missing.
     #[error(transparent)]
-    Api(#[from] InPodError),
+    Api(#[from] InClusterError),
     /// A variable is not an address.
-    #[error("{variable}: expected an address and a port such as 0.0.0.0:8080, not {given:?}")]
+    #[error("{variable}: expected an address and a port such as 0.0.0.0:8080, not {found:?}")]
     Address {
         /// The name of the variable.
         variable: &'static str,
         /// Its value.
-        given: String,
+        found: String,
     },
 }
 
 impl Config {
-    /// Reads the API's address ([`InPod`]), `XEBEC_INGRESS_HTTP` (default 0.0.0.0:8080) and
+    /// Reads the API's address ([`InClusterConfig`]), `XEBEC_INGRESS_HTTP` (default 0.0.0.0:8080) and
     /// `XEBEC_INGRESS_HTTPS` (default 0.0.0.0:8443) through `lookup`.
     ///
     /// # Errors
     /// [`ConfigError`] names the variable.
     pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
-        let address = |variable: &'static str, otherwise: &str| {
-            let given = lookup(variable).unwrap_or_else(|| otherwise.to_owned());
-            given.parse().map_err(|_| ConfigError::Address { variable, given })
+        let address = |variable: &'static str, default: &str| {
+            let found = lookup(variable).unwrap_or_else(|| default.to_owned());
+            found.parse().map_err(|_| ConfigError::Address { variable, found })
         };
         Ok(Self {
-            api: InPod::from_environment(&lookup)?,
+            api: InClusterConfig::from_environment(&lookup)?,
             http: address("XEBEC_INGRESS_HTTP", "0.0.0.0:8080")?,
             https: address("XEBEC_INGRESS_HTTPS", "0.0.0.0:8443")?,
         })

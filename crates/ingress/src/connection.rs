@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use crate::access_log::{AccessRecord, RequestLine};
 use crate::body::ResponseBody;
 use crate::guard::{ConnectionState, RequestGuard};
-use crate::head::{MAX_HEAD_BYTES, Refusal};
+use crate::head::{MAX_HEAD_BYTES, RequestRejection};
 use crate::memory_bounds::{CLIENT_BUFFER, HTTP2_WINDOW};
 use crate::request_handler::{ClientInfo, RequestHandler, UpgradeSlot, error_text};
 use crate::response_progress::StreamExecutor;
@@ -67,16 +67,16 @@ pub(crate) async fn serve(context: ConnectionContext, transport: Transport, addr
 fn handle_request(
     handler: &Arc<RequestHandler>,
     shared: &Arc<ConnectionState>,
-    tunnel: &Arc<UpgradeSlot>,
+    upgrade_slot: &Arc<UpgradeSlot>,
     client: ClientInfo,
     request: Request<Incoming>,
 ) -> ResponseFuture {
-    let (handler, shared, tunnel) = (Arc::clone(handler), Arc::clone(shared), Arc::clone(tunnel));
+    let (handler, shared, upgrade_slot) = (Arc::clone(handler), Arc::clone(shared), Arc::clone(upgrade_slot));
     // This must precede hyper's next read, so that invalid data after this request cannot abort it.
     let running = shared.start_request();
     Box::pin(async move {
         let http1 = request.version() != Version::HTTP_2;
-        let response = handler.handle(request, client, &tunnel).await;
+        let response = handler.handle(request, client, &upgrade_slot).await;
         if http1 && response.status() != StatusCode::SWITCHING_PROTOCOLS {
             shared.refuse_upgrade();
         }
@@ -86,10 +86,11 @@ fn handle_request(
 
 async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: ClientInfo) {
     let handler = Arc::clone(&context.handler);
-    let (shared, tunnel) = (Arc::clone(guard.shared()), Arc::new(UpgradeSlot::default()));
+    let (shared, upgrade_slot) = (Arc::clone(guard.shared()), Arc::new(UpgradeSlot::default()));
     let service = {
-        let (handler, tunnel, client) = (Arc::clone(&context.handler), Arc::clone(&tunnel), client.clone());
-        service_fn(move |request| handle_request(&handler, &shared, &tunnel, client.clone(), request))
+        let (handler, upgrade_slot, client) =
+            (Arc::clone(&context.handler), Arc::clone(&upgrade_slot), client.clone());
+        service_fn(move |request| handle_request(&handler, &shared, &upgrade_slot, client.clone(), request))
     };
     let mut builder = http1::Builder::new();
     builder.max_buf_size(CLIENT_BUFFER).header_read_timeout(None);
@@ -105,13 +106,13 @@ async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: Cl
     }
     let parts = connection.into_parts();
     let mut guard = parts.io.into_inner();
-    let upstream = tunnel.lock().unwrap_or_else(PoisonError::into_inner).take();
-    match (upstream, guard.refusal()) {
+    let upstream = upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner).take();
+    match (upstream, guard.rejection()) {
         (Some(upstream), _) => {
             guard.pass_everything(&parts.read_buf);
             Box::pin(relay_websocket(guard, upstream)).await;
         }
-        (None, Some(refusal)) => Box::pin(send_refusal(&handler, guard, client, refusal)).await,
+        (None, Some(rejection)) => Box::pin(send_rejection(&handler, guard, client, rejection)).await,
         // The response was sent before the client had sent its whole request.
         (None, None) if guard.has_unread_data() => drop(timeout(LINGER, Box::pin(linger(&mut guard))).await),
         // The connection may be closed already.
@@ -120,11 +121,11 @@ async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: Cl
 }
 
 async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: ClientInfo) {
-    let (shared, tunnel) = (Arc::clone(guard.shared()), Arc::new(UpgradeSlot::default()));
-    let watched = Arc::clone(&shared);
+    let (shared, upgrade_slot) = (Arc::clone(guard.shared()), Arc::new(UpgradeSlot::default()));
+    let state = Arc::clone(&shared);
     let service = {
         let handler = Arc::clone(&context.handler);
-        service_fn(move |request| handle_request(&handler, &shared, &tunnel, client.clone(), request))
+        service_fn(move |request| handle_request(&handler, &shared, &upgrade_slot, client.clone(), request))
     };
     let mut builder = http2::Builder::new(StreamExecutor);
     builder.timer(TokioTimer::new()).keep_alive_interval(PING_INTERVAL).max_concurrent_streams(MAX_STREAMS);
@@ -137,7 +138,7 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
         tokio::select! {
             () = finish => {}
             // A client that only answers pings would stay connected forever.
-            () = watched.wait_until_idle() => {}
+            () = state.wait_until_idle() => {}
         }
     };
     let outcome = tokio::select! {
@@ -148,7 +149,7 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
             // ignores it is disconnected.
             tokio::select! {
                 outcome = connection.as_mut() => outcome,
-                () = watched.wait_until_idle() => Ok(()),
+                () = state.wait_until_idle() => Ok(()),
             }
         }
     };
@@ -167,44 +168,44 @@ async fn relay_websocket(mut guard: RequestGuard, upstream: OnUpgrade) {
 }
 
 /// Responds with the reason, then closes the connection so that the client can read it.
-async fn send_refusal(
+async fn send_rejection(
     handler: &RequestHandler,
     mut guard: RequestGuard,
     client: ClientInfo,
-    refusal: Refusal,
+    rejection: RequestRejection,
 ) {
     let scheme = if client.tls { "https" } else { "http" };
     let unknown_request =
         RequestLine { client: client.text(), method: "-", scheme, host: "-", path: "", version: "-" };
     let mut record = AccessRecord::new(&handler.log, &unknown_request);
-    record.set_status(refusal.status);
-    record.set_reason(refusal.reason);
-    let last = async {
-        guard.write_all(refusal_response(refusal).as_bytes()).await?;
+    record.set_status(rejection.status);
+    record.set_reason(rejection.reason);
+    let respond = async {
+        guard.write_all(rejection_response(rejection).as_bytes()).await?;
         linger(&mut guard).await
     };
     // An error means that the client is gone.
-    let _ = timeout(LINGER, last).await;
+    let _ = timeout(LINGER, respond).await;
 }
 
 /// Half-closes the connection, and discards what still arrives for a while.
 async fn linger(guard: &mut RequestGuard) -> io::Result<()> {
     guard.shutdown().await?;
     guard.pass_everything(&[]);
-    let (mut left, mut space) = (LINGER_BYTES, [0; 4096]);
-    while left > 0 {
-        match guard.read(&mut space).await? {
+    let (mut remaining, mut scratch) = (LINGER_BYTES, [0; 4096]);
+    while remaining > 0 {
+        match guard.read(&mut scratch).await? {
             0 => break,
-            read => left = left.saturating_sub(read),
+            read => remaining = remaining.saturating_sub(read),
         }
     }
     Ok(())
 }
 
 /// The whole response to an invalid request.
-fn refusal_response(refusal: Refusal) -> String {
-    let status = StatusCode::from_u16(refusal.status).unwrap_or(StatusCode::BAD_REQUEST);
-    let body = error_text(status, refusal.reason);
+fn rejection_response(rejection: RequestRejection) -> String {
+    let status = StatusCode::from_u16(rejection.status).unwrap_or(StatusCode::BAD_REQUEST);
+    let body = error_text(status, rejection.reason);
     format!(
         "HTTP/1.1 {} {}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}",
         status.as_u16(),
@@ -228,7 +229,8 @@ mod tests {
             431 Request Header Fields Too Large: the head is too long
         "#]]
         .assert_eq(
-            &refusal_response(Refusal { status: 431, reason: "the head is too long" }).replace("\r\n", "\n"),
+            &rejection_response(RequestRejection { status: 431, reason: "the head is too long" })
+                .replace("\r\n", "\n"),
         );
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::body::RequestBody;
 
 /// The sending side of a connection to an endpoint.
-pub(crate) type Sender = SendRequest<RequestBody>;
+pub(crate) type RequestSender = SendRequest<RequestBody>;
 
 /// How long a connection may be idle.
 pub(crate) const MAX_IDLE: Duration = Duration::from_secs(30);
@@ -26,7 +26,7 @@ pub(crate) struct ConnectionPool {
 
 #[derive(Debug)]
 struct IdleConnection {
-    sender: Sender,
+    sender: RequestSender,
     since: Instant,
 }
 
@@ -38,7 +38,7 @@ impl IdleConnection {
 
 impl ConnectionPool {
     /// Takes the most recently used connection to an endpoint.
-    pub(crate) fn take(&self, endpoint: SocketAddr) -> Option<Sender> {
+    pub(crate) fn take(&self, endpoint: SocketAddr) -> Option<RequestSender> {
         let mut idle = self.lock();
         let connections = idle.get_mut(&endpoint)?;
         let now = Instant::now();
@@ -51,7 +51,7 @@ impl ConnectionPool {
     }
 
     /// Returns a connection after its request.
-    pub(crate) fn put(&self, endpoint: SocketAddr, sender: Sender) {
+    pub(crate) fn put(&self, endpoint: SocketAddr, sender: RequestSender) {
         if sender.is_closed() {
             return;
         }

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 
 use crate::body::UploadProgress;
-use crate::connection_pool::{ConnectionPool, MAX_IDLE, Sender};
+use crate::connection_pool::{ConnectionPool, MAX_IDLE, RequestSender};
 use crate::endpoint_stream::EndpointStream;
 use crate::keepalive::enable_keepalive;
 
@@ -60,11 +60,11 @@ pub(crate) struct EndpointConnections {
 
 /// A connection that is leased for one request.
 pub(crate) struct ConnectionLease {
-    pub(crate) sender: Sender,
+    pub(crate) sender: RequestSender,
     endpoint: SocketAddr,
     upstream: Arc<EndpointConnections>,
     /// Whether the connection is reused. The endpoint may have closed it meanwhile.
-    pub(crate) used: bool,
+    pub(crate) is_reused: bool,
     upload: Option<Arc<UploadProgress>>,
 }
 
@@ -75,30 +75,30 @@ impl EndpointConnections {
         Self { pool: ConnectionPool::default(), slots, tasks: TaskTracker::new() }
     }
 
-    /// Leases an idle connection, or opens a new one within `limit`.
+    /// Leases an idle connection, or opens a new one within `time_limit`.
     pub(crate) async fn lease(
         self: &Arc<Self>,
         endpoint: SocketAddr,
-        limit: Duration,
+        time_limit: Duration,
     ) -> Result<ConnectionLease, ConnectError> {
         while let Some(mut sender) = self.pool.take(endpoint) {
             // A connection whose endpoint has not read the previous request is as unusable as a
             // closed one.
             if matches!(timeout(READY_TIMEOUT, sender.ready()).await, Ok(Ok(()))) {
-                return Ok(self.lend(sender, endpoint, true));
+                return Ok(self.new_lease(sender, endpoint, true));
             }
         }
-        self.connect(endpoint, limit).await
+        self.connect(endpoint, time_limit).await
     }
 
     /// Opens a new connection.
     pub(crate) async fn connect(
         self: &Arc<Self>,
         endpoint: SocketAddr,
-        limit: Duration,
+        time_limit: Duration,
     ) -> Result<ConnectionLease, ConnectError> {
         let slot = self.reserve_slot().await?;
-        let stream = EndpointStream::new(open(endpoint, limit).await?, slot);
+        let stream = EndpointStream::new(open(endpoint, time_limit).await?, slot);
         let mut builder = http1::Builder::new();
         builder.max_buf_size(MAX_RESPONSE_HEAD_BYTES);
         let (sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
@@ -108,7 +108,7 @@ impl EndpointConnections {
                 tracing::debug!(%endpoint, %error, "a connection to an endpoint failed");
             }
         });
-        Ok(self.lend(sender, endpoint, false))
+        Ok(self.new_lease(sender, endpoint, false))
     }
 
     /// Reserves a connection. At the limit, closes an idle one to make room.
@@ -126,8 +126,13 @@ impl EndpointConnections {
         }
     }
 
-    fn lend(self: &Arc<Self>, sender: Sender, endpoint: SocketAddr, used: bool) -> ConnectionLease {
-        ConnectionLease { sender, endpoint, upstream: Arc::clone(self), used, upload: None }
+    fn new_lease(
+        self: &Arc<Self>,
+        sender: RequestSender,
+        endpoint: SocketAddr,
+        is_reused: bool,
+    ) -> ConnectionLease {
+        ConnectionLease { sender, endpoint, upstream: Arc::clone(self), is_reused, upload: None }
     }
 
     /// Removes expired connections. Called for each new table, which is when endpoints are removed.
@@ -144,10 +149,10 @@ impl EndpointConnections {
     }
 }
 
-/// Opens a socket to an endpoint within `limit`.
-pub(crate) async fn open(endpoint: SocketAddr, limit: Duration) -> Result<TcpStream, ConnectError> {
-    let stream = timeout(limit, TcpStream::connect(endpoint)).await;
-    let stream = stream.map_err(|_| ConnectError::Timeout(limit))??;
+/// Opens a socket to an endpoint within `time_limit`.
+pub(crate) async fn open(endpoint: SocketAddr, time_limit: Duration) -> Result<TcpStream, ConnectError> {
+    let stream = timeout(time_limit, TcpStream::connect(endpoint)).await;
+    let stream = stream.map_err(|_| ConnectError::Timeout(time_limit))??;
     stream.set_nodelay(true)?;
     enable_keepalive(&stream);
     Ok(stream)

@@ -38,16 +38,16 @@ impl SuspectEndpoints {
         until.get(endpoint).is_some_and(|until| *until > now)
     }
 
-    /// Selects the endpoint for an attempt, counted from 0. `drawn` is a random number that is the
+    /// Selects the endpoint for an attempt, counted from 0. `random_start` is a random number that is the
     /// same for all attempts of a request. Returns `None` if there are no endpoints.
     pub(crate) fn choose(
         &self,
         endpoints: &[SocketAddr],
-        drawn: usize,
+        random_start: usize,
         attempt: usize,
         now: Instant,
     ) -> Option<SocketAddr> {
-        let endpoint_at = |step: usize| endpoints[drawn.wrapping_add(step) % endpoints.len()];
+        let endpoint_at = |step: usize| endpoints[random_start.wrapping_add(step) % endpoints.len()];
         if endpoints.is_empty() {
             return None;
         }
@@ -56,8 +56,8 @@ impl SuspectEndpoints {
         }
         // A failed attempt marks its endpoint as suspect, so the first healthy one is still
         // untried.
-        let good = (0..endpoints.len()).map(endpoint_at).find(|endpoint| !self.contains(endpoint, now));
-        Some(good.unwrap_or_else(|| endpoint_at(attempt)))
+        let healthy = (0..endpoints.len()).map(endpoint_at).find(|endpoint| !self.contains(endpoint, now));
+        Some(healthy.unwrap_or_else(|| endpoint_at(attempt)))
     }
 }
 
@@ -72,7 +72,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn suspects_are_tried_last_until_they_expire() {
         let (suspects, all) = (SuspectEndpoints::default(), endpoints());
-        let choose = |drawn, attempt| suspects.choose(&all, drawn, attempt, Instant::now());
+        let choose = |random_start, attempt| suspects.choose(&all, random_start, attempt, Instant::now());
         assert_eq!([choose(0, 0), choose(1, 0), choose(5, 1)], [Some(all[0]), Some(all[1]), Some(all[0])]);
         suspects.add(all[1], Instant::now());
         assert_eq!([choose(1, 0), choose(0, 0)], [Some(all[2]), Some(all[0])]);

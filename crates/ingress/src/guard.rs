@@ -7,8 +7,8 @@
 //! States (`FramingState`):
 //! - `Head`: waits for a complete request head.
 //! - `Length`, `Chunked`: passes on a body.
-//! - `Held`: the client asked for an upgrade, and the endpoint has not decided yet.
-//! - `Open`: passes on everything, for HTTP/2 and WebSockets.
+//! - `AwaitingUpgrade`: the client asked for an upgrade, and the endpoint has not decided yet.
+//! - `Passthrough`: passes on everything, for HTTP/2 and WebSockets.
 //! - `Ended`: passes on nothing more.
 
 use std::io::{self, IoSlice};
@@ -23,7 +23,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use crate::chunk_parser::{ChunkParser, InvalidChunks};
-use crate::head::{BodyFraming, HeadScanner, Refusal, RequestHead, ScanResult};
+use crate::head::{BodyFraming, HeadScanner, RequestHead, RequestRejection, ScanResult};
 use crate::transport::Transport;
 use crate::write_timeout::WriteTimeout;
 
@@ -48,10 +48,10 @@ pub(crate) struct ConnectionState {
     /// The state of the client's upgrade request.
     upgrade: AtomicU8,
     /// Woken when a request ends.
-    waiting: Mutex<Option<Waker>>,
+    waker: Mutex<Option<Waker>>,
 }
 
-const UPGRADE_ASKED: u8 = 1;
+const UPGRADE_REQUESTED: u8 = 1;
 const UPGRADE_REFUSED: u8 = 2;
 
 impl ConnectionState {
@@ -76,7 +76,7 @@ impl ConnectionState {
 
     /// Ready when no request is running.
     fn poll_idle(&self, context: &Context<'_>) -> Poll<()> {
-        *self.waiting.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.waker().clone());
+        *self.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.waker().clone());
         if self.running.load(Ordering::Acquire) == 0 { Poll::Ready(()) } else { Poll::Pending }
     }
 
@@ -94,8 +94,8 @@ impl Drop for RunningRequest {
     fn drop(&mut self) {
         self.0.request_events.fetch_add(1, Ordering::Relaxed);
         self.0.running.fetch_sub(1, Ordering::AcqRel);
-        let waiting = self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).take();
-        waiting.into_iter().for_each(Waker::wake);
+        let waker = self.0.waker.lock().unwrap_or_else(PoisonError::into_inner).take();
+        waker.into_iter().for_each(Waker::wake);
     }
 }
 
@@ -107,9 +107,9 @@ enum FramingState {
     Length(u64),
     Chunked(ChunkParser),
     /// The client asked for an upgrade, and the protocol of its next bytes is not decided.
-    Held,
+    AwaitingUpgrade,
     /// No longer HTTP/1: everything passes.
-    Open,
+    Passthrough,
     Ended,
 }
 
@@ -121,10 +121,10 @@ pub(crate) struct RequestGuard {
     /// How many of them may be passed on.
     verified: usize,
     state: FramingState,
-    /// Whether [`FramingState::Held`] follows this body.
+    /// Whether [`FramingState::AwaitingUpgrade`] follows this body.
     upgrade: bool,
     shared: Arc<ConnectionState>,
-    refusal: Option<Refusal>,
+    rejection: Option<RequestRejection>,
     /// When to give up on the current head.
     deadline: Instant,
     /// The deadline before the first byte of the head. It is restored after an empty line, so that
@@ -147,7 +147,7 @@ impl RequestGuard {
             state: FramingState::Head(HeadScanner::default()),
             upgrade: false,
             shared: Arc::default(),
-            refusal: None,
+            rejection: None,
             deadline,
             idle_deadline: deadline,
             empty_lines: 0,
@@ -161,16 +161,19 @@ impl RequestGuard {
     }
 
     /// Why the guard refused the client's data, if it did.
-    pub(crate) fn refusal(&self) -> Option<Refusal> {
-        self.refusal
+    pub(crate) fn rejection(&self) -> Option<RequestRejection> {
+        self.rejection
     }
 
     /// Whether there is unread data, or more to come for the current request.
     pub(crate) fn has_unread_data(&self) -> bool {
         let in_body = match &self.state {
-            FramingState::Length(left) => *left > 0,
+            FramingState::Length(remaining) => *remaining > 0,
             FramingState::Chunked(chunks) => !chunks.is_done(),
-            FramingState::Head(_) | FramingState::Held | FramingState::Open | FramingState::Ended => false,
+            FramingState::Head(_)
+            | FramingState::AwaitingUpgrade
+            | FramingState::Passthrough
+            | FramingState::Ended => false,
         };
         in_body || !self.inbox.is_empty()
     }
@@ -179,17 +182,17 @@ impl RequestGuard {
     pub(crate) fn pass_everything(&mut self, before: &[u8]) {
         let mut inbox = BytesMut::from(before);
         inbox.extend_from_slice(&self.inbox);
-        (self.inbox, self.verified, self.state) = (inbox, 0, FramingState::Open);
+        (self.inbox, self.verified, self.state) = (inbox, 0, FramingState::Passthrough);
     }
 
     /// Waits for the first head, and returns whether it is the HTTP/2 preface. A client that
     /// negotiated HTTP/2 over TLS must use it, with the same timeout.
     pub(crate) async fn is_http2(&mut self) -> bool {
         std::future::poll_fn(|context| self.poll_head(context)).await;
-        let is_http2 = matches!(self.state, FramingState::Open);
+        let is_http2 = matches!(self.state, FramingState::Passthrough);
         if self.io.is_http2() && matches!(self.state, FramingState::Length(_) | FramingState::Chunked(_)) {
             self.verified = 0;
-            self.refuse(Refusal {
+            self.refuse(RequestRejection {
                 status: 400,
                 reason: "HTTP/1 request on a connection that negotiated HTTP/2",
             });
@@ -203,8 +206,8 @@ impl RequestGuard {
             match scanner.scan(&self.inbox) {
                 ScanResult::EmptyLine => self.skip_line(),
                 ScanResult::Request(head) => self.start_body(head),
-                ScanResult::Http2 => self.state = FramingState::Open,
-                ScanResult::Refused(refusal) => self.refuse(refusal),
+                ScanResult::Http2 => self.state = FramingState::Passthrough,
+                ScanResult::Refused(rejection) => self.refuse(rejection),
                 ScanResult::Partial => match self.poll_fill(context) {
                     Poll::Ready(Ok(read)) if read > 0 => {}
                     Poll::Ready(_) => self.state = FramingState::Ended,
@@ -220,7 +223,8 @@ impl RequestGuard {
         self.inbox.advance(EMPTY_LINE.len());
         self.empty_lines += 1;
         if self.empty_lines > MAX_EMPTY_LINES {
-            return self.refuse(Refusal { status: 400, reason: "too many empty lines before the request" });
+            return self
+                .refuse(RequestRejection { status: 400, reason: "too many empty lines before the request" });
         }
         if self.inbox.is_empty() {
             self.deadline = self.idle_deadline;
@@ -236,7 +240,7 @@ impl RequestGuard {
         self.verified = head.len;
         self.upgrade = head.upgrade;
         if head.upgrade {
-            self.shared.upgrade.store(UPGRADE_ASKED, Ordering::Release);
+            self.shared.upgrade.store(UPGRADE_REQUESTED, Ordering::Release);
         }
         self.state = match head.body {
             BodyFraming::Length(length) => FramingState::Length(length),
@@ -244,8 +248,8 @@ impl RequestGuard {
         };
     }
 
-    fn refuse(&mut self, refusal: Refusal) {
-        self.refusal = Some(refusal);
+    fn refuse(&mut self, rejection: RequestRejection) {
+        self.rejection = Some(rejection);
         self.state = FramingState::Ended;
     }
 
@@ -265,15 +269,15 @@ impl RequestGuard {
         if self.inbox.is_empty() {
             self.state = FramingState::Ended;
         } else {
-            self.refuse(Refusal { status: 408, reason: "timed out reading the request head" });
+            self.refuse(RequestRejection { status: 408, reason: "timed out reading the request head" });
         }
         Poll::Ready(())
     }
 
     /// Reads into the inbox.
     fn poll_fill(&mut self, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
-        let mut space = [0; READ_BYTES];
-        let mut buffer = ReadBuf::new(&mut space);
+        let mut scratch = [0; READ_BYTES];
+        let mut buffer = ReadBuf::new(&mut scratch);
         ready!(Pin::new(&mut self.io).poll_read(context, &mut buffer))?;
         let read = buffer.filled().len();
         if self.inbox.is_empty() && read > 0 && matches!(self.state, FramingState::Head(_)) {
@@ -295,7 +299,7 @@ impl RequestGuard {
     /// The request is complete: prepares for the next one.
     fn finish_request(&mut self) {
         self.state = if std::mem::take(&mut self.upgrade) {
-            FramingState::Held
+            FramingState::AwaitingUpgrade
         } else {
             FramingState::Head(HeadScanner::default())
         };
@@ -323,15 +327,20 @@ impl RequestGuard {
                 ready!(self.poll_head(context));
                 // The HTTP/2 preface is only valid at the start of a connection, which `is_http2`
                 // has read.
-                if matches!(self.state, FramingState::Open) {
-                    self.refuse(Refusal { status: 400, reason: "HTTP/2 preface on an HTTP/1 connection" });
+                if matches!(self.state, FramingState::Passthrough) {
+                    self.refuse(RequestRejection {
+                        status: 400,
+                        reason: "HTTP/2 preface on an HTTP/1 connection",
+                    });
                 }
             }
             FramingState::Length(0) => self.finish_request(),
-            FramingState::Length(left) if self.inbox.is_empty() && *left >= buffer.remaining() as u64 => {
+            FramingState::Length(remaining)
+                if self.inbox.is_empty() && *remaining >= buffer.remaining() as u64 =>
+            {
                 let before = buffer.filled().len();
                 ready!(Pin::new(&mut self.io).poll_read(context, buffer))?;
-                *left -= (buffer.filled().len() - before) as u64;
+                *remaining -= (buffer.filled().len() - before) as u64;
                 return Poll::Ready(Ok(ReadStep::Done));
             }
             FramingState::Length(_) | FramingState::Chunked(_) if self.inbox.is_empty() => {
@@ -339,9 +348,9 @@ impl RequestGuard {
                     return Poll::Ready(Ok(ReadStep::Done));
                 }
             }
-            FramingState::Length(left) => {
-                self.verified = usize::try_from(*left).unwrap_or(usize::MAX).min(self.inbox.len());
-                *left -= self.verified as u64;
+            FramingState::Length(remaining) => {
+                self.verified = usize::try_from(*remaining).unwrap_or(usize::MAX).min(self.inbox.len());
+                *remaining -= self.verified as u64;
             }
             FramingState::Chunked(chunks) if chunks.is_done() => self.finish_request(),
             FramingState::Chunked(chunks) => match chunks.advance(&self.inbox) {
@@ -352,15 +361,15 @@ impl RequestGuard {
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, reason)));
                 }
             },
-            FramingState::Held => ready!(self.poll_held(context))?,
-            FramingState::Open if self.inbox.is_empty() => {
+            FramingState::AwaitingUpgrade => ready!(self.poll_upgrade(context))?,
+            FramingState::Passthrough if self.inbox.is_empty() => {
                 ready!(Pin::new(&mut self.io).poll_read(context, buffer))?;
                 return Poll::Ready(Ok(ReadStep::Done));
             }
-            FramingState::Open => self.verified = self.inbox.len(),
+            FramingState::Passthrough => self.verified = self.inbox.len(),
             FramingState::Ended => {
                 // hyper aborts running requests at the end of the stream, so wait for them first.
-                if self.refusal.is_some() {
+                if self.rejection.is_some() {
                     ready!(self.shared.poll_idle(context));
                 }
                 return Poll::Ready(Ok(ReadStep::Done));
@@ -370,7 +379,7 @@ impl RequestGuard {
     }
 
     /// Waits until the upgrade is decided. Only reports the end of the stream.
-    fn poll_held(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+    fn poll_upgrade(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.shared.upgrade.load(Ordering::Acquire) == UPGRADE_REFUSED {
             self.state = FramingState::Head(HeadScanner::default());
             return Poll::Ready(Ok(()));

@@ -6,7 +6,7 @@
 
 mod field;
 
-use field::Field;
+use field::FramingField;
 
 /// The longest head, including the request line.
 pub(crate) const MAX_HEAD_BYTES: usize = 32 * 1024;
@@ -29,7 +29,7 @@ pub(crate) enum ScanResult {
     /// The HTTP/2 preface.
     Http2,
     /// The request is refused, and the connection closes.
-    Refused(Refusal),
+    Refused(RequestRejection),
 }
 
 /// The framing of a request.
@@ -57,7 +57,7 @@ pub(crate) enum BodyFraming {
 
 /// Why a request is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct RequestRejection {
     pub(crate) status: u16,
     /// The reason, for the log and the client.
     pub(crate) reason: &'static str,
@@ -84,11 +84,11 @@ impl HeadScanner {
     pub(crate) fn scan(&mut self, bytes: &[u8]) -> ScanResult {
         match self.scan_lines(bytes) {
             Ok(scan) => scan,
-            Err(refusal) => ScanResult::Refused(refusal),
+            Err(rejection) => ScanResult::Refused(rejection),
         }
     }
 
-    fn scan_lines(&mut self, bytes: &[u8]) -> Result<ScanResult, Refusal> {
+    fn scan_lines(&mut self, bytes: &[u8]) -> Result<ScanResult, RequestRejection> {
         while let Some(end) = bytes[self.searched..].iter().position(|byte| *byte == b'\n') {
             let end = self.searched + end;
             let Some(line) = bytes[self.line..end].strip_suffix(b"\r") else {
@@ -115,7 +115,7 @@ impl HeadScanner {
         }
     }
 
-    fn request_line(&mut self, line: &[u8]) -> Result<(), Refusal> {
+    fn request_line(&mut self, line: &[u8]) -> Result<(), RequestRejection> {
         if line.len() > MAX_LINE_BYTES {
             return refuse(414, "the request line is too long");
         }
@@ -140,27 +140,27 @@ impl HeadScanner {
         Ok(())
     }
 
-    fn field(&mut self, line: &[u8]) -> Result<(), Refusal> {
+    fn field(&mut self, line: &[u8]) -> Result<(), RequestRejection> {
         self.fields += 1;
         if self.fields > MAX_FIELDS {
             return refuse(431, "too many header fields");
         }
         match field::parse(line)? {
-            Field::Host if self.host => return refuse(400, "more than one Host"),
-            Field::Host => self.host = true,
-            Field::ContentLength(_) if self.length.is_some() => {
+            FramingField::Host if self.host => return refuse(400, "more than one Host"),
+            FramingField::Host => self.host = true,
+            FramingField::ContentLength(_) if self.length.is_some() => {
                 return refuse(400, "more than one Content-Length");
             }
-            Field::ContentLength(length) => self.length = Some(length),
-            Field::Chunked if self.chunked => return refuse(400, "more than one Transfer-Encoding"),
-            Field::Chunked => self.chunked = true,
-            Field::Upgrade => self.upgrade = true,
-            Field::Other => {}
+            FramingField::ContentLength(length) => self.length = Some(length),
+            FramingField::Chunked if self.chunked => return refuse(400, "more than one Transfer-Encoding"),
+            FramingField::Chunked => self.chunked = true,
+            FramingField::Upgrade => self.upgrade = true,
+            FramingField::Other => {}
         }
         Ok(())
     }
 
-    fn complete(&self) -> Result<ScanResult, Refusal> {
+    fn complete(&self) -> Result<ScanResult, RequestRejection> {
         if self.chunked && self.length.is_some() {
             return refuse(400, "both Content-Length and Transfer-Encoding");
         }
@@ -177,8 +177,8 @@ impl HeadScanner {
     }
 }
 
-fn refuse<T>(status: u16, reason: &'static str) -> Result<T, Refusal> {
-    Err(Refusal { status, reason })
+fn refuse<T>(status: u16, reason: &'static str) -> Result<T, RequestRejection> {
+    Err(RequestRejection { status, reason })
 }
 
 #[cfg(test)]

@@ -71,13 +71,13 @@ pub(crate) fn host<T>(request: &Request<T>) -> &str {
 /// hyphen, so this does too.
 fn is_proxy_field(name: &HeaderName) -> bool {
     let name = name.as_str().as_bytes();
-    let begins = |known: &[u8]| {
+    let has_prefix = |known: &[u8]| {
         let mut pairs = name.iter().zip(known);
         name.len() >= known.len()
             && pairs.all(|(byte, known)| byte == known || (*byte == b'_' && *known == b'-'))
     };
-    let is = |known: &[u8]| name.len() == known.len() && begins(known);
-    begins(b"x-forwarded-") || is(b"x-real-ip") || is(b"forwarded") || is(b"proxy")
+    let is = |known: &[u8]| name.len() == known.len() && has_prefix(known);
+    has_prefix(b"x-forwarded-") || is(b"x-real-ip") || is(b"forwarded") || is(b"proxy")
 }
 
 fn strip_proxy_fields(headers: &mut HeaderMap) {
@@ -94,8 +94,8 @@ fn join_cookies(headers: &mut HeaderMap) {
     if parts.len() < 2 {
         return;
     }
-    let whole = HeaderValue::from_bytes(&parts.join(&b"; "[..]));
-    headers.insert(header::COOKIE, whole.expect("valid values joined by a semicolon are valid"));
+    let joined = HeaderValue::from_bytes(&parts.join(&b"; "[..]));
+    headers.insert(header::COOKIE, joined.expect("valid values joined by a semicolon are valid"));
 }
 
 /// Whether all host fields of a request are valid. An endpoint could read an invalid one as another
@@ -189,39 +189,41 @@ mod tests {
 
     #[test]
     fn a_websocket_request_needs_both_fields() {
-        let asks = |connection: &str, upgrade: &str, version: Version| {
+        let is_upgrade = |connection: &str, upgrade: &str, version: Version| {
             let request = Request::get("/").header("Connection", connection).header("Upgrade", upgrade);
             is_websocket(version, request.body(()).expect("a request").headers())
         };
-        assert!(asks("keep-alive, Upgrade", "WebSocket", Version::HTTP_11));
-        assert!(!asks("keep-alive", "websocket", Version::HTTP_11));
-        assert!(!asks("Upgrade", "h2c", Version::HTTP_11));
-        assert!(!asks("Upgrade", "websocket", Version::HTTP_10));
+        assert!(is_upgrade("keep-alive, Upgrade", "WebSocket", Version::HTTP_11));
+        assert!(!is_upgrade("keep-alive", "websocket", Version::HTTP_11));
+        assert!(!is_upgrade("Upgrade", "h2c", Version::HTTP_11));
+        assert!(!is_upgrade("Upgrade", "websocket", Version::HTTP_10));
         let mut head = forwarded(Request::get("/").header("Upgrade", "websocket"));
         assert_eq!(head.headers.remove("upgrade"), None, "an incomplete upgrade is not forwarded");
     }
 
     #[test]
-    fn invalid_hosts_are_recognised() {
-        let of = |uri: &str, host: &[u8]| {
+    fn invalid_hosts_are_recognized() {
+        let is_valid = |uri: &str, host: &[u8]| {
             let host = HeaderValue::from_bytes(host).expect("a field");
             has_valid_host(&Request::get(uri).header("Host", host).body(()).expect("a request"))
         };
         for host in ["", "a.com", "A-b_c.com:80", "10.0.0.1", "[::1]:80", "a.com:", "xn--a", "%41"] {
-            assert!(of("/", host.as_bytes()), "{host}");
+            assert!(is_valid("/", host.as_bytes()), "{host}");
         }
         for host in ["u@a.com", "a.com/x", "a.com b.com", "a.com#", "a.com?", "a\\b", "a\"b", "a.com\tb"] {
-            assert!(!of("/", host.as_bytes()), "{host}");
+            assert!(!is_valid("/", host.as_bytes()), "{host}");
         }
-        assert!(!of("/", b"a.com\xe9"));
+        assert!(!is_valid("/", b"a.com\xe9"));
         assert!(
-            of("http://a.com/", b"b.com") && !of("http://u@a.com/", b"a.com") && !of("http://a.com/", b"/")
+            is_valid("http://a.com/", b"b.com")
+                && !is_valid("http://u@a.com/", b"a.com")
+                && !is_valid("http://a.com/", b"/")
         );
     }
 
     #[test]
     fn split_http2_cookies_are_joined() {
-        let cut = |version: Version| {
+        let cookies = |version: Version| {
             let request = Request::get("http://a.com/").version(version).header("Cookie", "a=1");
             let head = forwarded(request.header("Cookie", "b=2").header("Cookie", "c=\"3\""));
             sorted_lines(&head.headers)
@@ -229,9 +231,9 @@ mod tests {
                 .filter(|line| line.starts_with("cookie"))
                 .collect::<Vec<_>>()
         };
-        assert_eq!(cut(Version::HTTP_2), ["cookie: a=1; b=2; c=\"3\""]);
+        assert_eq!(cookies(Version::HTTP_2), ["cookie: a=1; b=2; c=\"3\""]);
         let as_sent = ["cookie: a=1", "cookie: b=2", "cookie: c=\"3\""];
-        assert_eq!(cut(Version::HTTP_11), as_sent, "HTTP/1.1 cookie fields are not joined");
+        assert_eq!(cookies(Version::HTTP_11), as_sent, "HTTP/1.1 cookie fields are not joined");
     }
 
     #[test]

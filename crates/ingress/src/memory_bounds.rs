@@ -6,7 +6,7 @@
 
 use xebec_dataplane::ingress::MEMORY_LIMIT_GIB;
 
-use crate::endpoint_connections::MAX_RESPONSE_HEAD_BYTES as ANSWER_HEAD;
+use crate::endpoint_connections::MAX_RESPONSE_HEAD_BYTES as RESPONSE_HEAD;
 use crate::head::MAX_HEAD_BYTES as REQUEST_HEAD;
 
 const KIB: usize = 1024;
@@ -29,15 +29,15 @@ const HTTP1_REQUEST: usize = 2 * REQUEST_HEAD + 2 * CLIENT_BUFFER;
 /// The window, and frames in transit.
 const HTTP2_REQUEST: usize = HTTP2_WINDOW as usize + 48 * KIB;
 /// A response head, the send buffer, and a frame that exceeds it.
-const ANSWER: usize = ANSWER_HEAD + CLIENT_BUFFER + ANSWER_HEAD;
+const RESPONSE: usize = RESPONSE_HEAD + CLIENT_BUFFER + RESPONSE_HEAD;
 /// On the endpoint's side: a frame of the response, the request head, the send buffer, and a frame
 /// that exceeds it.
-const ENDPOINT: usize = ANSWER_HEAD + REQUEST_HEAD + ANSWER_HEAD + CLIENT_BUFFER + STATE;
+const ENDPOINT: usize = RESPONSE_HEAD + REQUEST_HEAD + RESPONSE_HEAD + CLIENT_BUFFER + STATE;
 
 /// A client connection and its connection to an endpoint.
 const CONNECTION: usize = {
     let request = if HTTP1_REQUEST > HTTP2_REQUEST { HTTP1_REQUEST } else { HTTP2_REQUEST };
-    request + ANSWER + TLS + STATE + ENDPOINT
+    request + RESPONSE + TLS + STATE + ENDPOINT
 };
 
 /// The maximum number of client connections. There may be as many to endpoints.

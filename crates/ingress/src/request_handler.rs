@@ -66,7 +66,7 @@ type ErrorReason = (StatusCode, &'static str);
 
 const ENDPOINT_FAILED: ErrorReason =
     (StatusCode::BAD_GATEWAY, "the endpoint closed the connection or sent an invalid response");
-const NO_CONNECTION_LEFT: ErrorReason =
+const CONNECTION_LIMIT_REACHED: ErrorReason =
     (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
 const ENDPOINT_TIMEOUT: ErrorReason = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
 
@@ -76,7 +76,7 @@ impl RequestHandler {
         &self,
         request: Request<Incoming>,
         client: ClientInfo,
-        tunnel: &UpgradeSlot,
+        upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
         let mut record = AccessRecord::new(&self.log, &request_line(&request, &client));
         let (version, is_head) = (request.version(), request.method() == Method::HEAD);
@@ -84,7 +84,7 @@ impl RequestHandler {
             Ok((mut response, lease, read_timeout)) => {
                 let upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
                 if upgraded {
-                    *tunnel.lock().unwrap_or_else(PoisonError::into_inner) =
+                    *upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner) =
                         Some(hyper::upgrade::on(&mut response));
                 }
                 if response.headers().contains_key(header::TRANSFER_ENCODING) {
@@ -159,10 +159,11 @@ impl RequestHandler {
         read_timeout: Duration,
         record: &mut AccessRecord,
     ) -> Result<(Response<Incoming>, ConnectionLease), ErrorReason> {
-        let mut sequence = EndpointSequence { drawn: rand::rng().random::<u32>() as usize, attempt: 0 };
+        let mut sequence =
+            EndpointSequence { random_start: rand::rng().random::<u32>() as usize, attempt: 0 };
         let mut lease = self.lease(backend, false, &mut sequence, record).await?;
         let empty = body.is_end_stream();
-        let retry_head = (empty && lease.used && head.method.is_idempotent()).then(|| head.clone());
+        let retry_head = (empty && lease.is_reused && head.method.is_idempotent()).then(|| head.clone());
         let body = if empty { RequestBody::empty() } else { RequestBody::from_incoming(body) };
         let upload = body.upload();
         lease.track_upload(&upload);
@@ -175,7 +176,7 @@ impl RequestHandler {
         let unsent = failed.take_message();
         let repeated =
             unsent.or_else(|| retry_head.map(|head| Request::from_parts(head, RequestBody::empty())));
-        let Some(request) = repeated.filter(|_| lease.used) else {
+        let Some(request) = repeated.filter(|_| lease.is_reused) else {
             return Err(classify_error(failed.error()));
         };
         let mut lease = self.lease(backend, true, &mut sequence, record).await?;
@@ -187,30 +188,34 @@ impl RequestHandler {
         }
     }
 
-    /// Gets a connection to an endpoint, a new one if `new` is set. Tries other endpoints if one
+    /// Gets a connection to an endpoint, a new one if `force_new` is set. Tries other endpoints if one
     /// refuses.
     async fn lease(
         &self,
         backend: &IngressBackend,
-        new: bool,
+        force_new: bool,
         sequence: &mut EndpointSequence,
         record: &mut AccessRecord,
     ) -> Result<ConnectionLease, ErrorReason> {
         let mut failure = (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
         for remaining in (0..backend.endpoints.len().min(MAX_ATTEMPTS)).rev() {
-            let chosen =
-                self.suspects.choose(&backend.endpoints, sequence.drawn, sequence.attempt, Instant::now());
+            let chosen = self.suspects.choose(
+                &backend.endpoints,
+                sequence.random_start,
+                sequence.attempt,
+                Instant::now(),
+            );
             let Some(endpoint) = chosen else { break };
             sequence.attempt += 1;
             record.set_endpoint(endpoint);
             let limit = connect_timeout(remaining);
-            let lease = match new {
+            let lease = match force_new {
                 true => self.upstream.connect(endpoint, limit).await,
                 false => self.upstream.lease(endpoint, limit).await,
             };
             match lease {
                 Ok(lease) => return Ok(lease),
-                Err(ConnectError::LimitReached) => return Err(NO_CONNECTION_LEFT),
+                Err(ConnectError::LimitReached) => return Err(CONNECTION_LIMIT_REACHED),
                 Err(error) => {
                     tracing::debug!(%endpoint, %error, "cannot connect");
                     self.suspects.add(endpoint, Instant::now());
@@ -230,13 +235,13 @@ impl RequestHandler {
 async fn wait_for_response<T>(
     read_timeout: Duration,
     upload: &UploadProgress,
-    answer: impl Future<Output = T>,
+    response: impl Future<Output = T>,
 ) -> Result<T, ErrorReason> {
-    let mut answer = std::pin::pin!(answer);
+    let mut response = std::pin::pin!(response);
     loop {
         let (complete, frames) = (upload.is_sent(), upload.frames());
-        match timeout(read_timeout, answer.as_mut()).await {
-            Ok(answer) => return Ok(answer),
+        match timeout(read_timeout, response.as_mut()).await {
+            Ok(response) => return Ok(response),
             Err(_) if complete || upload.is_stuck(frames) => return Err(ENDPOINT_TIMEOUT),
             Err(_) => {}
         }
@@ -245,7 +250,7 @@ async fn wait_for_response<T>(
 
 /// The position in the sequence of endpoints.
 struct EndpointSequence {
-    drawn: usize,
+    random_start: usize,
     attempt: usize,
 }
 

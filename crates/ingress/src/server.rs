@@ -1,5 +1,5 @@
 //! The HTTP server: listeners, connections and shutdown. The caller provides tables through
-//! [`Server::set_table`].
+//! [`IngressServer::set_table`].
 //!
 //! The server stops in steps, so that no client is turned away:
 //! 1. Responses close their connection. New connections are still accepted, as load balancers and
@@ -63,7 +63,7 @@ pub(crate) struct ServerSettings {
 }
 
 /// The HTTP server. It needs a table before it listens, so that no request finds it without rules.
-pub(crate) struct Server {
+pub(crate) struct IngressServer {
     table: Arc<ArcSwap<IngressTable>>,
     certificates: Arc<Certificates>,
     certificate_cache: CertificateCache,
@@ -93,7 +93,7 @@ impl TaskGroup {
     }
 }
 
-impl Server {
+impl IngressServer {
     /// Creates a server that does not listen yet, with this limit on connections to endpoints.
     pub(crate) fn new(
         log_to: impl AsyncWrite + Unpin + Send + 'static,
@@ -101,18 +101,18 @@ impl Server {
     ) -> Result<Self, ServerError> {
         let table: Arc<ArcSwap<IngressTable>> = Arc::default();
         let log = Arc::new(AccessLog::default());
-        let (stopping, watched) = watch::channel(false);
+        let (stopping, stopping_receiver) = watch::channel(false);
         let handler = RequestHandler {
             table: Arc::clone(&table),
             log: Arc::clone(&log),
             upstream: Arc::new(EndpointConnections::new(max_endpoint_connections)),
             suspects: SuspectEndpoints::default(),
-            stopping: watched,
+            stopping: stopping_receiver,
         };
         let context = ConnectionContext { handler: Arc::new(handler), finish: CancellationToken::new() };
-        let mut writing = TaskGroup::default();
-        let stop = writing.stop.clone();
-        writing.tasks.push(tokio::spawn(async move { log.run(log_to, stop).await }));
+        let mut log_writer = TaskGroup::default();
+        let stop = log_writer.stop.clone();
+        log_writer.tasks.push(tokio::spawn(async move { log.run(log_to, stop).await }));
         let (mut cleanup, upstream) = (TaskGroup::default(), Arc::clone(&context.handler.upstream));
         let stop = cleanup.stop.clone();
         cleanup.tasks.push(tokio::spawn(async move {
@@ -127,7 +127,7 @@ impl Server {
             listeners: TaskGroup::default(),
             connections: TaskTracker::new(),
             abort: CancellationToken::new(),
-            log: writing,
+            log: log_writer,
             cleanup,
         })
     }

@@ -7,12 +7,12 @@ use std::time::Duration;
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change, Client, InPodError, Selection};
+use xebec_client::{Cache, Change, Client, InClusterError, Selection};
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 
 use crate::config::Config;
 use crate::memory_bounds::MAX_CONNECTIONS;
-use crate::server::{Server, ServerError, ServerSettings};
+use crate::server::{IngressServer, ServerError, ServerSettings};
 
 /// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
 /// node dies.
@@ -25,10 +25,10 @@ const RESERVED_FILES: u64 = 256;
 pub enum IngressError {
     /// The ServiceAccount's files are unusable.
     #[error(transparent)]
-    Api(#[from] InPodError),
+    Api(#[from] InClusterError),
     /// The server failed.
     #[error(transparent)]
-    Server(#[from] ServerError),
+    IngressServer(#[from] ServerError),
 }
 
 /// Serves the Ingresses of its classes until `cancel`, then lets requests finish.
@@ -63,7 +63,7 @@ async fn serve(
     settings: &ServerSettings,
     cancel: &CancellationToken,
 ) -> Result<(), IngressError> {
-    let mut server = Server::new(tokio::io::stdout(), settings.max_connections)?;
+    let mut server = IngressServer::new(tokio::io::stdout(), settings.max_connections)?;
     watches.publish_table(&mut server);
     let [http, https] = server.listen(settings)?;
     tracing::info!(%http, %https, "serving Ingresses");
@@ -149,7 +149,7 @@ impl IngressWatches {
     }
 
     /// Builds a table from the caches and gives it to the server.
-    fn publish_table(&mut self, server: &mut Server) {
+    fn publish_table(&mut self, server: &mut IngressServer) {
         // Changes before this point are in the lists that are read next.
         self.all().into_iter().for_each(|watch| watch.changes = watch.changes.resubscribe());
         let key = |secret: &Arc<Object>| (secret.namespace().to_owned(), secret.name().to_owned());

@@ -53,22 +53,25 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_timeout_restarts_after_each_write() {
-        let (mut write_timeout, mut seen) = (WriteTimeout::default(), Vec::new());
-        for (after, taken) in
+        let (mut write_timeout, mut outcomes) = (WriteTimeout::default(), Vec::new());
+        for (after, is_accepted) in
             [(0, false), (59, false), (0, true), (0, false), (59, false), (2, false), (0, false)]
         {
             advance(Duration::from_secs(after)).await;
-            let bound = poll_fn(|context| {
-                let written = if taken { Poll::Ready(Ok(())) } else { Poll::Pending };
+            let checked = poll_fn(|context| {
+                let written = if is_accepted { Poll::Ready(Ok(())) } else { Poll::Pending };
                 Poll::Ready(write_timeout.check(context, written))
             });
-            seen.push(match bound.await {
+            outcomes.push(match checked.await {
                 Poll::Pending => "pending",
                 Poll::Ready(Ok(())) => "written",
                 Poll::Ready(Err(_)) => "timed out",
             });
         }
-        assert_eq!(seen, ["pending", "pending", "written", "pending", "pending", "timed out", "timed out"]);
+        assert_eq!(
+            outcomes,
+            ["pending", "pending", "written", "pending", "pending", "timed out", "timed out"]
+        );
     }
 
     /// The paused clock advances while all tasks wait.

@@ -1,13 +1,13 @@
 //! The proxy's configuration, read from its pod's environment and ServiceAccount files.
 
 use ipnet::Ipv4Net;
-use xebec_client::{InPod, InPodError};
+use xebec_client::{InClusterConfig, InClusterError};
 
 /// The proxy's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// How to reach the masters. The Service `kubernetes` is not enough: it needs a working proxy.
-    pub api: InPod,
+    pub api: InClusterConfig,
     /// The name of this node. If it is empty, no endpoint counts as local.
     pub node_name: String,
     /// The network of ClusterIPs.
@@ -21,7 +21,7 @@ pub struct Config {
 pub enum ConfigError {
     /// The address or the credentials of the masters are missing.
     #[error(transparent)]
-    Api(#[from] InPodError),
+    Api(#[from] InClusterError),
     /// A variable is not an IPv4 network.
     #[error("{variable}: expected an IPv4 network such as 10.43.0.0/16, not {found:?}")]
     Network {
@@ -41,13 +41,13 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Reads the API's address ([`InPod`]), `NODE_NAME`, `XEBEC_SERVICE_CIDR` (default
+    /// Reads the API's address ([`InClusterConfig`]), `NODE_NAME`, `XEBEC_SERVICE_CIDR` (default
     /// 10.43.0.0/16) and `XEBEC_POD_CIDR` (default 10.42.0.0/16) through `lookup`.
     ///
     /// # Errors
     /// [`ConfigError`] names the variable.
     pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
-        let api = InPod::from_environment(&lookup)?;
+        let api = InClusterConfig::from_environment(&lookup)?;
         let (services, pods) =
             (service_cidr(&lookup)?, parse_network(&lookup, "XEBEC_POD_CIDR", "10.42.0.0/16")?);
         if services.contains(&pods) || pods.contains(&services) {

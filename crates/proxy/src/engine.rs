@@ -26,7 +26,7 @@ use crate::workers::{Listeners, Workers};
 /// The maximum number of UDP flows at once. Each takes a file descriptor.
 const MAX_FLOWS: usize = 1 << 14;
 /// How many ports to try. The TCP and UDP sockets need the same port number.
-const PORT_TRIES: usize = 16;
+const MAX_PORT_ATTEMPTS: usize = 16;
 
 /// Why the engine cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ pub enum EngineError {
         "network {network} of interface {interface} is inside the Service network {services} and would become \
          unreachable from this node: choose a different cluster.service_cidr"
     )]
-    Neighbours {
+    NetworkOverlap {
         /// The node's interface.
         interface: String,
         /// The interface's network.
@@ -63,7 +63,7 @@ pub(crate) struct Engine {
     elements: Option<SetElements>,
     settings: nft::TableSettings,
     workers: Workers,
-    datagrams: UdpWorker,
+    udp_worker: UdpWorker,
     time_wait_reuse: TimeWaitReuse,
 }
 
@@ -75,11 +75,11 @@ impl Engine {
         match host_networks::find_overlap(services) {
             Ok(None) => {}
             Ok(Some((interface, network))) => {
-                return Err(EngineError::Neighbours { interface, network, services });
+                return Err(EngineError::NetworkOverlap { interface, network, services });
             }
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
-        let (listeners, datagrams) = open_sockets().map_err(EngineError::Listener)?;
+        let (listeners, udp_socket) = open_sockets().map_err(EngineError::Listener)?;
         let settings =
             nft::TableSettings { listener: listeners.address, services, pods, mark: routing::PACKET_MARK };
         run_blocking(move || routing::install_routes(services)).await?;
@@ -87,10 +87,10 @@ impl Engine {
         let worker_forwarder = Arc::clone(&forwarder);
         let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
         let workers = workers.await?.map_err(EngineError::Listener)?;
-        let datagrams = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
-        let datagrams = datagrams.map_err(EngineError::Listener)?;
+        let udp_worker = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
+        let udp_worker = udp_worker.map_err(EngineError::Listener)?;
         let time_wait_reuse = TimeWaitReuse::enable();
-        Ok(Self { forwarder, services, elements: None, settings, workers, datagrams, time_wait_reuse })
+        Ok(Self { forwarder, services, elements: None, settings, workers, udp_worker, time_wait_reuse })
     }
 
     /// Switches to new routes and node addresses. Writes only the changed elements to the kernel's
@@ -100,13 +100,13 @@ impl Engine {
         ports: &[ServicePort],
         nodes: &BTreeSet<Ipv4Addr>,
     ) -> Result<(), EngineError> {
-        let before = self.forwarder.routes();
-        let routes = Arc::new(Routes::build(&before, ports).with_nodes(nodes));
+        let previous = self.forwarder.routes();
+        let routes = Arc::new(Routes::build(&previous, ports).with_nodes(nodes));
         let (old, new) = (self.elements.take(), routes.elements());
         // Routes come first, so that the sets never redirect a packet that has no route.
         self.forwarder.set_routes(Arc::clone(&routes));
-        self.datagrams.wake();
-        before.abort_removed_endpoints(&routes);
+        self.udp_worker.wake();
+        previous.abort_removed_endpoints(&routes);
         let (new_elements, settings) = (new.clone(), self.settings);
         run_blocking(move || {
             match old.map(|old| nft::update_sets(&old, &new)) {
@@ -145,13 +145,13 @@ impl Engine {
     /// Closes every connection, then removes the proxy's state from the kernel. There is no
     /// draining: connections cannot outlive the rules that deliver their packets.
     pub(crate) async fn stop(self) -> Result<(), EngineError> {
-        let (services, workers, datagrams) = (self.services, self.workers, self.datagrams);
+        let (services, workers, udp_worker) = (self.services, self.workers, self.udp_worker);
         let time_wait_reuse = self.time_wait_reuse;
         run_blocking(move || {
             workers.stop();
-            datagrams.stop();
+            udp_worker.stop();
             drop(time_wait_reuse);
-            remove_leftovers(services)
+            remove_kernel_state(services)
         })
         .await
     }
@@ -166,14 +166,14 @@ pub fn clean_up(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
     if nft::table_exists()? {
         time_wait_reuse::restore_default();
     }
-    remove_leftovers(service_cidr)
+    remove_kernel_state(service_cidr)
 }
 
 /// Removes the table, the rule and the routes. It is not an error if they do not exist.
 ///
 /// # Errors
 /// The kernel refused a request.
-fn remove_leftovers(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
+fn remove_kernel_state(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
     nft::remove_table().and(routing::remove_routes(service_cidr))
 }
 
@@ -186,10 +186,10 @@ async fn run_blocking(
 /// Opens the TCP and UDP sockets on one port, so that one nftables rule serves both.
 fn open_sockets() -> io::Result<(Listeners, OwnedFd)> {
     let mut failure = io::Error::other("no port was tried");
-    for _ in 0..PORT_TRIES {
+    for _ in 0..MAX_PORT_ATTEMPTS {
         let listeners = Listeners::open()?;
         match udp::listen(listeners.address) {
-            Ok(datagrams) => return Ok((listeners, datagrams)),
+            Ok(udp_socket) => return Ok((listeners, udp_socket)),
             Err(error) => failure = error,
         }
     }

@@ -152,8 +152,8 @@ impl Forwarder {
     /// packets.
     pub(crate) fn source_address(&self, backend: &Backend, client: Ipv4Addr) -> Option<Ipv4Addr> {
         let endpoint = *backend.endpoint.address.ip();
-        let possible = self.pods.contains(&endpoint) && endpoint != client && !client.is_loopback();
-        (backend.endpoint.local && possible).then_some(client)
+        let can_preserve = self.pods.contains(&endpoint) && endpoint != client && !client.is_loopback();
+        (backend.endpoint.local && can_preserve).then_some(client)
     }
 
     /// Milliseconds since the proxy started.

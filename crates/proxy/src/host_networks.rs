@@ -19,7 +19,8 @@ type InterfaceNetwork = (String, Ipv4Net);
 /// # Errors
 /// The kernel does not list the interfaces.
 pub(crate) fn find_overlap(services: Ipv4Net) -> nix::Result<Option<InterfaceNetwork>> {
-    let interfaces = getifaddrs()?.filter(|it| !it.flags.contains(InterfaceFlags::IFF_LOOPBACK));
+    let interfaces =
+        getifaddrs()?.filter(|interface| !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK));
     Ok(find_inside(services, interfaces.filter_map(|interface| network_of_interface(&interface))))
 }
 
@@ -28,7 +29,9 @@ pub(crate) fn find_overlap(services: Ipv4Net) -> nix::Result<Option<InterfaceNet
 /// # Errors
 /// The kernel does not list the interfaces.
 pub(crate) fn own_addresses() -> nix::Result<BTreeSet<Ipv4Addr>> {
-    Ok(getifaddrs()?.filter_map(|it| Some(it.address.as_ref()?.as_sockaddr_in()?.ip())).collect())
+    Ok(getifaddrs()?
+        .filter_map(|interface| Some(interface.address.as_ref()?.as_sockaddr_in()?.ip()))
+        .collect())
 }
 
 fn find_inside(

@@ -21,7 +21,7 @@ pub(crate) const NLM_F_APPEND: u16 = 0x800;
 const NLMSG_ERROR: u16 = 2;
 const NLA_F_NESTED: u16 = 0x8000;
 const HEADER_BYTES: usize = 16;
-const LEAST_SEND_BYTES: usize = 256 * 1024;
+const MIN_SEND_BUFFER_BYTES: usize = 256 * 1024;
 
 /// Why a batch failed.
 #[derive(Debug, thiserror::Error)]
@@ -30,19 +30,19 @@ pub enum NetlinkError {
     #[error("netlink socket: {0}")]
     Socket(#[from] std::io::Error),
     /// The kernel refused a message.
-    #[error("the kernel refused to {what}: {source}")]
+    #[error("the kernel refused to {action}: {source}")]
     Refused {
         /// What the message asked for.
-        what: &'static str,
+        action: &'static str,
         /// The errno.
         #[source]
         source: std::io::Error,
     },
     /// Acknowledgments are missing.
-    #[error("the kernel acknowledged {got} of {expected} netlink messages")]
-    NoAnswer {
+    #[error("the kernel acknowledged {received} of {expected} netlink messages")]
+    MissingAcknowledgments {
         /// Received acknowledgments.
-        got: usize,
+        received: usize,
         /// Messages that asked for an acknowledgment.
         expected: usize,
     },
@@ -60,34 +60,34 @@ impl NetlinkError {
 
 /// Messages that are sent in one datagram.
 #[derive(Default)]
-pub(crate) struct Messages {
+pub(crate) struct MessageBatch {
     bytes: Vec<u8>,
     /// What each message asks for and whether it wants an acknowledgment, by sequence number.
-    purposes: Vec<(&'static str, bool)>,
+    actions: Vec<(&'static str, bool)>,
 }
 
-impl Messages {
-    /// Adds a message. `kind` is its type, `fixed` the part before the attributes. `what` completes
+impl MessageBatch {
+    /// Adds a message. `kind` is its type, `fixed` the part before the attributes. `action` completes
     /// "the kernel refused to …".
     pub(crate) fn add(
         &mut self,
-        what: &'static str,
+        action: &'static str,
         kind: u16,
         flags: u16,
         fixed: &[u8],
         attributes: &Attributes,
     ) {
-        self.push(what, kind, flags | NLM_F_ACK, fixed, attributes);
+        self.push(action, kind, flags | NLM_F_ACK, fixed, attributes);
     }
 
     /// Adds a message that the kernel answers only if it fails.
-    pub(crate) fn add_silent(&mut self, what: &'static str, kind: u16, fixed: &[u8]) {
-        self.push(what, kind, 0, fixed, &Attributes::default());
+    pub(crate) fn add_without_ack(&mut self, action: &'static str, kind: u16, fixed: &[u8]) {
+        self.push(action, kind, 0, fixed, &Attributes::default());
     }
 
-    fn push(&mut self, what: &'static str, kind: u16, flags: u16, fixed: &[u8], attributes: &Attributes) {
+    fn push(&mut self, action: &'static str, kind: u16, flags: u16, fixed: &[u8], attributes: &Attributes) {
         let length = HEADER_BYTES + padded(fixed.len()) + attributes.0.len();
-        let sequence = u32::try_from(self.purposes.len()).expect("a batch is short");
+        let sequence = u32::try_from(self.actions.len()).expect("a batch is short");
         self.bytes.extend(u32::try_from(length).expect("a message is short").to_ne_bytes());
         self.bytes.extend(kind.to_ne_bytes());
         self.bytes.extend((flags | NLM_F_REQUEST).to_ne_bytes());
@@ -96,7 +96,7 @@ impl Messages {
         self.bytes.extend(fixed);
         self.bytes.resize(self.bytes.len() + padded(fixed.len()) - fixed.len(), 0);
         self.bytes.extend(&attributes.0);
-        self.purposes.push((what, flags & NLM_F_ACK != 0));
+        self.actions.push((action, flags & NLM_F_ACK != 0));
     }
 
     /// Sends the batch and reads the acknowledgments.
@@ -112,36 +112,36 @@ impl Messages {
         socket.set_rx_buf_sz(1_i32 << 20)?;
         // A batch is one datagram of any length. Without the right to raise the limit, the default
         // is enough for some thousand set elements.
-        let room = self.bytes.len().saturating_mul(2).max(LEAST_SEND_BYTES);
-        let _ = setsockopt(&socket, sockopt::SndBufForce, &room);
+        let buffer_bytes = self.bytes.len().saturating_mul(2).max(MIN_SEND_BUFFER_BYTES);
+        let _ = setsockopt(&socket, sockopt::SndBufForce, &buffer_bytes);
         socket.send(&self.bytes, 0)?;
         socket.set_non_blocking(true)?;
-        let expected = self.purposes.iter().filter(|(_, acknowledged)| *acknowledged).count();
-        let mut got = 0;
-        while got < expected {
+        let expected = self.actions.iter().filter(|(_, acknowledged)| *acknowledged).count();
+        let mut received = 0;
+        while received < expected {
             let datagram = match socket.recv_from_full() {
                 Ok((datagram, _)) => datagram,
                 Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
-                    return Err(NetlinkError::NoAnswer { got, expected });
+                    return Err(NetlinkError::MissingAcknowledgments { received, expected });
                 }
                 Err(error) => return Err(error.into()),
             };
-            got += self.read(&datagram)?;
+            received += self.count_acknowledgments(&datagram)?;
         }
         Ok(())
     }
 
     /// Counts the acknowledgments in a datagram.
-    fn read(&self, mut datagram: &[u8]) -> Result<usize, NetlinkError> {
+    fn count_acknowledgments(&self, mut datagram: &[u8]) -> Result<usize, NetlinkError> {
         let mut acknowledged = 0;
-        while let Some((length, kind, sequence)) = header(datagram) {
+        while let Some((length, kind, sequence)) = parse_header(datagram) {
             if kind == NLMSG_ERROR {
                 let code = datagram.get(HEADER_BYTES..HEADER_BYTES + 4);
                 let code = code.map_or(0, |code| i32::from_ne_bytes([code[0], code[1], code[2], code[3]]));
                 if code != 0 {
-                    let what = self.purposes.get(sequence).map_or("send a batch", |(what, _)| what);
+                    let action = self.actions.get(sequence).map_or("send a batch", |(action, _)| action);
                     let source = std::io::Error::from_raw_os_error(code.saturating_neg());
-                    return Err(NetlinkError::Refused { what, source });
+                    return Err(NetlinkError::Refused { action, source });
                 }
                 acknowledged += 1;
             }
@@ -152,7 +152,7 @@ impl Messages {
 }
 
 /// Length, type and sequence number of the first message.
-fn header(datagram: &[u8]) -> Option<(usize, u16, usize)> {
+fn parse_header(datagram: &[u8]) -> Option<(usize, u16, usize)> {
     let word = |at: usize| Some(u32::from_ne_bytes(datagram.get(at..at + 4)?.try_into().ok()?));
     let length = usize::try_from(word(0)?).ok().filter(|length| *length >= HEADER_BYTES)?;
     let kind = u16::from_ne_bytes(datagram.get(4..6)?.try_into().ok()?);
@@ -226,8 +226,8 @@ mod tests {
 
     #[test]
     fn an_error_names_its_message() {
-        let mut messages = Messages::default();
-        messages.add_silent("begin", 16, &[0; 4]);
+        let mut messages = MessageBatch::default();
+        messages.add_without_ack("begin", 16, &[0; 4]);
         messages.add("create a table", 1, 0, &[0; 4], &Attributes::default());
         let mut answer = Vec::new();
         answer.extend(36_u32.to_ne_bytes());
@@ -237,9 +237,9 @@ mod tests {
         answer.extend(0_u32.to_ne_bytes());
         answer.extend((-1_i32).to_ne_bytes());
         answer.extend([0; 16]);
-        let error = messages.read(&answer).expect_err("refused");
+        let error = messages.count_acknowledgments(&answer).expect_err("refused");
         assert_eq!(error.errno(), Some(1));
         assert!(error.to_string().starts_with("the kernel refused to create a table"));
-        assert_eq!(messages.read(&[1, 2, 3]).expect("a truncated header is ignored"), 0);
+        assert_eq!(messages.count_acknowledgments(&[1, 2, 3]).expect("a truncated header is ignored"), 0);
     }
 }

@@ -10,15 +10,15 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use ipnet::Ipv4Net;
 use xebec_dataplane::Protocol;
 
-use crate::netlink::{Attributes, Messages, NLM_F_APPEND, NLM_F_CREATE, NetlinkError};
+use crate::netlink::{Attributes, MessageBatch, NLM_F_APPEND, NLM_F_CREATE, NetlinkError};
 
 /// The name of the table.
 pub(crate) const TABLE: &str = "xebec";
 const SERVICES: &str = "services";
 const EXTERNAL: &str = "external";
-const INNER_EXTERNAL: &str = "innerexternal";
+const INSIDE_ONLY_EXTERNAL: &str = "innerexternal";
 const NODE_PORTS: &str = "nodeports";
-const INNER_NODE_PORTS: &str = "innernodeports";
+const INSIDE_ONLY_NODE_PORTS: &str = "innernodeports";
 const NODES: &str = "nodes";
 
 const NETLINK_NETFILTER: isize = 12;
@@ -106,7 +106,7 @@ pub(crate) fn update_sets(from: &SetElements, to: &SetElements) -> Result<(), Ne
 
 /// Whether the table exists. A firewall restart may have flushed it.
 pub(crate) fn table_exists() -> Result<bool, NetlinkError> {
-    let mut messages = Messages::default();
+    let mut messages = MessageBatch::default();
     let (kind, table) = ((SUBSYSTEM << 8) | GET_TABLE, Attributes::default().text(1, TABLE));
     messages.add("look for the nftables table", kind, 0, &nfgenmsg(NFPROTO_INET, 0), &table);
     match messages.send(NETLINK_NETFILTER) {
@@ -140,21 +140,21 @@ fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
 
 /// A transaction of nf_tables.
 struct Transaction {
-    messages: Messages,
+    messages: MessageBatch,
     empty: bool,
 }
 
 impl Transaction {
     fn new() -> Self {
-        let mut messages = Messages::default();
-        messages.add_silent("begin an nftables batch", BATCH_BEGIN, &nfgenmsg(0, SUBSYSTEM));
+        let mut messages = MessageBatch::default();
+        messages.add_without_ack("begin an nftables batch", BATCH_BEGIN, &nfgenmsg(0, SUBSYSTEM));
         Self { messages, empty: true }
     }
 
-    fn add(&mut self, what: &'static str, message: u16, flags: u16, attributes: &Attributes) {
+    fn add(&mut self, action: &'static str, message: u16, flags: u16, attributes: &Attributes) {
         self.empty = false;
         let kind = (SUBSYSTEM << 8) | message;
-        self.messages.add(what, kind, flags, &nfgenmsg(NFPROTO_INET, 0), attributes);
+        self.messages.add(action, kind, flags, &nfgenmsg(NFPROTO_INET, 0), attributes);
     }
 
     fn change(&mut self, from: &SetElements, to: &SetElements) {
@@ -166,33 +166,33 @@ impl Transaction {
                 (SERVICES, from.services.difference(&to.services).map(service).collect()),
                 (EXTERNAL, from.external.difference(&to.external).map(service).collect()),
                 (
-                    INNER_EXTERNAL,
+                    INSIDE_ONLY_EXTERNAL,
                     from.inside_only_external.difference(&to.inside_only_external).map(service).collect(),
                 ),
                 (NODE_PORTS, from.node_ports.difference(&to.node_ports).map(port).collect()),
                 (
-                    INNER_NODE_PORTS,
+                    INSIDE_ONLY_NODE_PORTS,
                     from.inside_only_node_ports.difference(&to.inside_only_node_ports).map(port).collect(),
                 ),
                 (NODES, from.nodes.difference(&to.nodes).map(node).collect()),
             ]
         };
-        for (set, gone) in sets(from, to) {
-            self.elements("delete an element of an nftables set", DELETE_ELEMENT, set, gone);
+        for (set, removed) in sets(from, to) {
+            self.elements("delete an element of an nftables set", DELETE_ELEMENT, set, removed);
         }
         for (set, new) in sets(to, from) {
             self.elements("add to an nftables set", NEW_ELEMENT, set, new);
         }
     }
 
-    fn elements(&mut self, what: &'static str, message: u16, set: &str, keys: Vec<Vec<u8>>) {
+    fn elements(&mut self, action: &'static str, message: u16, set: &str, keys: Vec<Vec<u8>>) {
         for chunk in keys.chunks(ELEMENTS_PER_MESSAGE) {
             let list = chunk.iter().fold(Attributes::default(), |list, key| {
                 let value = Attributes::default().bytes(1, key);
                 list.nested(1, &Attributes::default().nested(1, &value))
             });
             let attributes = Attributes::default().text(1, TABLE).text(2, set).nested(3, &list);
-            self.add(what, message, NLM_F_CREATE, &attributes);
+            self.add(action, message, NLM_F_CREATE, &attributes);
         }
     }
 
@@ -200,7 +200,7 @@ impl Transaction {
         if self.empty {
             return Ok(());
         }
-        self.messages.add_silent("commit an nftables batch", BATCH_END, &nfgenmsg(0, SUBSYSTEM));
+        self.messages.add_without_ack("commit an nftables batch", BATCH_END, &nfgenmsg(0, SUBSYSTEM));
         self.messages.send(NETLINK_NETFILTER)
     }
 }

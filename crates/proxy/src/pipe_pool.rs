@@ -8,7 +8,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
 use std::os::fd::AsRawFd;
 
-/// The maximum number of idle pipes in the pool. They count against the pipe memory of root on the whole host,
+/// The maximum number of idle pipes. They count against the pipe memory of root on the whole host,
 /// 64 MiB by default (`fs.pipe-user-pages-soft`). Beyond that limit, processes without
 /// `CAP_SYS_RESOURCE` get pipes of one page.
 const MAX_IDLE_PIPES: usize = 16;

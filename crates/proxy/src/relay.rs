@@ -31,19 +31,23 @@ const SPLICES_PER_TURN: usize = 32;
 ///
 /// # Errors
 /// The first failure, including that the endpoint is dead. Neither connection is usable then.
-pub(crate) async fn relay(a: &mut TcpStream, b: &mut TcpStream, pipes: &PipePool) -> io::Result<()> {
-    let ((from_a, to_a), (from_b, to_b)) = (a.split(), b.split());
+pub(crate) async fn relay(
+    client: &mut TcpStream,
+    endpoint: &mut TcpStream,
+    pipes: &PipePool,
+) -> io::Result<()> {
+    let ((from_client, to_client), (from_endpoint, to_endpoint)) = (client.split(), endpoint.split());
     let ended = AtomicBool::new(false);
     let both = async {
         tokio::try_join!(
-            relay_direction(from_a, to_b.as_ref(), pipes, &ended),
-            relay_direction(from_b, to_a.as_ref(), pipes, &ended)
+            relay_direction(from_client, to_endpoint.as_ref(), pipes, &ended),
+            relay_direction(from_endpoint, to_client.as_ref(), pipes, &ended)
         )
     };
     tokio::select! {
         biased;
         outcome = both => outcome.map(|_| ()),
-        () = dead_peer::wait_until_dead(to_b.as_ref()) => Err(ErrorKind::TimedOut.into()),
+        () = dead_peer::wait_until_dead(to_endpoint.as_ref()) => Err(ErrorKind::TimedOut.into()),
     }
 }
 
@@ -64,9 +68,9 @@ async fn relay_direction(
             burst.closed
         } else {
             match copy_available(&mut from, to).await? {
-                CopyOutcome::All => false,
+                CopyOutcome::Complete => false,
                 CopyOutcome::Closed => true,
-                CopyOutcome::Part(rest) => {
+                CopyOutcome::Partial(rest) => {
                     write_all(to, &rest).await?;
                     false
                 }
@@ -95,9 +99,9 @@ fn forward_half_close(to: &TcpStream) -> io::Result<()> {
 }
 
 enum CopyOutcome {
-    All,
+    Complete,
     /// The rest, which the receiver did not accept at once.
-    Part(Vec<u8>),
+    Partial(Vec<u8>),
     /// Everything, and the buffer was full: more data is likely.
     Burst,
     Closed,
@@ -125,9 +129,9 @@ fn forward(bytes: &[u8], to: &TcpStream) -> io::Result<CopyOutcome> {
         Err(error) => return Err(error),
     };
     Ok(match written == bytes.len() {
-        false => CopyOutcome::Part(bytes[written..].to_vec()),
+        false => CopyOutcome::Partial(bytes[written..].to_vec()),
         true if written == COPY_BYTES => CopyOutcome::Burst,
-        true => CopyOutcome::All,
+        true => CopyOutcome::Complete,
     })
 }
 
@@ -229,15 +233,15 @@ mod tests {
         });
         let answered = answer.clone();
         let serving = tokio::spawn(async move {
-            let mut got = Vec::new();
-            server_read.read_to_end(&mut got).await.expect("received");
+            let mut received = Vec::new();
+            server_read.read_to_end(&mut received).await.expect("received");
             server_write.write_all(&answered).await.expect("answered");
-            got
+            received
         });
-        let mut got = Vec::new();
-        client_read.read_to_end(&mut got).await.expect("received");
+        let mut received = Vec::new();
+        client_read.read_to_end(&mut received).await.expect("received");
         sending.await.expect("sent");
-        assert!(serving.await.expect("served") == data && got == answer);
+        assert!(serving.await.expect("served") == data && received == answer);
         relayed.await.expect("joined").expect("relayed");
     }
 }

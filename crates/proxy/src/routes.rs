@@ -56,16 +56,16 @@ struct ExternalRoute {
 
 impl ExternalRoute {
     /// Whether it serves only clients inside the cluster.
-    fn is_internal_only(&self) -> bool {
+    fn is_inside_only(&self) -> bool {
         self.outside.is_none()
     }
 
     fn find(&self, origin: ClientOrigin, nodes: &BTreeSet<Ipv4Addr>) -> Option<&Arc<Route>> {
-        let lets_in =
+        let is_allowed =
             self.sources.is_empty() || self.sources.iter().any(|network| network.contains(&origin.address));
         let inside = origin.inside || nodes.contains(&origin.address);
         let route = if inside { &self.inside } else { &self.outside };
-        route.as_ref().filter(|_| lets_in)
+        route.as_ref().filter(|_| is_allowed)
     }
 }
 
@@ -132,10 +132,11 @@ impl Routes {
                 let (inside, outside) = (inside.clone(), outside.clone());
                 Arc::new(ExternalRoute { inside, outside, sources: sources.to_vec() })
             };
-            let (any, some) = (external(&[]), external(&port.source_ranges));
+            let (unrestricted, restricted) = (external(&[]), external(&port.source_ranges));
             let node_port = port.node_port.map(|number| (port.protocol, number));
-            self.node_ports.extend(node_port.map(|number| (number, Arc::clone(&any))));
-            for (addresses, route) in [(&port.external_addresses, any), (&port.load_balancer_addresses, some)]
+            self.node_ports.extend(node_port.map(|number| (number, Arc::clone(&unrestricted))));
+            for (addresses, route) in
+                [(&port.external_addresses, unrestricted), (&port.load_balancer_addresses, restricted)]
             {
                 let addresses = addresses.iter().map(|address| (port.protocol, *address));
                 self.addresses
@@ -187,13 +188,12 @@ impl Routes {
             let found = self.addresses.iter().filter(|(_, route)| is_wanted(route));
             found.map(|(address, _)| *address).collect()
         };
-        let inside_only_node_ports =
-            self.node_ports.iter().filter(|(_, external)| external.is_internal_only());
+        let inside_only_node_ports = self.node_ports.iter().filter(|(_, external)| external.is_inside_only());
         SetElements {
             services: addresses(|route| matches!(route, AddressRoute::Cluster(_))),
             external: addresses(|route| matches!(route, AddressRoute::External(_))),
             inside_only_external: addresses(
-                |route| matches!(route, AddressRoute::External(external) if external.is_internal_only()),
+                |route| matches!(route, AddressRoute::External(external) if external.is_inside_only()),
             ),
             node_ports: self.node_ports.keys().copied().collect(),
             inside_only_node_ports: inside_only_node_ports.map(|(port, _)| *port).collect(),
@@ -207,16 +207,16 @@ impl Route {
     /// picks one of `tried`. Picks one that failed recently only if there is no other.
     pub(crate) fn pick(
         &self,
-        held: Option<SocketAddrV4>,
+        preferred: Option<SocketAddrV4>,
         tried: &[SocketAddrV4],
         now_ms: u64,
         draw: &mut impl FnMut(usize) -> usize,
     ) -> Option<&Arc<Backend>> {
-        let fresh = |backend: &&Arc<Backend>| !tried.contains(&backend.endpoint.address);
-        let good = |backend: &&Arc<Backend>| fresh(backend) && !backend.is_suspect(now_ms);
-        let is_held = |backend: &&Arc<Backend>| Some(backend.endpoint.address) == held;
-        if held.is_some()
-            && let Some(backend) = self.backends.iter().filter(good).find(is_held)
+        let is_untried = |backend: &&Arc<Backend>| !tried.contains(&backend.endpoint.address);
+        let is_eligible = |backend: &&Arc<Backend>| is_untried(backend) && !backend.is_suspect(now_ms);
+        let is_preferred = |backend: &&Arc<Backend>| Some(backend.endpoint.address) == preferred;
+        if preferred.is_some()
+            && let Some(backend) = self.backends.iter().filter(is_eligible).find(is_preferred)
         {
             return Some(backend);
         }
@@ -224,21 +224,21 @@ impl Route {
         if count == 0 {
             return None;
         }
-        let [one, other] = [draw(count), draw(count)].map(|index| &self.backends[index]);
-        match (good(&one), good(&other)) {
-            (true, true) if other.connections() < one.connections() => Some(other),
-            (true, _) => Some(one),
-            (false, true) => Some(other),
+        let [first, second] = [draw(count), draw(count)].map(|index| &self.backends[index]);
+        match (is_eligible(&first), is_eligible(&second)) {
+            (true, true) if second.connections() < first.connections() => Some(second),
+            (true, _) => Some(first),
+            (false, true) => Some(second),
             (false, false) => {
                 let (before, after) = self.backends.split_at(draw(count));
-                let around = || after.iter().chain(before);
-                around().find(good).or_else(|| around().find(fresh))
+                let rotated = || after.iter().chain(before);
+                rotated().find(is_eligible).or_else(|| rotated().find(is_untried))
             }
         }
     }
 
     /// Whether new clients may get this endpoint.
-    pub(crate) fn has(&self, endpoint: Endpoint) -> bool {
+    pub(crate) fn has_endpoint(&self, endpoint: Endpoint) -> bool {
         self.backends.iter().any(|backend| backend.endpoint == endpoint)
     }
 }

@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
 
-use crate::netlink::{Attributes, Messages, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError};
+use crate::netlink::{Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError};
 
 /// The one bit of the packet mark that the proxy uses.
 pub(crate) const PACKET_MARK: u32 = 0x0010_0000;
@@ -40,13 +40,15 @@ pub(crate) fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
 
 /// Removes the rule and the routes. It is not an error if they do not exist.
 pub(crate) fn remove_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
-    let gone = nix::libc::ESRCH;
+    let no_such_route = nix::libc::ESRCH;
     let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule());
     let rule = ignore_errno(rule, nix::libc::ENOENT);
-    let marked =
-        ignore_errno(send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route()), gone);
+    let marked = ignore_errno(
+        send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route()),
+        no_such_route,
+    );
     let service = send("delete the route for Services", DELETE_ROUTE, 0, &service_route(services));
-    rule.and(marked).and(ignore_errno(service, gone))
+    rule.and(marked).and(ignore_errno(service, no_such_route))
 }
 
 fn ignore_errno(result: Result<(), NetlinkError>, errno: i32) -> Result<(), NetlinkError> {
@@ -59,9 +61,9 @@ fn ignore_errno(result: Result<(), NetlinkError>, errno: i32) -> Result<(), Netl
 /// The fixed part of a message and its attributes.
 type RouteMessage = ([u8; 12], Attributes);
 
-fn send(what: &'static str, kind: u16, flags: u16, message: &RouteMessage) -> Result<(), NetlinkError> {
-    let mut messages = Messages::default();
-    messages.add(what, kind, flags, &message.0, &message.1);
+fn send(action: &'static str, kind: u16, flags: u16, message: &RouteMessage) -> Result<(), NetlinkError> {
+    let mut messages = MessageBatch::default();
+    messages.add(action, kind, flags, &message.0, &message.1);
     messages.send(NETLINK_ROUTE)
 }
 

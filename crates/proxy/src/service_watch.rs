@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Cache, Change, Client, InPodError, Selection};
+use xebec_client::{Cache, Change, Client, InClusterError, Selection};
 use xebec_dataplane::{ProxyNode, build_route_table, node_addresses};
 
 use crate::config::Config;
@@ -30,7 +30,7 @@ const RESERVED_FILES: u64 = 256;
 pub enum ProxyError {
     /// The ServiceAccount's files are unusable.
     #[error(transparent)]
-    Api(#[from] InPodError),
+    Api(#[from] InClusterError),
     /// The data path failed.
     #[error(transparent)]
     Engine(#[from] EngineError),

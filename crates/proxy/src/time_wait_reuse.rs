@@ -51,8 +51,8 @@ fn change_sysctl(from: &str, to: &str) -> bool {
     else {
         return false;
     };
-    let known = fs::read_to_string(&setting).unwrap_or_default();
-    if known.trim() != from {
+    let current = fs::read_to_string(&setting).unwrap_or_default();
+    if current.trim() != from {
         return false;
     }
     if let Err(error) = fs::write(&setting, to) {

@@ -34,12 +34,12 @@ pub(crate) fn listen(address: SocketAddrV4) -> io::Result<OwnedFd> {
 
 /// The running thread.
 pub(crate) struct UdpWorker {
-    signals: Arc<Signals>,
+    signals: Arc<WorkerSignals>,
     thread: JoinHandle<()>,
 }
 
 /// Signals to the thread.
-struct Signals {
+struct WorkerSignals {
     wake: EventFd,
     stop: AtomicBool,
 }
@@ -51,7 +51,7 @@ impl UdpWorker {
     /// The kernel refuses an epoll instance, an eventfd or a thread.
     pub(crate) fn start(listener: OwnedFd, forwarder: Arc<Forwarder>, limit: usize) -> io::Result<Self> {
         let wake = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?;
-        let signals = Arc::new(Signals { wake, stop: AtomicBool::new(false) });
+        let signals = Arc::new(WorkerSignals { wake, stop: AtomicBool::new(false) });
         let mut event_loop = EventLoop::new(listener, forwarder, Arc::clone(&signals), limit)?;
         let thread = std::thread::Builder::new().name("datagrams".to_owned());
         let thread = thread.spawn(move || event_loop.run())?;

@@ -28,7 +28,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The maximum number of workers. Few nodes have traffic for more, and each takes memory.
 const MAX_WORKERS: usize = 8;
 /// By how many connections a worker may exceed the least busy one before it hands new ones over.
-const MAX_LEAD: usize = 4;
+const MAX_IMBALANCE: usize = 4;
 /// The maximum number of connections on their way to one worker.
 const INBOX_CAPACITY: usize = 256;
 
@@ -57,7 +57,7 @@ struct AcceptedConnection<S = TcpStream> {
 type HandedOverConnection = (AcceptedConnection<std::net::TcpStream>, CountedConnection);
 
 /// What all workers share.
-struct SharedState {
+struct WorkerContext {
     forwarder: Arc<Forwarder>,
     cancel: CancellationToken,
     slots: Arc<Semaphore>,
@@ -125,7 +125,7 @@ impl Workers {
             listeners.sockets.iter().map(|_| worker_inbox()).unzip();
         let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(limit)));
         let shared =
-            Arc::new(SharedState { forwarder, cancel: cancel.clone(), slots, workers: worker_inboxes });
+            Arc::new(WorkerContext { forwarder, cancel: cancel.clone(), slots, workers: worker_inboxes });
         // From here on an early return stops the workers that have started.
         let mut workers = Self { cancel, threads: Vec::new() };
         for (number, (socket, inbox)) in listeners.sockets.into_iter().zip(inboxes).enumerate() {
@@ -158,8 +158,8 @@ impl Drop for Workers {
 }
 
 fn worker_inbox() -> (WorkerInbox, mpsc::Receiver<HandedOverConnection>) {
-    let (inbox, outbox) = mpsc::channel(INBOX_CAPACITY);
-    (WorkerInbox { connections: Arc::default(), inbox }, outbox)
+    let (inbox, receiver) = mpsc::channel(INBOX_CAPACITY);
+    (WorkerInbox { connections: Arc::default(), inbox }, receiver)
 }
 
 /// Runs a worker until it is canceled. Connections that are still open are dropped with the
@@ -169,14 +169,14 @@ fn run_worker(
     number: usize,
     listener: TcpListener,
     inbox: mpsc::Receiver<HandedOverConnection>,
-    shared: &SharedState,
+    shared: &WorkerContext,
 ) {
     runtime.block_on(async {
         tokio::join!(accept(number, listener, shared), serve_handed_over(inbox, shared));
     });
 }
 
-async fn accept(number: usize, listener: TcpListener, shared: &SharedState) {
+async fn accept(number: usize, listener: TcpListener, shared: &WorkerContext) {
     let next = async || {
         let slot = Arc::clone(&shared.slots).acquire_owned().await.map_err(io::Error::other)?;
         let (client, peer) = listener.accept().await?;
@@ -194,11 +194,11 @@ async fn accept(number: usize, listener: TcpListener, shared: &SharedState) {
 }
 
 /// Serves a connection on this worker, or hands it over to one that has clearly fewer.
-fn assign(accepted: AcceptedConnection, number: usize, shared: &SharedState) -> io::Result<()> {
+fn assign(accepted: AcceptedConnection, number: usize, shared: &WorkerContext) -> io::Result<()> {
     let connections = |worker: &WorkerInbox| worker.connections.load(Ordering::Relaxed);
     let own = &shared.workers[number];
     let other = shared.workers.iter().min_by_key(|worker| connections(worker));
-    let other = other.filter(|worker| connections(worker) + MAX_LEAD < connections(own));
+    let other = other.filter(|worker| connections(worker) + MAX_IMBALANCE < connections(own));
     let Some((worker, permit)) = other.and_then(|worker| Some((worker, worker.inbox.try_reserve().ok()?)))
     else {
         serve(accepted, own.count(), shared);
@@ -210,7 +210,7 @@ fn assign(accepted: AcceptedConnection, number: usize, shared: &SharedState) -> 
     Ok(())
 }
 
-async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shared: &SharedState) {
+async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shared: &WorkerContext) {
     while let Some(Some((AcceptedConnection { client, peer, slot }, counted))) =
         shared.cancel.run_until_cancelled(inbox.recv()).await
     {
@@ -222,7 +222,7 @@ async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shar
 }
 
 /// Serves a connection on this thread, at the latest until the worker stops.
-fn serve(accepted: AcceptedConnection, counted: CountedConnection, shared: &SharedState) {
+fn serve(accepted: AcceptedConnection, counted: CountedConnection, shared: &WorkerContext) {
     let forwarder = Arc::clone(&shared.forwarder);
     tokio::spawn(async move {
         // The slot is released last, also when serving panics.
@@ -238,7 +238,7 @@ mod tests {
 
     use super::*;
 
-    fn connections(shared: &SharedState) -> Vec<usize> {
+    fn connections(shared: &WorkerContext) -> Vec<usize> {
         shared.workers.iter().map(|worker| worker.connections.load(Ordering::Relaxed)).collect()
     }
 
@@ -250,28 +250,28 @@ mod tests {
         let cancel = CancellationToken::new();
         let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network")));
         let shared =
-            SharedState { forwarder, cancel: cancel.clone(), slots: Arc::new(Semaphore::new(9)), workers };
+            WorkerContext { forwarder, cancel: cancel.clone(), slots: Arc::new(Semaphore::new(9)), workers };
         for (worker, connections) in shared.workers.iter().zip([9, 5, 4]) {
             worker.connections.store(connections, Ordering::Relaxed);
         }
         let shared = Arc::new(shared);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
-        let mut near = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
+        let mut stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (client, peer) = listener.accept().await.expect("accepted");
         let slot = Arc::clone(&shared.slots).acquire_owned().await.expect("free");
         assign(AcceptedConnection { client, peer, slot }, 0, &shared).expect("placed");
         assert_eq!(inboxes.iter().map(mpsc::Receiver::len).collect::<Vec<_>>(), [0, 0, 1]);
         assert_eq!(connections(&shared), [9, 5, 5]);
-        let taking = {
+        let receiving = {
             let (inbox, shared) = (inboxes.pop().expect("the third"), Arc::clone(&shared));
             tokio::spawn(async move { serve_handed_over(inbox, &shared).await })
         };
-        let error = near.read(&mut [0]).await.expect_err("there is no route");
+        let error = stream.read(&mut [0]).await.expect_err("there is no route");
         assert_eq!(error.kind(), io::ErrorKind::ConnectionReset);
         assert_eq!(shared.slots.available_permits(), 9, "its slot is free again");
         assert_eq!(connections(&shared), [9, 5, 4]);
         cancel.cancel();
-        taking.await.expect("the task ends when canceled");
+        receiving.await.expect("the task ends when canceled");
     }
 
     /// Connections on their way count, so that a burst goes to several workers.
@@ -280,11 +280,11 @@ mod tests {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| worker_inbox()).unzip();
         let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network")));
         let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(9)));
-        let shared = SharedState { forwarder, cancel, slots, workers };
+        let shared = WorkerContext { forwarder, cancel, slots, workers };
         shared.workers[0].connections.store(9, Ordering::Relaxed);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         for _ in 0..3 {
-            let _near = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
+            let _stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
             let (client, peer) = listener.accept().await.expect("accepted");
             let slot = Arc::clone(&shared.slots).acquire_owned().await.expect("free");
             assign(AcceptedConnection { client, peer, slot }, 0, &shared).expect("placed");
@@ -302,14 +302,14 @@ mod tests {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..2).map(|_| worker_inbox()).unzip();
         let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network")));
         let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(9)));
-        let shared = Arc::new(SharedState { forwarder, cancel, slots, workers });
-        shared.workers[0].connections.store(MAX_LEAD, Ordering::Relaxed);
+        let shared = Arc::new(WorkerContext { forwarder, cancel, slots, workers });
+        shared.workers[0].connections.store(MAX_IMBALANCE, Ordering::Relaxed);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
-        let _near = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
+        let _stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (client, peer) = listener.accept().await.expect("accepted");
         let slot = Arc::clone(&shared.slots).acquire_owned().await.expect("free");
         assign(AcceptedConnection { client, peer, slot }, 0, &shared).expect("placed");
-        assert_eq!(shared.workers[0].connections.load(Ordering::Relaxed), MAX_LEAD + 1);
+        assert_eq!(shared.workers[0].connections.load(Ordering::Relaxed), MAX_IMBALANCE + 1);
         assert!(inboxes.iter().all(mpsc::Receiver::is_empty));
     }
 }

@@ -73,36 +73,36 @@ const MAX_TEXT_BYTES: usize = 2048;
 /// texts, because oversized trailers break the connection.
 #[must_use]
 pub fn to_status(error: &ApiError) -> Status {
-    let error = fitted(error);
+    let error = truncate_for_trailers(error);
     let mut metadata = MetadataMap::new();
     let json = error.to_status_json();
     metadata.insert_bin(STATUS_TRAILER, BinaryMetadataValue::from_bytes(&json));
     Status::with_metadata(code(error.reason), &error.message, metadata)
 }
 
-fn fitted(error: &ApiError) -> ApiError {
+fn truncate_for_trailers(error: &ApiError) -> ApiError {
     let mut error = error.clone();
-    cut(&mut error.message, MAX_TEXT_BYTES);
+    truncate(&mut error.message, MAX_TEXT_BYTES);
     for detail in error.details.values_mut() {
         if let serde_json::Value::String(text) = detail {
-            cut(text, MAX_TEXT_BYTES / 2);
+            truncate(text, MAX_TEXT_BYTES / 2);
         }
     }
-    let mut left = MAX_TEXT_BYTES;
+    let mut remaining_bytes = MAX_TEXT_BYTES;
     error.causes.retain_mut(|cause| {
-        cut(&mut cause.message, MAX_TEXT_BYTES / 4);
-        cut(&mut cause.field, MAX_TEXT_BYTES / 4);
+        truncate(&mut cause.message, MAX_TEXT_BYTES / 4);
+        truncate(&mut cause.field, MAX_TEXT_BYTES / 4);
         let size = cause.field.len() + cause.message.len() + cause.reason.len();
-        let fits = size <= left;
-        left -= if fits { size } else { left };
+        let fits = size <= remaining_bytes;
+        remaining_bytes -= if fits { size } else { remaining_bytes };
         fits
     });
     error
 }
 
-fn cut(text: &mut String, most: usize) {
-    if text.len() > most {
-        text.truncate(text.floor_char_boundary(most - '…'.len_utf8()));
+fn truncate(text: &mut String, max_bytes: usize) {
+    if text.len() > max_bytes {
+        text.truncate(text.floor_char_boundary(max_bytes - '…'.len_utf8()));
         text.push('…');
     }
 }
@@ -141,9 +141,9 @@ mod tests {
         let json = status.metadata().get_bin(STATUS_TRAILER).expect("a trailer").to_bytes().expect("bytes");
         // Percent-encoding triples the message at worst, and base64 adds a third to the JSON.
         assert!(status.message().len() * 3 + json.len() * 4 / 3 < 15_000, "{}", json.len());
-        let read = from_status(&status);
-        assert!(read.message.ends_with('…') && !read.causes.is_empty());
-        assert_eq!(read.reason, Reason::Invalid);
+        let decoded = from_status(&status);
+        assert!(decoded.message.ends_with('…') && !decoded.causes.is_empty());
+        assert_eq!(decoded.reason, Reason::Invalid);
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub fn encode(object: &Object, encoding: v1::Encoding) -> v1::Object {
 pub fn decode(object: Option<v1::Object>) -> Result<Object, ApiError> {
     match decode_value(object)? {
         Value::Object(map) => Ok(Object::from_map(map)),
-        other => Err(bad(format!("object: expected a JSON object, got {other}"))),
+        other => Err(bad_request(format!("object: expected a JSON object, got {other}"))),
     }
 }
 
@@ -39,14 +39,14 @@ pub fn decode(object: Option<v1::Object>) -> Result<Object, ApiError> {
 pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
     match object.and_then(|object| object.body) {
         Some(Body::Json(json)) => {
-            serde_json::from_slice(&json).map_err(|error| bad(format!("object.json: {error}")))
+            serde_json::from_slice(&json).map_err(|error| bad_request(format!("object.json: {error}")))
         }
         Some(Body::Struct(fields)) => Ok(Value::Object(from_struct(fields))),
-        None => Err(bad("object: required, as `struct` or as `json`".into())),
+        None => Err(bad_request("object: required, as `struct` or as `json`".into())),
     }
 }
 
-fn bad(message: String) -> ApiError {
+fn bad_request(message: String) -> ApiError {
     ApiError::new(Reason::BadRequest, message)
 }
 
@@ -75,7 +75,7 @@ fn from_proto(value: ProtoValue) -> Value {
     match value.kind {
         None | Some(Kind::NullValue(_)) => Value::Null,
         Some(Kind::BoolValue(b)) => Value::Bool(b),
-        Some(Kind::NumberValue(n)) => number(n),
+        Some(Kind::NumberValue(n)) => to_json_number(n),
         Some(Kind::StringValue(s)) => Value::String(s),
         Some(Kind::ListValue(list)) => list.values.into_iter().map(from_proto).collect(),
         Some(Kind::StructValue(fields)) => Value::Object(from_struct(fields)),
@@ -83,7 +83,7 @@ fn from_proto(value: ProtoValue) -> Value {
 }
 
 #[allow(clippy::cast_possible_truncation)]
-fn number(n: f64) -> Value {
+fn to_json_number(n: f64) -> Value {
     if n.fract() == 0.0 && n.abs() <= MAX_SAFE_INTEGER {
         Value::Number((n as i64).into())
     } else {

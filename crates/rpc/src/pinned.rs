@@ -27,7 +27,7 @@ pub fn hash(certificate: &[u8]) -> String {
 /// # Errors
 /// If the address cannot be reached, or belongs to another cluster.
 pub async fn connect(address: &str, ca_hash: &str) -> Result<Channel, tonic::transport::Error> {
-    let verifier = PinnedCa { ca_hash: ca_hash.to_owned() };
+    let verifier = PinnedCaVerifier { ca_hash: ca_hash.to_owned() };
     let config = ClientConfig::builder_with_provider(tls::provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .expect("ring supports TLS 1.3")
@@ -40,11 +40,11 @@ pub async fn connect(address: &str, ca_hash: &str) -> Result<Channel, tonic::tra
 }
 
 #[derive(Debug)]
-struct PinnedCa {
+struct PinnedCaVerifier {
     ca_hash: String,
 }
 
-impl PinnedCa {
+impl PinnedCaVerifier {
     fn verifier(&self, chain: &[CertificateDer<'_>]) -> Result<Arc<WebPkiServerVerifier>, Error> {
         let ca = chain.iter().find(|certificate| hash(certificate) == self.ca_hash);
         let ca = ca.ok_or_else(|| Error::General(OTHER_CLUSTER.to_owned()))?;
@@ -55,7 +55,7 @@ impl PinnedCa {
     }
 }
 
-impl ServerCertVerifier for PinnedCa {
+impl ServerCertVerifier for PinnedCaVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

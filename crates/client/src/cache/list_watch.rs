@@ -29,10 +29,10 @@ const FIRST_WAIT: Duration = Duration::from_millis(50);
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// Namespace and name.
-pub(crate) type Key = (String, String);
-pub(crate) type CachedObjects<T> = BTreeMap<Key, CachedObject<T>>;
+pub(crate) type ObjectKey = (String, String);
+pub(crate) type CachedObjects<T> = BTreeMap<ObjectKey, CachedObject<T>>;
 /// An object of a list, with its key.
-pub(crate) type CacheEntry<T> = (Key, CachedObject<T>);
+pub(crate) type CacheEntry<T> = (ObjectKey, CachedObject<T>);
 
 /// The cached extract of an object, with the uid that identifies it.
 #[derive(Debug)]
@@ -138,7 +138,7 @@ impl<T: PartialEq> WatchMachine<T> {
     }
 }
 
-fn key(object: &Object) -> Key {
+fn key(object: &Object) -> ObjectKey {
     (object.namespace().to_owned(), object.name().to_owned())
 }
 
@@ -152,8 +152,8 @@ fn apply<T: PartialEq>(
             let (key, cached) = cache_entry(object, extract);
             let object = Arc::clone(&cached.object);
             let before = objects.insert(key, cached);
-            let same = before.is_some_and(|before| before.object == object);
-            (!same).then_some(Change::Applied(object))
+            let is_unchanged = before.is_some_and(|before| before.object == object);
+            (!is_unchanged).then_some(Change::Applied(object))
         }
         Event::Deleted(object) => {
             let (key, cached) = cache_entry(object, extract);
@@ -218,15 +218,15 @@ mod tests {
         fn step(&mut self, input: WatchResult<Object>) -> (Vec<String>, u64, WatchAction) {
             let changes = self.0.step(&mut self.1, input);
             let (wait, action) = self.0.action();
-            let words = changes.iter().map(|change| match change {
+            let descriptions = changes.iter().map(|change| match change {
                 Change::Applied(o) => format!("+{}@{}", o.name(), o.resource_version()),
                 Change::Deleted(o) => format!("-{}", o.name()),
             });
-            (words.collect(), u64::try_from(wait.as_millis()).expect("the value fits"), action)
+            (descriptions.collect(), u64::try_from(wait.as_millis()).expect("the value fits"), action)
         }
     }
 
-    fn none() -> Vec<String> {
+    fn no_changes() -> Vec<String> {
         Vec::new()
     }
 
@@ -236,14 +236,14 @@ mod tests {
         assert_eq!(cache.0.action(), (Duration::ZERO, WatchAction::List));
         let step = cache.step(listed("5", vec![pod("x", 3), pod("y", 5)]));
         assert_eq!(step, (vec!["+x@3".into(), "+y@5".into()], 0, open("5")));
-        assert_eq!(cache.step(WatchResult::Opened(Ok(()))), (none(), 0, WatchAction::Receive));
+        assert_eq!(cache.step(WatchResult::Opened(Ok(()))), (no_changes(), 0, WatchAction::Receive));
         let step = cache.step(WatchResult::Received(Event::Modified(pod("x", 7)), "7".into()));
         assert_eq!(step, (vec!["+x@7".into()], 0, WatchAction::Receive));
         let step = cache.step(WatchResult::Received(Event::Bookmark, "9".into()));
-        assert_eq!(step, (none(), 0, WatchAction::Receive));
-        assert_eq!(cache.step(WatchResult::Ended(None)), (none(), 50, open("9")));
-        let away = WatchResult::Opened(Err(error(Reason::ServiceUnavailable)));
-        assert_eq!(cache.step(away), (none(), 100, open("9")));
+        assert_eq!(step, (no_changes(), 0, WatchAction::Receive));
+        assert_eq!(cache.step(WatchResult::Ended(None)), (no_changes(), 50, open("9")));
+        let unavailable = WatchResult::Opened(Err(error(Reason::ServiceUnavailable)));
+        assert_eq!(cache.step(unavailable), (no_changes(), 100, open("9")));
     }
 
     #[test]
@@ -251,10 +251,10 @@ mod tests {
         let mut cache = TestCache(WatchMachine::new(identity), CachedObjects::new());
         cache.step(listed("5", vec![pod("gone", 1), pod("same", 2), pod("new", 3)]));
         let expired = WatchResult::Opened(Err(error(Reason::Expired)));
-        assert_eq!(cache.step(expired), (none(), 50, WatchAction::List));
-        let mut remade = pod("new", 8);
-        remade.set(&["metadata", "uid"], "another");
-        let step = cache.step(listed("9", vec![pod("same", 2), remade, pod("more", 9)]));
+        assert_eq!(cache.step(expired), (no_changes(), 50, WatchAction::List));
+        let mut recreated = pod("new", 8);
+        recreated.set(&["metadata", "uid"], "another");
+        let step = cache.step(listed("9", vec![pod("same", 2), recreated, pod("more", 9)]));
         let changes = ["-gone", "-new", "+more@9", "+new@8"].map(String::from).to_vec();
         assert_eq!(step, (changes, 0, open("9")));
         assert_eq!(cache.1.len(), 3);

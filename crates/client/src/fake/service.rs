@@ -27,7 +27,7 @@ pub(super) struct FakeResources {
     pub(super) cancel: CancellationToken,
 }
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 fn storage_name(target: &Target) -> String {
     if target.group.is_empty() {
@@ -93,44 +93,44 @@ impl FakeResources {
         labels: &str,
         fields: &str,
     ) -> Result<Vec<Object>, Status> {
-        let bad = |why: String| to_status(&ApiError::new(Reason::BadRequest, why));
-        let labels = LabelSelector::parse(labels).map_err(|error| bad(error.to_string()))?;
+        let bad_request = |message: String| to_status(&ApiError::new(Reason::BadRequest, message));
+        let labels = LabelSelector::parse(labels).map_err(|error| bad_request(error.to_string()))?;
         let fields = FieldSelector::parse(fields).map_err(|error| to_status(&error))?;
         let row = resource_table::find(&target.group, &target.resource)
-            .ok_or_else(|| bad("no such kind".into()))?;
-        let mut kept = Vec::new();
+            .ok_or_else(|| bad_request("no such kind".into()))?;
+        let mut matching = Vec::new();
         for object in objects {
             if labels.matches(&object) && fields.matches(row, &object).map_err(|error| to_status(&error))? {
-                kept.push(object);
+                matching.push(object);
             }
         }
-        Ok(kept)
+        Ok(matching)
     }
 }
 
 /// Checks a precondition, if there is one.
-fn check(target: &Target, wanted: &str, found: &str) -> Result<(), Status> {
-    if wanted.is_empty() || wanted == found {
+fn check_precondition(target: &Target, expected: &str, found: &str) -> Result<(), Status> {
+    if expected.is_empty() || expected == found {
         return Ok(());
     }
     Err(to_status(&ApiError::conflict(&target.group, &target.resource, &target.name)))
 }
 
-fn respond<T>(fail: Option<Status>, answer: T) -> Result<T, Status> {
-    fail.map_or(Ok(answer), Err)
+fn respond<T>(injected_error: Option<Status>, response: T) -> Result<T, Status> {
+    injected_error.map_or(Ok(response), Err)
 }
 
 #[tonic::async_trait]
 impl Resources for FakeResources {
     type WatchStream = Pin<Box<dyn Stream<Item = Result<WatchEvent, Status>> + Send>>;
 
-    async fn get(&self, request: Request<v1::GetRequest>) -> Answer<ObjectResponse> {
+    async fn get(&self, request: Request<v1::GetRequest>) -> RpcResult<ObjectResponse> {
         let target = request.into_inner().target.unwrap_or_default();
         self.record_call("get", &target).await?;
         Ok(object(&FakeResources::get(self, &target)?))
     }
 
-    async fn list(&self, request: Request<v1::ListRequest>) -> Answer<v1::ListResponse> {
+    async fn list(&self, request: Request<v1::ListRequest>) -> RpcResult<v1::ListResponse> {
         let request = request.into_inner();
         let target = request.target.unwrap_or_default();
         self.record_call("list", &target).await?;
@@ -139,16 +139,16 @@ impl Resources for FakeResources {
         let all = self.filter_objects(&target, all, &request.label_selector, &request.field_selector)?;
         let start = request.r#continue.parse().unwrap_or(0).min(all.len());
         let end = if request.limit == 0 { all.len() } else { all.len().min(start + request.limit as usize) };
-        let more = if end < all.len() { end.to_string() } else { String::new() };
+        let continue_token = if end < all.len() { end.to_string() } else { String::new() };
         Ok(Response::new(v1::ListResponse {
             items: all[start..end].iter().map(|object| encode(object, Encoding::Json)).collect(),
             resource_version: revision.to_string(),
-            r#continue: more,
+            r#continue: continue_token,
             ..v1::ListResponse::default()
         }))
     }
 
-    async fn watch(&self, request: Request<v1::WatchRequest>) -> Answer<Self::WatchStream> {
+    async fn watch(&self, request: Request<v1::WatchRequest>) -> RpcResult<Self::WatchStream> {
         let request = request.into_inner();
         let target = request.target.unwrap_or_default();
         self.record_call("watch", &target).await?;
@@ -156,14 +156,14 @@ impl Resources for FakeResources {
         self.store.since(from).map_err(|error| to_status(&error))?;
         let (store, cancel) = (Arc::clone(&self.store), self.cancel.clone());
         let (sender, receiver) = tokio::sync::mpsc::channel(16);
-        let (last, cut_off) = (sender.clone(), self.shared.cut_off.clone());
+        let (error_sender, cut_off) = (sender.clone(), self.shared.cut_off.clone());
         tokio::spawn(async move {
             tokio::select! {
                 biased;
                 () = cancel.cancelled() => {}
                 () = cut_off.cancelled() => {
                     let error = ApiError::new(Reason::ServiceUnavailable, "cut off");
-                    let _ = last.send(Err(to_status(&error))).await;
+                    let _ = error_sender.send(Err(to_status(&error))).await;
                 }
                 () = stream_events(store, target, from, sender) => {}
             }
@@ -172,61 +172,61 @@ impl Resources for FakeResources {
         Ok(Response::new(Box::pin(stream)))
     }
 
-    async fn create(&self, request: Request<v1::CreateRequest>) -> Answer<ObjectResponse> {
+    async fn create(&self, request: Request<v1::CreateRequest>) -> RpcResult<ObjectResponse> {
         let request = request.into_inner();
         let mut target = request.target.unwrap_or_default();
         let new = decode(request.object).map_err(|error| to_status(&error))?;
         if target.subresource.is_empty() {
             new.name().clone_into(&mut target.name);
         }
-        let fail = self.record_call("create", &target).await?;
+        let injected_error = self.record_call("create", &target).await?;
         if target.subresource == "token" {
-            return respond(fail, object(&token(&new)));
+            return respond(injected_error, object(&token(&new)));
         }
         if FakeResources::get(self, &target).is_ok() {
             return Err(to_status(&ApiError::already_exists(&target.group, &target.resource, &target.name)));
         }
-        respond(fail, object(&self.store.put_at(&storage_name(&target), new)))
+        respond(injected_error, object(&self.store.put_at(&storage_name(&target), new)))
     }
 
-    async fn update(&self, request: Request<v1::UpdateRequest>) -> Answer<ObjectResponse> {
+    async fn update(&self, request: Request<v1::UpdateRequest>) -> RpcResult<ObjectResponse> {
         let request = request.into_inner();
         let target = request.target.unwrap_or_default();
-        let fail = self.record_call("update", &target).await?;
+        let injected_error = self.record_call("update", &target).await?;
         let new = decode(request.object).map_err(|error| to_status(&error))?;
         let old = FakeResources::get(self, &target)?;
-        check(&target, new.resource_version(), old.resource_version())?;
-        respond(fail, object(&self.store.put_at(&storage_name(&target), new)))
+        check_precondition(&target, new.resource_version(), old.resource_version())?;
+        respond(injected_error, object(&self.store.put_at(&storage_name(&target), new)))
     }
 
-    async fn patch(&self, request: Request<v1::PatchRequest>) -> Answer<ObjectResponse> {
+    async fn patch(&self, request: Request<v1::PatchRequest>) -> RpcResult<ObjectResponse> {
         let request = request.into_inner();
         let target = request.target.unwrap_or_default();
-        let fail = self.record_call("patch", &target).await?;
+        let injected_error = self.record_call("patch", &target).await?;
         let patch = decode_value(request.patch).map_err(|error| to_status(&error))?;
         let old = FakeResources::get(self, &target)?;
         let version = patch.pointer("/metadata/resourceVersion").and_then(Value::as_str);
-        check(&target, version.unwrap_or_default(), old.resource_version())?;
+        check_precondition(&target, version.unwrap_or_default(), old.resource_version())?;
         let mut value = old.into_value();
         merge(&mut value, &patch);
         let Value::Object(map) = value else {
             return Err(Status::invalid_argument("the patched value is not an object"));
         };
-        respond(fail, object(&self.store.put_at(&storage_name(&target), Object::from_map(map))))
+        respond(injected_error, object(&self.store.put_at(&storage_name(&target), Object::from_map(map))))
     }
 
-    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Answer<ObjectResponse> {
+    async fn delete(&self, request: Request<v1::DeleteRequest>) -> RpcResult<ObjectResponse> {
         let request = request.into_inner();
         let target = request.target.unwrap_or_default();
-        let fail = self.record_call("delete", &target).await?;
+        let injected_error = self.record_call("delete", &target).await?;
         let old = FakeResources::get(self, &target)?;
-        check(&target, &request.precondition_uid, old.uid())?;
-        check(&target, &request.precondition_resource_version, old.resource_version())?;
-        let gone = self.store.remove(&storage_name(&target), &target.namespace, &target.name);
-        respond(fail, object(&gone.ok_or_else(|| Status::aborted("deleted twice"))?))
+        check_precondition(&target, &request.precondition_uid, old.uid())?;
+        check_precondition(&target, &request.precondition_resource_version, old.resource_version())?;
+        let deleted = self.store.remove(&storage_name(&target), &target.namespace, &target.name);
+        respond(injected_error, object(&deleted.ok_or_else(|| Status::aborted("deleted twice"))?))
     }
 
-    async fn discover(&self, _: Request<v1::DiscoverRequest>) -> Answer<v1::DiscoverResponse> {
+    async fn discover(&self, _: Request<v1::DiscoverRequest>) -> RpcResult<v1::DiscoverResponse> {
         self.record_call("discover", &Target::default()).await?;
         let version = "fake".to_owned();
         Ok(Response::new(v1::DiscoverResponse { resources: Vec::new(), version }))
@@ -235,8 +235,8 @@ impl Resources for FakeResources {
 
 /// Every token is different. None has an expiry.
 fn token(request: &Object) -> Object {
-    static MADE: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
-    let number = MADE.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+    static NEXT_NUMBER: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
+    let number = NEXT_NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     let mut token_object = request.clone();
     token_object.set(&["status"], serde_json::json!({"token": format!("token-{number}")}));
     token_object

@@ -11,7 +11,7 @@ use xebec_api::resource_table;
 use xebec_rpc::v1::watch_event::Type;
 
 /// Storage name, namespace, name.
-pub(crate) type Address = (String, String, String);
+pub(crate) type ObjectKey = (String, String, String);
 
 /// A change, as a watch reports it.
 #[derive(Clone)]
@@ -24,7 +24,7 @@ pub(crate) struct LoggedEvent {
 
 #[derive(Default)]
 struct StoreState {
-    objects: BTreeMap<Address, Object>,
+    objects: BTreeMap<ObjectKey, Object>,
     log: Vec<LoggedEvent>,
     revision: u64,
     compacted_revision: u64,
@@ -68,9 +68,9 @@ impl Store {
 
     pub(crate) fn put_at(&self, resource: &str, mut object: Object) -> Object {
         let mut state = self.lock();
-        let address = (resource.to_owned(), object.namespace().to_owned(), object.name().to_owned());
+        let key = (resource.to_owned(), object.namespace().to_owned(), object.name().to_owned());
         state.revision += 1;
-        let kind = match state.objects.get(&address) {
+        let kind = match state.objects.get(&key) {
             Some(old) => {
                 object.set(&["metadata", "uid"], old.uid());
                 Type::Modified
@@ -82,7 +82,7 @@ impl Store {
             }
         };
         object.set(&["metadata", "resourceVersion"], state.revision.to_string());
-        state.objects.insert(address, object.clone());
+        state.objects.insert(key, object.clone());
         self.log(state, resource, kind, object)
     }
 
@@ -90,8 +90,8 @@ impl Store {
     #[must_use]
     pub fn remove(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
         let mut state = self.lock();
-        let address = (resource.to_owned(), namespace.to_owned(), name.to_owned());
-        let mut object = state.objects.remove(&address)?;
+        let key = (resource.to_owned(), namespace.to_owned(), name.to_owned());
+        let mut object = state.objects.remove(&key)?;
         state.revision += 1;
         object.set(&["metadata", "resourceVersion"], state.revision.to_string());
         Some(self.log(state, resource, Type::Deleted, object))
@@ -114,8 +114,8 @@ impl Store {
     /// Finds an object by its storage name (`apps/deployments`), namespace and name.
     #[must_use]
     pub fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
-        let address = (resource.to_owned(), namespace.to_owned(), name.to_owned());
-        self.lock().objects.get(&address).cloned()
+        let key = (resource.to_owned(), namespace.to_owned(), name.to_owned());
+        self.lock().objects.get(&key).cloned()
     }
 
     /// Lists a collection. The namespace `""` means all.

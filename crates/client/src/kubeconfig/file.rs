@@ -13,11 +13,11 @@ use crate::credentials::{Credentials, Identity, Trust};
 use crate::server::Server;
 
 /// The extension with additional masters.
-const SERVERS: &str = "xebec.dev/servers";
+const SERVERS_EXTENSION: &str = "xebec.dev/servers";
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
-pub(super) struct File {
+pub(super) struct KubeconfigFile {
     #[serde(rename = "apiVersion")]
     api_version: String,
     kind: String,
@@ -49,12 +49,12 @@ struct Cluster {
 struct Extension {
     name: String,
     #[serde(default)]
-    extension: Servers,
+    extension: ServersExtension,
 }
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Servers {
+struct ServersExtension {
     servers: Vec<String>,
 }
 
@@ -96,20 +96,20 @@ struct User {
     token_file: Option<String>,
 }
 
-impl File {
+impl KubeconfigFile {
     /// Selects another context.
     pub(super) fn use_context(&mut self, name: &str) {
         name.clone_into(&mut self.current_context);
     }
 
     pub(super) fn resolve(self, folder: &Path) -> Result<Kubeconfig, String> {
-        let wanted = match (self.current_context.as_str(), self.contexts.as_slice()) {
+        let context_name = match (self.current_context.as_str(), self.contexts.as_slice()) {
             ("", [only]) => only.name.clone(),
             ("", _) => return Err("current-context: required unless the file has exactly one context".into()),
             (name, _) => name.to_owned(),
         };
-        let context = self.contexts.into_iter().find(|named| named.name == wanted);
-        let context = context.ok_or_else(|| format!("contexts: no entry named {wanted:?}"))?.context;
+        let context = self.contexts.into_iter().find(|named| named.name == context_name);
+        let context = context.ok_or_else(|| format!("contexts: no entry named {context_name:?}"))?.context;
         let cluster = self.clusters.into_iter().find(|named| named.name == context.cluster);
         let NamedCluster { name, cluster } =
             cluster.ok_or_else(|| format!("clusters: no entry named {:?}", context.cluster))?;
@@ -144,7 +144,7 @@ impl Cluster {
         if self.server.is_empty() {
             return Err(format!("clusters[{name}].server: missing"));
         }
-        let additional = self.extensions.iter().filter(|extension| extension.name == SERVERS);
+        let additional = self.extensions.iter().filter(|extension| extension.name == SERVERS_EXTENSION);
         let additional = additional.flat_map(|extension| &extension.extension.servers);
         let mut servers = Vec::new();
         for text in std::iter::once(&self.server).chain(additional) {
@@ -170,7 +170,10 @@ impl Cluster {
         let mut servers = config.servers.iter().map(ToString::to_string);
         let server = servers.next().unwrap_or_default();
         let additional: Vec<String> = servers.collect();
-        let extension = Extension { name: SERVERS.to_owned(), extension: Servers { servers: additional } };
+        let extension = Extension {
+            name: SERVERS_EXTENSION.to_owned(),
+            extension: ServersExtension { servers: additional },
+        };
         let ca = match &config.credentials.trust {
             Trust::Ca(pem) => Some(STANDARD.encode(pem)),
             Trust::Pinned(_) | Trust::Nobody => None,
@@ -234,7 +237,7 @@ fn pem(
         return Ok(None);
     };
     let path = folder.join(path);
-    let wrong = |error: &dyn std::error::Error| format!("{field}: {}: {error}", path.display());
-    let bytes = fs::read(&path).map_err(|error| wrong(&error))?;
-    text_file::to_utf8(bytes).map(Some).map_err(|error| wrong(&error))
+    let file_error = |error: &dyn std::error::Error| format!("{field}: {}: {error}", path.display());
+    let bytes = fs::read(&path).map_err(|error| file_error(&error))?;
+    text_file::to_utf8(bytes).map(Some).map_err(|error| file_error(&error))
 }

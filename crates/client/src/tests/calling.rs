@@ -18,20 +18,20 @@ fn with_short_timeouts() -> Settings {
 async fn objects_can_be_created_changed_and_deleted() {
     let fake = Fake::start().await;
     let client = client_of(&[&fake]);
-    let rows = config_maps();
-    let made = client.create(rows, &config_map("a", "1")).await.expect("created");
-    assert_eq!(made.resource_version(), "1");
-    let mut changed = made.clone();
+    let resource = config_maps();
+    let created = client.create(resource, &config_map("a", "1")).await.expect("created");
+    assert_eq!(created.resource_version(), "1");
+    let mut changed = created.clone();
     changed.set(&["data", "key"], "2");
-    client.update(rows, &changed).await.expect("updated");
-    let error = client.update(rows, &changed).await.expect_err("the resource version is stale");
+    client.update(resource, &changed).await.expect("updated");
+    let error = client.update(resource, &changed).await.expect_err("the resource version is stale");
     assert_eq!(error.reason, Reason::Conflict);
     let patch = Patch::Merge(json!({"data": {"key": null, "more": "3"}}));
-    let patched = client.patch(rows, "default", "a", &patch).await.expect("patched");
+    let patched = client.patch(resource, "default", "a", &patch).await.expect("patched");
     assert_eq!(patched.get(&["data"]), Some(&json!({"more": "3"})));
-    client.delete(rows, "default", "a", &DeleteParams::default()).await.expect("deleted");
-    assert_eq!(client.find(rows, "default", "a").await, Ok(None));
-    let error = client.get(rows, "default", "a").await.expect_err("gone");
+    client.delete(resource, "default", "a", &DeleteParams::default()).await.expect("deleted");
+    assert_eq!(client.find(resource, "default", "a").await, Ok(None));
+    let error = client.get(resource, "default", "a").await.expect_err("gone");
     assert_eq!(error, ApiError::not_found("", "configmaps", "a"));
 }
 
@@ -60,7 +60,7 @@ async fn later_requests_skip_a_failed_master() {
 }
 
 #[tokio::test]
-async fn a_busy_master_is_tried_again() {
+async fn not_found_does_not_cause_a_failover() {
     let first = Fake::start().await;
     let second = Fake::with_store(std::sync::Arc::clone(&first.store)).await;
     let client = client_of(&[&first, &second]);
@@ -101,7 +101,7 @@ async fn the_deadline_error_lists_all_masters() {
     }
     let error = client.get(config_maps(), "default", "a").await.expect_err("no leader");
     assert_eq!(error.reason, Reason::ServiceUnavailable);
-    let words =
+    let message =
         error.message.replace(&first.server().to_string(), "A").replace(&second.server().to_string(), "B");
-    assert_eq!(words, "no master is available: A: Connection refused (os error 111); B: no leader");
+    assert_eq!(message, "no master is available: A: Connection refused (os error 111); B: no leader");
 }

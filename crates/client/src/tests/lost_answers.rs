@@ -20,7 +20,7 @@ async fn two_masters() -> (Fake, Fake, Client, Object) {
     (first, second, client, stored)
 }
 
-fn lost() -> Fault {
+fn lost_response() -> Fault {
     Fault::DoThenFail(ApiError::new(Reason::Timeout, "no quorum in time"))
 }
 
@@ -35,8 +35,8 @@ fn set(value: &str) -> Patch {
 
 fn assert_unknown(error: &ApiError) {
     assert_eq!(error.reason, Reason::Timeout);
-    let words = "the request may or may not have taken effect; check before retrying";
-    assert!(error.message.ends_with(words), "{error}");
+    let suffix = "the request may or may not have taken effect; check before retrying";
+    assert!(error.message.ends_with(suffix), "{error}");
 }
 
 #[tokio::test]
@@ -65,7 +65,7 @@ async fn writes_bound_to_a_version_or_object_are_repeated() {
 #[tokio::test]
 async fn repeated_writes_do_not_undo_later_changes() {
     let (first, _second, client, stored) = two_masters().await;
-    first.fail_next(lost());
+    first.fail_next(lost_response());
     let patch = Patch::Merge(
         json!({"metadata": {"resourceVersion": stored.resource_version()}, "data": {"key": "2"}}),
     );
@@ -77,7 +77,7 @@ async fn repeated_writes_do_not_undo_later_changes() {
 #[tokio::test]
 async fn a_patch_without_a_version_is_verified_instead_of_repeated() {
     let (first, second, client, _) = two_masters().await;
-    first.fail_next(lost());
+    first.fail_next(lost_response());
     let patched = client.patch(config_maps(), "default", "a", &set("2")).await.expect("it took effect");
     assert_eq!((patched.text(&["data", "key"]), patched.resource_version()), ("2", "2"));
     assert_eq!(second.take_calls(), ["get configmaps default/a"]);
@@ -97,11 +97,11 @@ async fn a_patch_without_a_version_is_verified_instead_of_repeated() {
 #[tokio::test]
 async fn unbound_updates_and_deletes_are_not_repeated() {
     let (first, second, client, _) = two_masters().await;
-    first.fail_next(lost());
+    first.fail_next(lost_response());
     let error =
         client.update(config_maps(), &config_map("a", "2")).await.expect_err("the outcome is unknown");
     assert_unknown(&error);
-    second.fail_next(lost());
+    second.fail_next(lost_response());
     let error = client.delete(config_maps(), "default", "a", &DeleteParams::default()).await;
     assert_unknown(&error.expect_err("the outcome is unknown"));
     assert_eq!(first.take_calls(), ["update configmaps default/a"]);
@@ -113,8 +113,8 @@ async fn a_dry_run_is_repeated() {
     let (first, second, client, _) = two_masters().await;
     let settings = Settings { dry_run: true, ..client.settings().clone() };
     first.fail_next(Fault::Hang);
-    let tried = client.with_settings(settings).create(config_maps(), &config_map("b", "1")).await;
-    assert_eq!(tried.expect("the second master responds").name(), "b");
+    let created = client.with_settings(settings).create(config_maps(), &config_map("b", "1")).await;
+    assert_eq!(created.expect("the second master responds").name(), "b");
     assert_eq!(second.take_calls(), ["create configmaps default/b"]);
 }
 
@@ -134,8 +134,8 @@ async fn requests_that_a_master_did_not_read_are_repeated() {
         }
     });
     let servers = vec![first.parse().expect("a server"), second.server()];
-    let nobody = crate::Credentials { trust: crate::Trust::Nobody, identity: crate::Identity::Anonymous };
-    let client = Client::new(servers, &nobody).expect("usable");
+    let anonymous = crate::Credentials { trust: crate::Trust::Nobody, identity: crate::Identity::Anonymous };
+    let client = Client::new(servers, &anonymous).expect("usable");
     client.patch(config_maps(), "default", "a", &set("2")).await.expect("the second master responds");
     assert_eq!(second.take_calls(), ["patch configmaps default/a"]);
 }

@@ -130,8 +130,8 @@ impl DnsTable {
     #[must_use]
     pub fn lookup(&self, name: &[u8], kind: RecordType) -> LookupResult<'_> {
         let labels = Labels::parse(name);
-        if let Some(before) = labels.count_before(&self.zone) {
-            return self.lookup_cluster_name(&labels, before, kind);
+        if let Some(prefix_labels) = labels.count_before(&self.zone) {
+            return self.lookup_cluster_name(&labels, prefix_labels, kind);
         }
         if labels.count() >= 2 && labels.get(labels.count() - 1) == b"arpa" {
             return self.lookup_reverse_name(&labels, kind);
@@ -151,10 +151,15 @@ impl DnsTable {
         &self.server
     }
 
-    /// Looks up a name in the cluster's domain that has `before` labels in front of the domain.
-    fn lookup_cluster_name(&self, labels: &Labels<'_>, before: usize, kind: RecordType) -> LookupResult<'_> {
-        let Some(last) = before.checked_sub(1) else { return self.lookup_apex(&self.zone, kind) };
-        match (labels.get(last), before) {
+    /// Looks up a name in the cluster's domain that has `prefix_labels` labels in front of the domain.
+    fn lookup_cluster_name(
+        &self,
+        labels: &Labels<'_>,
+        prefix_labels: usize,
+        kind: RecordType,
+    ) -> LookupResult<'_> {
+        let Some(last) = prefix_labels.checked_sub(1) else { return self.lookup_apex(&self.zone, kind) };
+        match (labels.get(last), prefix_labels) {
             (b"dns-version", 1) => match kind {
                 RecordType::Txt | RecordType::Any => LookupResult::Found(Records::Version),
                 _ => LookupResult::NoData(&self.zone),
@@ -162,7 +167,7 @@ impl DnsTable {
             (b"svc" | b"pod", 1) => LookupResult::NoData(&self.zone),
             (b"svc" | b"pod", 2) if self.has_namespace(labels, last) => LookupResult::NoData(&self.zone),
             (b"pod", 3) if self.has_namespace(labels, last) => self.lookup_pod(labels.get(0), kind),
-            (b"svc", 3..=5) => self.lookup_service(labels, before, kind),
+            (b"svc", 3..=5) => self.lookup_service(labels, prefix_labels, kind),
             _ => LookupResult::NoSuchName(&self.zone),
         }
     }
@@ -191,8 +196,13 @@ impl DnsTable {
         }
     }
 
-    fn lookup_service(&self, labels: &Labels<'_>, before: usize, kind: RecordType) -> LookupResult<'_> {
-        let at = before - 3;
+    fn lookup_service(
+        &self,
+        labels: &Labels<'_>,
+        prefix_labels: usize,
+        kind: RecordType,
+    ) -> LookupResult<'_> {
+        let at = prefix_labels - 3;
         let Some(service) = self.services.get(labels.range(at, at + 2)) else {
             return LookupResult::NoSuchName(&self.zone);
         };
@@ -201,7 +211,9 @@ impl DnsTable {
             (ServiceRecords::Hosted { addresses, .. }, 0) => self.select_addresses(addresses, kind),
             (_, 1) => match service.host(labels.get(0)) {
                 Some(host) => self.select_addresses(&host.addresses, kind),
-                None if Protocol::from_label(labels.get(0)).is_some_and(|it| service.has_protocol(it)) => {
+                None if Protocol::from_label(labels.get(0))
+                    .is_some_and(|protocol| service.has_protocol(protocol)) =>
+                {
                     LookupResult::NoData(&self.zone)
                 }
                 None => LookupResult::NoSuchName(&self.zone),
@@ -221,13 +233,13 @@ impl DnsTable {
     }
 
     fn select_addresses<'a>(&'a self, addresses: &'a Addresses, kind: RecordType) -> LookupResult<'a> {
-        let (family, any) = match kind {
+        let (family, has_records) = match kind {
             RecordType::A => (AddressFamily::V4, !addresses.v4.is_empty()),
             RecordType::Aaaa => (AddressFamily::V6, !addresses.v6.is_empty()),
             RecordType::Any => (AddressFamily::Any, true),
             _ => return LookupResult::NoData(&self.zone),
         };
-        if any {
+        if has_records {
             LookupResult::Found(Records::Addresses(addresses, family))
         } else {
             LookupResult::NoData(&self.zone)
@@ -239,11 +251,11 @@ impl DnsTable {
         let address = reverse::parse_reverse_name(labels);
         let names = address.and_then(|address| self.pointers.get(&address));
         let zone = || {
-            let is_own_zone = |own: &&ReverseZone| match address {
-                Some(address) => own.contains(address),
-                None => labels.count_before(&own.name).is_some(),
+            let is_own_zone = |reverse_zone: &&ReverseZone| match address {
+                Some(address) => reverse_zone.contains(address),
+                None => labels.count_before(&reverse_zone.name).is_some(),
             };
-            self.reverse_zones.iter().find(is_own_zone).map(|own| &own.name)
+            self.reverse_zones.iter().find(is_own_zone).map(|reverse_zone| &reverse_zone.name)
         };
         match (names, kind) {
             (Some(names), RecordType::Ptr | RecordType::Any) => LookupResult::Found(Records::Names(names)),

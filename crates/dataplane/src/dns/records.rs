@@ -168,7 +168,9 @@ impl ServiceRecords {
             return addresses.iter().map(|address| (address, None)).collect();
         }
         let host_addresses = |host: &EndpointHost| host.addresses.iter().collect::<Vec<_>>();
-        let all = hosts.iter().flat_map(|host| host_addresses(host).into_iter().map(move |it| (it, host)));
+        let all = hosts
+            .iter()
+            .flat_map(|host| host_addresses(host).into_iter().map(move |address| (address, host)));
         all.map(|(address, host)| (address, Some(&*host.label))).collect()
     }
 }

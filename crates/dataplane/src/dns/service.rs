@@ -46,13 +46,13 @@ impl DnsService {
             let target = Name::parse(service.text(&["spec", "externalName"]));
             return target.filter(|name| name.wire().len() > 1).map_or(Self::Nameless, Self::External);
         }
-        let own = service.text(&["spec", "clusterIP"]);
-        if own == "None" {
+        let cluster_ip = service.text(&["spec", "clusterIP"]);
+        if cluster_ip == "None" {
             let path = ["spec", "publishNotReadyAddresses"];
             return Self::Headless { publish_not_ready: service.get(&path) == Some(&Value::Bool(true)) };
         }
         let listed = service.get(&["spec", "clusterIPs"]).and_then(Value::as_array).into_iter().flatten();
-        let mut addresses: Vec<IpAddr> = std::iter::once(own)
+        let mut addresses: Vec<IpAddr> = std::iter::once(cluster_ip)
             .chain(listed.filter_map(Value::as_str))
             .filter_map(|text| text.parse().ok())
             .collect();

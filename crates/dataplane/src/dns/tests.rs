@@ -54,12 +54,12 @@ fn lookup_all(table: &DnsTable, questions: &[&str]) -> String {
             other => panic!("{other}"),
         };
         let name = Name::parse(name).expect("a name");
-        writeln!(text, "{question}: {}", print(&table.lookup(name.wire(), kind))).expect("a String");
+        writeln!(text, "{question}: {}", format_result(&table.lookup(name.wire(), kind))).expect("a String");
     }
     text
 }
 
-fn print(lookup: &LookupResult<'_>) -> String {
+fn format_result(lookup: &LookupResult<'_>) -> String {
     match lookup {
         LookupResult::OutsideZones => "outside the zones".to_owned(),
         LookupResult::Alias(name) => format!("alias {name}"),

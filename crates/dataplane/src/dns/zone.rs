@@ -76,18 +76,18 @@ impl ClusterZone {
     /// Sets an EndpointSlice, or deletes it with `None`. A slice that belongs to no Service counts
     /// as deleted.
     pub fn set_slice(&mut self, namespace: &str, name: &str, slice: Option<Arc<DnsSlice>>) {
-        let own: Box<str> = format!("{namespace}/{name}").into();
+        let slice_key: Box<str> = format!("{namespace}/{name}").into();
         let key = slice.as_ref().and_then(|slice| service_key(namespace, &slice.service));
-        if let Some(before) = self.services_by_slice.remove(&own)
-            && let Some(sources) = self.sources.get_mut(&before)
+        if let Some(previous) = self.services_by_slice.remove(&slice_key)
+            && let Some(sources) = self.sources.get_mut(&previous)
         {
             sources.slices.retain(|(other, _)| **other != *name);
-            self.changed.insert(before);
+            self.changed.insert(previous);
         }
         if let (Some(slice), Some(key)) = (slice, key) {
             self.sources.entry(key.clone()).or_default().slices.push((name.into(), slice));
             self.changed.insert(key.clone());
-            self.services_by_slice.insert(own, key);
+            self.services_by_slice.insert(slice_key, key);
         }
     }
 
@@ -121,13 +121,13 @@ impl ClusterZone {
         if sources.is_some_and(|sources| sources.service.is_none() && sources.slices.is_empty()) {
             self.sources.remove(key);
         }
-        let before = self.table.services.get(key).cloned();
-        if before == records {
+        let previous = self.table.services.get(key).cloned();
+        if previous == records {
             return;
         }
         // This fails only for a name that is too long for a message, which takes a very long key.
         if let Some(name) = self.name(key) {
-            let old: BTreeSet<IpAddr> = addresses(before.as_deref());
+            let old: BTreeSet<IpAddr> = addresses(previous.as_deref());
             old.iter().for_each(|address| self.remove_pointer(*address, &name));
             for (address, label) in records.iter().flat_map(|records| records.pointers()) {
                 self.add_pointer(address, label, &name);
@@ -141,16 +141,16 @@ impl ClusterZone {
 
     /// The fully qualified name of a Service.
     fn name(&self, key: &ServiceKey) -> Option<Name> {
-        let below = [key, &b"\x03svc"[..]].concat();
-        self.table.zone.prepend_labels(&below)
+        let prefix = [key, &b"\x03svc"[..]].concat();
+        self.table.zone.prepend_labels(&prefix)
     }
 
     fn add_pointer(&mut self, address: IpAddr, label: Option<&[u8]>, service: &Name) {
-        let mut below = Vec::new();
-        let label = label.map_or(Some(()), |label| push_label(&mut below, label));
-        let Some(name) = label.and_then(|()| service.prepend_labels(&below)) else { return };
-        let known = self.table.pointers.get(&address).map(|names| &**names).unwrap_or_default();
-        let mut names: BTreeSet<Name> = known.iter().cloned().collect();
+        let mut prefix = Vec::new();
+        let label = label.map_or(Some(()), |label| push_label(&mut prefix, label));
+        let Some(name) = label.and_then(|()| service.prepend_labels(&prefix)) else { return };
+        let existing = self.table.pointers.get(&address).map(|names| &**names).unwrap_or_default();
+        let mut names: BTreeSet<Name> = existing.iter().cloned().collect();
         names.insert(name);
         self.table.pointers.insert(address, names.into_iter().collect());
     }
@@ -159,11 +159,11 @@ impl ClusterZone {
     fn remove_pointer(&mut self, address: IpAddr, service: &Name) {
         let Some(names) = self.table.pointers.get(&address) else { return };
         let is_other_name = |name: &&Name| !is_name_of(name, service);
-        let left: Arc<[Name]> = names.iter().filter(is_other_name).cloned().collect();
-        if left.is_empty() {
+        let remaining: Arc<[Name]> = names.iter().filter(is_other_name).cloned().collect();
+        if remaining.is_empty() {
             self.table.pointers.remove(&address);
         } else {
-            self.table.pointers.insert(address, left);
+            self.table.pointers.insert(address, remaining);
         }
     }
 }

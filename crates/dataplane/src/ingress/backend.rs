@@ -51,14 +51,14 @@ impl<'a> ServiceIndex<'a> {
         let name = text(reference, "name");
         let service = self.services.get(&(namespace, name));
         let Some(service) = service else {
-            let why = format!(
+            let message = format!(
                 "service {name:?} does not exist in namespace {namespace:?}: create it, or specify another"
             );
-            return Err(("ServiceNotFound", why));
+            return Err(("ServiceNotFound", message));
         };
         if service.text(&["spec", "type"]) == "ExternalName" {
-            let why = format!("service {name:?} is of type ExternalName: use a Service with endpoints");
-            return Err(("UnsupportedBackend", why));
+            let message = format!("service {name:?} is of type ExternalName: use a Service with endpoints");
+            return Err(("UnsupportedBackend", message));
         }
         let requested = reference.get("port").unwrap_or(&Value::Null);
         let port = ports(service).find(|port| matches_port(port, requested));
@@ -73,9 +73,9 @@ impl<'a> ServiceIndex<'a> {
 
     /// Selects endpoints like the Service proxy, on all nodes.
     fn endpoints(&self, namespace: &str, service: &str, port_name: &str) -> Vec<SocketAddr> {
-        let known =
+        let states =
             collect_endpoints(self.slices.for_service(namespace, service), port_name, Protocol::Tcp, "");
-        select_endpoints(&known, false).into_iter().map(|endpoint| endpoint.address.into()).collect()
+        select_endpoints(&states, false).into_iter().map(|endpoint| endpoint.address.into()).collect()
     }
 }
 

@@ -17,10 +17,11 @@ pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
     if let Some(class) = ingress.annotation(INGRESS_CLASS) {
         return class == CLASS;
     }
-    let ours = |class: &Object| class.text(&["spec", "controller"]) == CONTROLLER;
+    let is_own_class = |class: &Object| class.text(&["spec", "controller"]) == CONTROLLER;
     let mut classes = classes.iter().map(Borrow::borrow);
     match ingress.text(&["spec", "ingressClassName"]) {
-        "" => classes.any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && ours(class)),
-        name => classes.find(|class| class.name() == name).map_or(name == CLASS, ours),
+        "" => classes
+            .any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_own_class(class)),
+        name => classes.find(|class| class.name() == name).map_or(name == CLASS, is_own_class),
     }
 }

@@ -36,7 +36,7 @@ impl HostRules {
         &mut self,
         kind: PathType,
         path: &str,
-        to: Arc<IngressBackend>,
+        backend: Arc<IngressBackend>,
         owner: &IngressOwner,
     ) -> Option<IngressOwner> {
         let path = &*normalize_path(path);
@@ -48,7 +48,7 @@ impl HostRules {
         match map.entry(path.to_owned()) {
             Entry::Occupied(first) => Some(Arc::clone(&first.get().1)),
             Entry::Vacant(entry) => {
-                entry.insert((to, Arc::clone(owner)));
+                entry.insert((backend, Arc::clone(owner)));
                 None
             }
         }
@@ -57,13 +57,13 @@ impl HostRules {
     /// Adds the default backend of the host. Returns the owner of an existing one, as `add` does.
     pub(super) fn add_default(
         &mut self,
-        to: Arc<IngressBackend>,
+        backend: Arc<IngressBackend>,
         owner: &IngressOwner,
     ) -> Option<IngressOwner> {
         match &self.default_backend {
             Some((_, first)) => Some(Arc::clone(first)),
             None => {
-                self.default_backend = Some((to, Arc::clone(owner)));
+                self.default_backend = Some((backend, Arc::clone(owner)));
                 None
             }
         }
@@ -78,15 +78,15 @@ impl HostRules {
 
     fn longest_prefix(&self, path: &str) -> Option<&(Arc<IngressBackend>, IngressOwner)> {
         // Elements beyond the longest prefix cannot match.
-        let mut cut = match path.match_indices('/').nth(self.max_depth) {
+        let mut prefix = match path.match_indices('/').nth(self.max_depth) {
             Some((end, _)) => &path[..end],
             None => path.trim_end_matches('/'),
         };
         loop {
-            if let Some(found) = self.prefixes.get(cut) {
+            if let Some(found) = self.prefixes.get(prefix) {
                 return Some(found);
             }
-            cut = &cut[..cut.rfind('/')?];
+            prefix = &prefix[..prefix.rfind('/')?];
         }
     }
 

@@ -17,7 +17,7 @@ use crate::json_fields::text;
 /// How many seconds an endpoint may be silent before the client gets a 504.
 const READ_TIMEOUT_ANNOTATION: &str = "ingress.xebec.io/read-timeout-seconds";
 /// The largest allowed value: a day.
-const LONGEST_READ_TIMEOUT: u32 = 86_400;
+const MAX_READ_TIMEOUT_SECONDS: u32 = 86_400;
 
 /// The objects that the table is compiled from.
 pub struct IngressSources<'a, O> {
@@ -95,8 +95,8 @@ impl TableBuilder<'_> {
 
     /// Adds the default backend for the hosts in the Ingress's rules, or for all hosts if it has
     /// none.
-    fn add_default(&mut self, named: &Value) {
-        let backend = self.backend("default backend", named);
+    fn add_default(&mut self, reference: &Value) {
+        let backend = self.backend("default backend", reference);
         let rules = list(self.ingress.get(&["spec", "rules"]));
         let mut hosts: Vec<String> = rules.map(|rule| text(rule, "host").to_ascii_lowercase()).collect();
         hosts.sort();
@@ -115,11 +115,11 @@ impl TableBuilder<'_> {
 
     /// Finds the backend of a rule. If it does not exist, the rule gets a backend without
     /// endpoints, so that its requests are refused and do not reach another rule.
-    fn backend(&mut self, rule: &str, named: &Value) -> Arc<IngressBackend> {
+    fn backend(&mut self, rule: &str, reference: &Value) -> Arc<IngressBackend> {
         let namespace = self.ingress.namespace();
-        let found = self.services.find(namespace, named);
-        let mut backend = found.unwrap_or_else(|(reason, why)| {
-            self.report_problem(reason, format!("{rule}: {why}"));
+        let found = self.services.find(namespace, reference);
+        let mut backend = found.unwrap_or_else(|(reason, message)| {
+            self.report_problem(reason, format!("{rule}: {message}"));
             IngressBackend { namespace: namespace.to_owned(), ..IngressBackend::default() }
         });
         backend.read_timeout_seconds = self.read_timeout();
@@ -127,10 +127,10 @@ impl TableBuilder<'_> {
     }
 
     fn read_timeout(&mut self) -> Option<u32> {
-        let given = self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?;
-        let seconds = given.parse().ok().filter(|seconds| (1..=LONGEST_READ_TIMEOUT).contains(seconds));
+        let value = self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?;
+        let seconds = value.parse().ok().filter(|seconds| (1..=MAX_READ_TIMEOUT_SECONDS).contains(seconds));
         if seconds.is_none() {
-            self.report_problem("InvalidAnnotation", format!("{READ_TIMEOUT_ANNOTATION}: {given:?} is not a number of seconds from 1 to {LONGEST_READ_TIMEOUT}; the default is used"));
+            self.report_problem("InvalidAnnotation", format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
         }
         seconds
     }
@@ -155,11 +155,12 @@ impl TableBuilder<'_> {
             self.report_problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
             return;
         }
-        let named: Vec<String> =
+        let tls_hosts: Vec<String> =
             list(tls.get("hosts")).filter_map(Value::as_str).map(str::to_ascii_lowercase).collect();
         let rules =
             list(self.ingress.get(&["spec", "rules"])).map(|rule| text(rule, "host").to_ascii_lowercase());
-        let hosts = if named.is_empty() { rules.filter(|host| !host.is_empty()).collect() } else { named };
+        let hosts =
+            if tls_hosts.is_empty() { rules.filter(|host| !host.is_empty()).collect() } else { tls_hosts };
         for host in hosts {
             match self.table.certificates.entry(host.clone()) {
                 Entry::Vacant(entry) => {

@@ -21,7 +21,7 @@ pub(super) fn ingress(name: &str, minute: u8, spec: Value) -> Object {
         "metadata": {"namespace": "default", "name": name, "creationTimestamp": created}}))
 }
 
-pub(super) fn to(service: &str) -> Value {
+pub(super) fn backend(service: &str) -> Value {
     json!({"service": {"name": service, "port": {"name": "http"}}})
 }
 
@@ -33,14 +33,14 @@ fn service(name: &str, spec: Value) -> Object {
 pub(super) fn web(name: &str, last: u8) -> [Object; 2] {
     let ports = json!([{"name": "http", "port": 80}, {"name": "udp", "port": 90, "protocol": "UDP"}]);
     let ready = json!({"addresses": [format!("10.42.0.{last}")], "conditions": {"ready": true}});
-    let slow = json!({"addresses": ["10.42.9.9"], "conditions": {"ready": false}});
+    let not_ready = json!({"addresses": ["10.42.9.9"], "conditions": {"ready": false}});
     let slice = json!({"metadata": {"namespace": "default", "name": name,
             "labels": {"kubernetes.io/service-name": name}}, "addressType": "IPv4",
-        "ports": [{"name": "http", "port": 8080, "protocol": "TCP"}], "endpoints": [ready, slow]});
+        "ports": [{"name": "http", "port": 8080, "protocol": "TCP"}], "endpoints": [ready, not_ready]});
     [service(name, json!({"ports": ports})), object(slice)]
 }
 
-pub(super) struct Cluster {
+pub(super) struct TestCluster {
     pub(super) ingresses: Vec<Object>,
     pub(super) classes: Vec<Object>,
     pub(super) services: Vec<Object>,
@@ -48,7 +48,7 @@ pub(super) struct Cluster {
     pub(super) secrets: Vec<SecretName>,
 }
 
-impl Cluster {
+impl TestCluster {
     /// Creates a cluster with the Services `a`, `b` and `c`, and the Secret `site`.
     pub(super) fn new(ingresses: Vec<Object>) -> Self {
         let (services, slices) = [web("a", 1), web("b", 2), web("c", 3)]
@@ -78,11 +78,12 @@ impl Cluster {
 }
 
 /// The backend of each request, one line each.
-fn answers(table: &IngressTable, requests: &[(&str, &str)]) -> String {
+fn route_all(table: &IngressTable, requests: &[(&str, &str)]) -> String {
     let line = |(host, path): &(&str, &str)| {
         let found = table.find(host, path);
-        let shown = found.map_or("404".to_owned(), |to| format!("{} {:?}", to.service, to.endpoints));
-        format!("{host}{path} -> {shown}\n")
+        let result =
+            found.map_or("404".to_owned(), |backend| format!("{} {:?}", backend.service, backend.endpoints));
+        format!("{host}{path} -> {result}\n")
     };
     requests.iter().map(line).collect()
 }
@@ -91,15 +92,15 @@ fn answers(table: &IngressTable, requests: &[(&str, &str)]) -> String {
 fn hosts_and_paths_select_backends() {
     let rules = json!([
         {"host": "www.Shop.com", "http": {"paths": [
-            {"path": "/", "pathType": "Prefix", "backend": to("a")},
-            {"path": "/api/", "pathType": "Prefix", "backend": to("b")},
-            {"path": "/api/x", "pathType": "Exact", "backend": to("c")},
+            {"path": "/", "pathType": "Prefix", "backend": backend("a")},
+            {"path": "/api/", "pathType": "Prefix", "backend": backend("b")},
+            {"path": "/api/x", "pathType": "Exact", "backend": backend("c")},
             {"pathType": "ImplementationSpecific", "path": "/old", "backend": {"service": {"name": "c", "port": {"number": 80}}}},
         ]}},
-        {"host": "*.shop.com", "http": {"paths": [{"path": "/w", "pathType": "Prefix", "backend": to("c")}]}},
-        {"http": {"paths": [{"path": "/any", "pathType": "Exact", "backend": to("b")}]}},
+        {"host": "*.shop.com", "http": {"paths": [{"path": "/w", "pathType": "Prefix", "backend": backend("c")}]}},
+        {"http": {"paths": [{"path": "/any", "pathType": "Exact", "backend": backend("b")}]}},
     ]);
-    let table = Cluster::new(vec![ingress("shop", 1, json!({"rules": rules}))]).table();
+    let table = TestCluster::new(vec![ingress("shop", 1, json!({"rules": rules}))]).table();
     assert_eq!(table.problems, []);
     expect![[r#"
         www.shop.com/ -> a [10.42.0.1:8080]
@@ -122,7 +123,7 @@ fn hosts_and_paths_select_backends() {
         [::1]:80/any -> b [10.42.0.2:8080]
         [::1]/any/ -> 404
     "#]]
-    .assert_eq(&answers(
+    .assert_eq(&route_all(
         &table,
         &[
             ("www.shop.com", "/"),
@@ -151,11 +152,11 @@ fn hosts_and_paths_select_backends() {
 #[test]
 fn rules_match_every_spelling_of_a_path() {
     let rules = json!([{"host": "x.com", "http": {"paths": [
-        {"path": "/", "pathType": "Prefix", "backend": to("a")},
-        {"path": "/private", "pathType": "Prefix", "backend": to("b")},
-        {"path": "/one", "pathType": "Exact", "backend": to("c")},
+        {"path": "/", "pathType": "Prefix", "backend": backend("a")},
+        {"path": "/private", "pathType": "Prefix", "backend": backend("b")},
+        {"path": "/one", "pathType": "Exact", "backend": backend("c")},
     ]}}]);
-    let table = Cluster::new(vec![ingress("spelt", 1, json!({"rules": rules}))]).table();
+    let table = TestCluster::new(vec![ingress("spelt", 1, json!({"rules": rules}))]).table();
     expect![[r#"
         x.com/private/x -> b [10.42.0.2:8080]
         x.com//private -> b [10.42.0.2:8080]
@@ -166,7 +167,7 @@ fn rules_match_every_spelling_of_a_path() {
         x.com/./one -> c [10.42.0.3:8080]
         x.com/one/. -> a [10.42.0.1:8080]
     "#]]
-    .assert_eq(&answers(
+    .assert_eq(&route_all(
         &table,
         &[
             ("x.com", "/private/x"),
@@ -183,10 +184,10 @@ fn rules_match_every_spelling_of_a_path() {
 
 #[test]
 fn default_backends_serve_unmatched_paths() {
-    let path = json!([{"host": "x.com", "http": {"paths": [{"path": "/p", "pathType": "Prefix", "backend": to("a")}]}}]);
-    let table = Cluster::new(vec![
-        ingress("own", 1, json!({"rules": path, "defaultBackend": to("b")})),
-        ingress("all", 2, json!({"defaultBackend": to("c")})),
+    let path = json!([{"host": "x.com", "http": {"paths": [{"path": "/p", "pathType": "Prefix", "backend": backend("a")}]}}]);
+    let table = TestCluster::new(vec![
+        ingress("own", 1, json!({"rules": path, "defaultBackend": backend("b")})),
+        ingress("all", 2, json!({"defaultBackend": backend("c")})),
     ])
     .table();
     expect![[r#"
@@ -194,33 +195,33 @@ fn default_backends_serve_unmatched_paths() {
         x.com/q -> b [10.42.0.2:8080]
         y.com/q -> c [10.42.0.3:8080]
     "#]]
-    .assert_eq(&answers(&table, &[("x.com", "/p"), ("x.com", "/q"), ("y.com", "/q")]));
+    .assert_eq(&route_all(&table, &[("x.com", "/p"), ("x.com", "/q"), ("y.com", "/q")]));
 }
 
 #[test]
 fn problems_are_reported_and_affect_no_other_rule() {
     let rule = |host: &str, path: &str, backend: Value| json!({"host": host, "http": {"paths": [{"path": path, "pathType": "Prefix", "backend": backend}]}});
     let port = |port: Value| json!({"service": {"name": "a", "port": port}});
-    let mut cluster = Cluster::new(vec![
+    let mut cluster = TestCluster::new(vec![
         ingress(
             "good",
             2,
-            json!({"rules": [rule("x.com", "/", to("a"))], "tls": [{"hosts": ["x.com"], "secretName": "site"}]}),
+            json!({"rules": [rule("x.com", "/", backend("a"))], "tls": [{"hosts": ["x.com"], "secretName": "site"}]}),
         ),
         ingress(
             "young",
             3,
-            json!({"rules": [rule("x.com", "/", to("b")), rule("x.com", "/b", to("b"))],
+            json!({"rules": [rule("x.com", "/", backend("b")), rule("x.com", "/b", backend("b"))],
             "tls": [{"secretName": "other"}]}),
         ),
         ingress(
             "broken",
             1,
             json!({"tls": [{"hosts": ["y.com"], "secretName": "gone"}], "rules": [
-                rule("y.com", "/gone", to("gone")),
+                rule("y.com", "/gone", backend("gone")),
                 rule("y.com", "/name", port(json!({"name": "grpc"}))),
                 rule("y.com", "/udp", port(json!({"number": 90}))),
-                rule("y.com", "/outside", to("outside")),
+                rule("y.com", "/outside", backend("outside")),
                 rule("y.com", "/bucket", json!({"resource": {"kind": "Bucket", "name": "b"}})),
             ]}),
         ),
@@ -251,7 +252,7 @@ fn problems_are_reported_and_affect_no_other_rule() {
         y.com/udp ->  []
         y.com/ -> 404
     "#]]
-    .assert_eq(&answers(
+    .assert_eq(&route_all(
         &table,
         &[("x.com", "/"), ("x.com", "/b/c"), ("y.com", "/gone"), ("y.com", "/udp"), ("y.com", "/")],
     ));
@@ -261,7 +262,7 @@ fn problems_are_reported_and_affect_no_other_rule() {
 
 #[test]
 fn certificates_match_names_and_wildcards() {
-    let mut cluster = Cluster::new(vec![ingress(
+    let mut cluster = TestCluster::new(vec![ingress(
         "tls",
         1,
         json!({"rules": [{"host": "one.com"}, {"host": "*.two.com"}, {}], "tls": [{"secretName": "site"}, {"hosts": ["three.com"]}]}),

@@ -40,7 +40,7 @@ fn node() -> ProxyNode {
     }
 }
 
-fn lines(services: &[Object], slices: &[Object]) -> String {
+fn format_table(services: &[Object], slices: &[Object]) -> String {
     let line = |port: &ServicePort| {
         let list = |endpoints: &[Endpoint]| {
             let words: Vec<String> = endpoints
@@ -49,12 +49,15 @@ fn lines(services: &[Object], slices: &[Object]) -> String {
                 .collect();
             words.join(" ")
         };
-        let (far, near) = (list(&port.outside_endpoints), list(&port.inside_endpoints));
-        let node_port = port.node_port.map(|n| format!("\n  {n} -> {far}; from inside {near}"));
+        let (from_outside, from_inside) = (list(&port.outside_endpoints), list(&port.inside_endpoints));
+        let node_port =
+            port.node_port.map(|n| format!("\n  {n} -> {from_outside}; from inside {from_inside}"));
         let outside = [("external", &port.external_addresses), ("balanced", &port.load_balancer_addresses)];
         let outside = outside.into_iter().filter(|(_, addresses)| !addresses.is_empty());
         let outside: String = outside
-            .map(|(kind, addresses)| format!("  {kind} {addresses:?} -> {far}; from inside {near}\n"))
+            .map(|(kind, addresses)| {
+                format!("  {kind} {addresses:?} -> {from_outside}; from inside {from_inside}\n")
+            })
             .collect();
         let ranges =
             Some(format!("  for {:?}\n", port.source_ranges)).filter(|_| !port.source_ranges.is_empty());
@@ -121,32 +124,26 @@ fn services_of_every_kind() {
           external [192.0.2.7:53] -> 10.42.0.2:5353*; from inside 10.42.0.2:5353* 10.42.1.2:5353
           retired 10.42.0.3:5353* 10.42.0.4:5353*
     "#]]
-    .assert_eq(&lines(&services, &slices));
+    .assert_eq(&format_table(&services, &slices));
 }
 
 /// A Service that was created in this second, with external or load balancer addresses.
-fn service_with_address(
-    name: &str,
-    second: u8,
-    ip: &str,
-    service_with_address: &[&str],
-    ports: Value,
-) -> Object {
+fn service_with_address(name: &str, second: u8, ip: &str, external_ips: &[&str], ports: Value) -> Object {
     let metadata = json!({"namespace": "default", "name": name,
         "creationTimestamp": format!("2026-01-01T00:00:{second:02}Z")});
-    let ingress: Vec<Value> = service_with_address.iter().map(|ip| json!({"ip": ip})).collect();
+    let ingress: Vec<Value> = external_ips.iter().map(|ip| json!({"ip": ip})).collect();
     object(json!({"metadata": metadata, "status": {"loadBalancer": {"ingress": ingress}},
-        "spec": {"type": "NodePort", "clusterIP": ip, "externalIPs": service_with_address, "ports": ports}}))
+        "spec": {"type": "NodePort", "clusterIP": ip, "externalIPs": external_ips, "ports": ports}}))
 }
 
 /// All external and load balancer addresses in the table, with their ports.
 fn claimed_addresses(services: &[Object], slices: &[Object]) -> Vec<String> {
     let ports = build_route_table(services, slices, &node());
-    let of = |port: &ServicePort| {
+    let describe = |port: &ServicePort| {
         let all = port.external_addresses.iter().chain(&port.load_balancer_addresses);
         all.map(|address| format!("{} {address}", port.name)).collect::<Vec<_>>()
     };
-    ports.iter().flat_map(of).collect()
+    ports.iter().flat_map(describe).collect()
 }
 
 /// The name only decides between Services of the same second.
@@ -210,7 +207,7 @@ fn local_policies_use_only_endpoints_of_the_node() {
         default/web: Tcp [10.43.0.5:80] sticky=0 -> 10.42.0.2:80*
           retired 10.42.1.2:80
     "#]]
-    .assert_eq(&lines(&[service("web", spec)], &slices));
+    .assert_eq(&format_table(&[service("web", spec)], &slices));
 }
 
 /// Load balancer addresses follow `externalTrafficPolicy`, and are served only if the balancer
@@ -234,13 +231,13 @@ fn load_balancer_addresses() {
           balanced [203.0.113.1:80, 203.0.113.3:80] -> 10.42.0.2:80*; from inside 10.42.0.2:80* 10.42.1.2:80
           for [192.0.2.0/24, 198.51.100.0/24]
     "#]]
-    .assert_eq(&lines(&[service], &slices));
+    .assert_eq(&format_table(&[service], &slices));
 }
 
 #[test]
 fn headless_services_have_no_external_addresses() {
     let spec = json!({"clusterIP": "None", "externalIPs": ["192.0.2.7"], "ports": [{"port": 80}]});
-    assert_eq!(lines(&[service("web", spec)], &[]), "");
+    assert_eq!(format_table(&[service("web", spec)], &[]), "");
 }
 
 /// A terminating pod of this node is preferred to a ready pod on another node.
@@ -259,7 +256,7 @@ fn a_local_policy_prefers_the_nodes_own_terminating_pod() {
           30080 -> 10.42.0.2:80*; from inside 10.42.1.2:80
           retired 10.42.0.3:80*
     "#]]
-    .assert_eq(&lines(&[service("web", spec)], &slices));
+    .assert_eq(&format_table(&[service("web", spec)], &slices));
 }
 
 /// Without a local endpoint, clients outside get none and clients inside get all.
@@ -281,7 +278,7 @@ fn a_local_external_policy_does_not_restrict_clients_inside() {
           30053 -> ; from inside 10.42.1.2:53 10.42.2.2:53
           retired 10.42.2.3:53
     "#]]
-    .assert_eq(&lines(&[service("web", spec)], &[slice("web", ports, endpoints)]));
+    .assert_eq(&format_table(&[service("web", spec)], &[slice("web", ports, endpoints)]));
 }
 
 /// TCP and UDP ports may share a number and still have different endpoints.
@@ -296,7 +293,7 @@ fn tcp_and_udp_ports_may_share_a_number() {
         default/web:dns Udp [10.43.0.10:53] sticky=0 -> 10.42.0.2:5353*
         default/web:dns-tcp Tcp [10.43.0.10:53] sticky=0 -> 10.42.0.2:5354*
     "#]]
-    .assert_eq(&lines(&[service("web", json!({"clusterIP": "10.43.0.10", "ports": ports}))], &slices));
+    .assert_eq(&format_table(&[service("web", json!({"clusterIP": "10.43.0.10", "ports": ports}))], &slices));
 }
 
 fn arbitrary_service() -> impl Strategy<Value = Object> {

@@ -47,24 +47,27 @@ pub(super) async fn send_query(
     question: &UpstreamQuery,
 ) -> Result<UpstreamResponse, ExchangeError> {
     let message = encode_query(question)?;
-    let answer = timeout(EXCHANGE_TIMEOUT, exchange_by_udp(upstream, &message))
+    let response = timeout(EXCHANGE_TIMEOUT, exchange_by_udp(upstream, &message))
         .await
         .map_err(|_| ExchangeError::Timeout)??;
-    let answer =
-        if answer.metadata.truncation { retry_by_tcp(upstream, &message, answer).await } else { answer };
-    Ok(UpstreamResponse::new(answer, Instant::now())?)
+    let response = if response.metadata.truncation {
+        retry_by_tcp(upstream, &message, response).await
+    } else {
+        response
+    };
+    Ok(UpstreamResponse::new(response, Instant::now())?)
 }
 
 /// Repeats a truncated exchange over TCP. Some resolvers and networks do not support TCP: then
 /// returns the partial response, which is marked as truncated.
-async fn retry_by_tcp(upstream: SocketAddr, message: &Message, part: Message) -> Message {
+async fn retry_by_tcp(upstream: SocketAddr, message: &Message, truncated: Message) -> Message {
     match timeout(EXCHANGE_TIMEOUT, exchange_by_tcp(upstream, message)).await {
-        Ok(Ok(answer)) => answer,
+        Ok(Ok(response)) => response,
         Ok(Err(error)) => {
             tracing::debug!(%upstream, %error, "the retry over TCP failed");
-            part
+            truncated
         }
-        Err(_) => part,
+        Err(_) => truncated,
     }
 }
 
@@ -93,8 +96,8 @@ async fn exchange_by_udp(upstream: SocketAddr, message: &Message) -> Result<Mess
     loop {
         let bytes = socket.recv(&mut buffer).await?;
         // A datagram that does not match may be spoofed: keep waiting for the real response.
-        if let Some(answer) = parse_response(&buffer[..bytes], message) {
-            return Ok(answer);
+        if let Some(response) = parse_response(&buffer[..bytes], message) {
+            return Ok(response);
         }
     }
 }
@@ -112,9 +115,10 @@ async fn exchange_by_tcp(upstream: SocketAddr, message: &Message) -> Result<Mess
 /// Parses a response, if it matches this query.
 fn parse_response(bytes: &[u8], query: &Message) -> Option<Message> {
     use hickory_proto::op::MessageType::Response;
-    let answer = Message::from_vec(bytes).ok()?;
-    let ours = answer.metadata.id == query.metadata.id && answer.metadata.message_type == Response;
-    (ours && answer.queries == query.queries).then_some(answer)
+    let response = Message::from_vec(bytes).ok()?;
+    let header_matches =
+        response.metadata.id == query.metadata.id && response.metadata.message_type == Response;
+    (header_matches && response.queries == query.queries).then_some(response)
 }
 
 #[cfg(test)]

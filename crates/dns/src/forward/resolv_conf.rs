@@ -6,24 +6,24 @@ use std::net::{IpAddr, SocketAddr};
 const MAX_UPSTREAMS: usize = 3;
 const DNS_PORT: u16 = 53;
 
-/// The resolvers in order. Skips `own` addresses, which would cause a forwarding loop, and loopback
+/// The resolvers in order. Skips `own_addresses`, which would cause a forwarding loop, and loopback
 /// addresses, where nothing listens in a pod.
-pub(crate) fn read_upstreams(resolv_conf: &str, own: &[IpAddr]) -> Vec<SocketAddr> {
-    let mut found = Vec::new();
+pub(crate) fn read_upstreams(resolv_conf: &str, own_addresses: &[IpAddr]) -> Vec<SocketAddr> {
+    let mut upstreams = Vec::new();
     for line in resolv_conf.lines() {
         let mut words = line.split_whitespace();
         if words.next() != Some("nameserver") {
             continue;
         }
         let Some(address) = words.next().and_then(|word| word.parse::<IpAddr>().ok()) else { continue };
-        if own.contains(&address) || address.is_loopback() || address.is_unspecified() {
+        if own_addresses.contains(&address) || address.is_loopback() || address.is_unspecified() {
             tracing::warn!(%address, "ignoring a nameserver that points back to this server");
-        } else if !found.contains(&SocketAddr::new(address, DNS_PORT)) {
-            found.push(SocketAddr::new(address, DNS_PORT));
+        } else if !upstreams.contains(&SocketAddr::new(address, DNS_PORT)) {
+            upstreams.push(SocketAddr::new(address, DNS_PORT));
         }
     }
-    found.truncate(MAX_UPSTREAMS);
-    found
+    upstreams.truncate(MAX_UPSTREAMS);
+    upstreams
 }
 
 #[cfg(test)]
@@ -35,8 +35,8 @@ mod tests {
         let text = "# by hand\nsearch a.test\nnameserver 10.43.0.10\nnameserver 127.0.0.53\nnameserver\n\
             nameserver 192.0.2.1 # first\nnameserver x\nnameserver 2001:db8::1\nnameserver 192.0.2.1\n\
             nameserver 192.0.2.2\nnameserver 192.0.2.3\n";
-        let found = read_upstreams(text, &["10.43.0.10".parse().expect("an address")]);
-        let found: Vec<String> = found.iter().map(ToString::to_string).collect();
-        assert_eq!(found, ["192.0.2.1:53", "[2001:db8::1]:53", "192.0.2.2:53"]);
+        let upstreams = read_upstreams(text, &["10.43.0.10".parse().expect("an address")]);
+        let upstreams: Vec<String> = upstreams.iter().map(ToString::to_string).collect();
+        assert_eq!(upstreams, ["192.0.2.1:53", "[2001:db8::1]:53", "192.0.2.2:53"]);
     }
 }

@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use xebec_dataplane::dns;
 
 use crate::query::{HEADER_BYTES, MessageReader, Query, Rcode};
-use crate::response::{Response, TTL_SECONDS};
+use crate::response::{ResponseWriter, TTL_SECONDS};
 
 /// The longest time in the cache, whatever the TTL.
-const MAX_SECONDS: u32 = 300;
+const MAX_CACHE_SECONDS: u32 = 300;
 /// The longest time in the cache for a negative response.
 const MAX_NEGATIVE_SECONDS: u32 = 30;
 
@@ -86,10 +86,10 @@ impl UpstreamResponse {
 
     /// Writes the response to a client's query, with reduced TTLs.
     pub(crate) fn write(&self, out: &mut Vec<u8>, query: &Query<'_>, limit: usize) {
-        let mut response = Response::start(out, query, limit);
+        let mut response = ResponseWriter::start(out, query, limit);
         let records = self.message.get(HEADER_BYTES + self.question_bytes..).unwrap_or_default();
-        let same = self.question_bytes == query.question.len();
-        if !same || !response.copy_records(records, &self.message) {
+        let same_length = self.question_bytes == query.question.len();
+        if !same_length || !response.copy_records(records, &self.message) {
             response.set_truncated();
             return response.finish(Rcode::NoError);
         }
@@ -110,7 +110,7 @@ impl UpstreamResponse {
         limit: usize,
     ) {
         let age = u32::try_from(self.received_at.elapsed().as_secs()).unwrap_or(u32::MAX);
-        let mut response = Response::start(out, query, limit);
+        let mut response = ResponseWriter::start(out, query, limit);
         let Some(message) = self.with_aliases(query, aliases, age) else {
             return response.finish(Rcode::ServFail);
         };
@@ -173,7 +173,7 @@ fn cache_seconds(message: &Message) -> u32 {
         _ => None,
     });
     match shortest_ttl {
-        Some(seconds) if has_queried_type(message) => seconds.min(MAX_SECONDS),
+        Some(seconds) if has_queried_type(message) => seconds.min(MAX_CACHE_SECONDS),
         Some(seconds) => seconds.min(negative_ttl.unwrap_or(MAX_NEGATIVE_SECONDS)).min(MAX_NEGATIVE_SECONDS),
         None => negative_ttl.unwrap_or(0).min(MAX_NEGATIVE_SECONDS),
     }
@@ -182,14 +182,15 @@ fn cache_seconds(message: &Message) -> u32 {
 /// Whether there is a record of the queried type.
 fn has_queried_type(message: &Message) -> bool {
     message.queries.iter().any(|query| {
-        let asked = query.query_type();
-        asked == RecordType::ANY || message.answers.iter().any(|record| record.record_type() == asked)
+        let queried_type = query.query_type();
+        queried_type == RecordType::ANY
+            || message.answers.iter().any(|record| record.record_type() == queried_type)
     })
 }
 
 /// The length of the question, and the positions of the records' TTLs.
 fn find_ttls(message: &[u8]) -> Option<(usize, Vec<usize>)> {
-    let mut reader = MessageReader { message, at: 4 };
+    let mut reader = MessageReader { message, offset: 4 };
     let questions = reader.read_u16()?;
     let mut records = 0;
     for _ in 0..3 {
@@ -199,12 +200,12 @@ fn find_ttls(message: &[u8]) -> Option<(usize, Vec<usize>)> {
         reader.skip_name()?;
         reader.take(4)?;
     }
-    let question_bytes = reader.at - HEADER_BYTES;
+    let question_bytes = reader.offset - HEADER_BYTES;
     let mut ttls = Vec::new();
     for _ in 0..records {
         reader.skip_name()?;
         reader.take(4)?;
-        ttls.push(reader.at);
+        ttls.push(reader.offset);
         reader.take(4)?;
         let length = reader.read_u16()?;
         reader.take(usize::from(length))?;
@@ -234,18 +235,18 @@ mod tests {
     use super::*;
 
     /// The cache time of a response to an A query that consists of these records.
-    fn cache_seconds_of(alias: Option<u32>, address: Option<u32>, head: Option<(u32, u32)>) -> u32 {
+    fn cache_seconds_for(alias: Option<u32>, address: Option<u32>, soa_ttls: Option<(u32, u32)>) -> u32 {
         let name = |text| Name::from_ascii(text).expect("a name");
-        let (own, other) = (name("www.test."), name("other.test."));
+        let (queried, other) = (name("www.test."), name("other.test."));
         let mut message = Message::query();
-        message.add_query(Query::query(own.clone(), RecordType::A));
+        message.add_query(Query::query(queried.clone(), RecordType::A));
         if let Some(ttl) = alias {
-            message.add_answer(Record::from_rdata(own, ttl, RData::CNAME(CNAME(other.clone()))));
+            message.add_answer(Record::from_rdata(queried, ttl, RData::CNAME(CNAME(other.clone()))));
         }
         if let Some(ttl) = address {
             message.add_answer(Record::from_rdata(other.clone(), ttl, RData::A(A(Ipv4Addr::LOCALHOST))));
         }
-        if let Some((ttl, minimum)) = head {
+        if let Some((ttl, minimum)) = soa_ttls {
             let soa = SOA::new(other.clone(), other, 1, 2, 3, 4, minimum);
             message.add_authority(Record::from_rdata(name("test."), ttl, RData::SOA(soa)));
         }
@@ -254,12 +255,12 @@ mod tests {
 
     #[test]
     fn aliases_without_records_are_cached_like_negative_responses() {
-        assert_eq!(cache_seconds_of(Some(600), Some(60), None), 60);
-        assert_eq!(cache_seconds_of(Some(600), Some(900), None), MAX_SECONDS);
-        assert_eq!(cache_seconds_of(None, None, Some((600, 20))), 20);
-        assert_eq!(cache_seconds_of(None, None, None), 0);
-        assert_eq!(cache_seconds_of(Some(600), None, Some((600, 20))), 20);
-        assert_eq!(cache_seconds_of(Some(5), None, Some((600, 20))), 5);
-        assert_eq!(cache_seconds_of(Some(600), None, None), MAX_NEGATIVE_SECONDS);
+        assert_eq!(cache_seconds_for(Some(600), Some(60), None), 60);
+        assert_eq!(cache_seconds_for(Some(600), Some(900), None), MAX_CACHE_SECONDS);
+        assert_eq!(cache_seconds_for(None, None, Some((600, 20))), 20);
+        assert_eq!(cache_seconds_for(None, None, None), 0);
+        assert_eq!(cache_seconds_for(Some(600), None, Some((600, 20))), 20);
+        assert_eq!(cache_seconds_for(Some(5), None, Some((600, 20))), 5);
+        assert_eq!(cache_seconds_for(Some(600), None, None), MAX_NEGATIVE_SECONDS);
     }
 }

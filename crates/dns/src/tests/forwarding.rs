@@ -16,8 +16,8 @@ use super::*;
 /// How an upstream resolver behaves.
 #[derive(Clone, Copy)]
 enum UpstreamBehavior {
-    Knows,
-    Denies,
+    Answers,
+    AnswersNxDomain,
     Fails,
     /// Truncates its UDP responses.
     Truncates,
@@ -33,18 +33,18 @@ enum UpstreamBehavior {
 }
 
 /// A resolver on loopback that counts its UDP queries.
-struct Upstream {
+struct TestUpstream {
     address: SocketAddr,
-    asked: Arc<AtomicUsize>,
+    query_count: Arc<AtomicUsize>,
     _tasks: JoinSet<()>,
 }
 
-impl Upstream {
+impl TestUpstream {
     async fn start(behavior: UpstreamBehavior) -> Self {
-        let (udp, tcp) = one_port().await;
+        let (udp, tcp) = bind_udp_and_tcp().await;
         let address = udp.local_addr().expect("bound");
-        let asked = Arc::new(AtomicUsize::new(0));
-        let (counter, mut tasks) = (Arc::clone(&asked), JoinSet::new());
+        let query_count = Arc::new(AtomicUsize::new(0));
+        let (counter, mut tasks) = (Arc::clone(&query_count), JoinSet::new());
         tasks.spawn(async move {
             let mut buffer = [0; 2048];
             while let Ok((length, peer)) = udp.recv_from(&mut buffer).await {
@@ -63,22 +63,22 @@ impl Upstream {
             while let Ok((mut stream, _)) = tcp.accept().await {
                 let mut query = vec![0; stream.read_u16().await.expect("a length").into()];
                 stream.read_exact(&mut query).await.expect("a query");
-                let answer = answers(UpstreamBehavior::Knows, &query).remove(0);
+                let answer = answers(UpstreamBehavior::Answers, &query).remove(0);
                 stream.write_u16(u16::try_from(answer.len()).expect("the value fits")).await.expect("sent");
                 stream.write_all(&answer).await.expect("sent");
             }
         });
-        Self { address, asked, _tasks: tasks }
+        Self { address, query_count, _tasks: tasks }
     }
 
-    fn asked(&self) -> usize {
-        self.asked.load(Ordering::Relaxed)
+    fn query_count(&self) -> usize {
+        self.query_count.load(Ordering::Relaxed)
     }
 }
 
 /// A port that is free for UDP and TCP. The kernel picks a free UDP port, which a TCP connection of
 /// another test may use.
-async fn one_port() -> (UdpSocket, TcpListener) {
+async fn bind_udp_and_tcp() -> (UdpSocket, TcpListener) {
     loop {
         let udp = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
         if let Ok(tcp) = TcpListener::bind(udp.local_addr().expect("bound")).await {
@@ -95,12 +95,12 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
     match behavior {
         UpstreamBehavior::Silent => return Vec::new(),
         UpstreamBehavior::Fails => answer.metadata.response_code = ResponseCode::ServFail,
-        UpstreamBehavior::Denies => {
+        UpstreamBehavior::AnswersNxDomain => {
             answer.metadata.response_code = ResponseCode::NXDomain;
             let (server, zone) =
                 (Name::from_ascii("ns.test.").expect("a name"), Name::from_ascii("test.").expect("a name"));
-            let head = SOA::new(server.clone(), server, 1, 2, 3, 4, 20);
-            answer.add_authority(Record::from_rdata(zone, 600, RData::SOA(head)));
+            let soa = SOA::new(server.clone(), server, 1, 2, 3, 4, 20);
+            answer.add_authority(Record::from_rdata(zone, 600, RData::SOA(soa)));
         }
         UpstreamBehavior::Truncates => answer.metadata.truncation = true,
         UpstreamBehavior::TruncatesWithoutTcp => {
@@ -108,7 +108,7 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
             answer.add_answer(address(1));
         }
         UpstreamBehavior::IgnoresOneName if name.to_string() == "dead.test." => return Vec::new(),
-        UpstreamBehavior::Knows
+        UpstreamBehavior::Answers
         | UpstreamBehavior::LosesEveryOtherQuery
         | UpstreamBehavior::IgnoresOneName => drop(answer.add_answer(address(1))),
         UpstreamBehavior::SendsForgedResponses => {
@@ -125,22 +125,22 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
 }
 
 async fn ask(resolver: &Resolver, question: &str) -> String {
-    print(&resolver.answer(&bytes(&query(question)), Transport::Udp).await.expect("an answer"))
+    format_response(&resolver.answer(&bytes(&query(question)), Transport::Udp).await.expect("an answer"))
 }
 
 #[tokio::test]
 async fn responses_are_forwarded_and_cached() {
-    let upstream = Upstream::start(UpstreamBehavior::Knows).await;
+    let upstream = TestUpstream::start(UpstreamBehavior::Answers).await;
     let resolver = resolver(vec![upstream.address]);
     let mut text = ask(&resolver, "A WWW.example.com.").await;
     text += &ask(&resolver, "A www.Example.com.").await;
-    assert_eq!(upstream.asked(), 1, "the cache ignores case");
+    assert_eq!(upstream.query_count(), 1, "the cache ignores case");
     text += &ask(&resolver, "A out.default.svc.cluster.local.").await;
-    assert_eq!(upstream.asked(), 1, "the alias target is cached");
+    assert_eq!(upstream.query_count(), 1, "the alias target is cached");
     let with_options = with_edns(query("A www.example.com."), 1232, 0);
     let answer = resolver.answer(&bytes(&with_options), Transport::Udp).await;
-    text += &print(&answer.expect("an answer"));
-    assert_eq!(upstream.asked(), 2, "the DNSSEC flag is part of the cache key");
+    text += &format_response(&answer.expect("an answer"));
+    assert_eq!(upstream.query_count(), 2, "the DNSSEC flag is part of the cache key");
     expect![[r#"
         No Error rd ra
         ? WWW.example.com. A
@@ -161,11 +161,11 @@ async fn responses_are_forwarded_and_cached() {
 
 #[tokio::test]
 async fn negative_responses_keep_their_ttl() {
-    let upstream = Upstream::start(UpstreamBehavior::Denies).await;
+    let upstream = TestUpstream::start(UpstreamBehavior::AnswersNxDomain).await;
     let resolver = resolver(vec![upstream.address]);
     let text = ask(&resolver, "A none.test.").await;
     assert_eq!(text, ask(&resolver, "A none.test.").await);
-    assert_eq!(upstream.asked(), 1);
+    assert_eq!(upstream.query_count(), 1);
     expect![[r#"
         Non-Existent Domain rd ra
         ? none.test. A
@@ -177,7 +177,7 @@ async fn negative_responses_keep_their_ttl() {
 #[tokio::test]
 async fn truncated_responses_are_fetched_by_tcp_and_forged_ones_ignored() {
     for behavior in [UpstreamBehavior::Truncates, UpstreamBehavior::SendsForgedResponses] {
-        let upstream = Upstream::start(behavior).await;
+        let upstream = TestUpstream::start(behavior).await;
         let text = ask(&resolver(vec![upstream.address]), "A www.example.com.").await;
         assert!(text.contains("192.0.2.1") && !text.contains("tc"), "{text}");
     }
@@ -187,69 +187,71 @@ async fn truncated_responses_are_fetched_by_tcp_and_forged_ones_ignored() {
 /// preferred.
 #[tokio::test]
 async fn a_truncated_response_is_better_than_none() {
-    let part = Upstream::start(UpstreamBehavior::TruncatesWithoutTcp).await;
-    let alone = resolver(vec![part.address]);
-    let text = ask(&alone, "A www.example.com.").await;
-    assert_eq!(text, ask(&alone, "A www.example.com.").await);
-    assert_eq!(part.asked(), 2);
+    let without_tcp = TestUpstream::start(UpstreamBehavior::TruncatesWithoutTcp).await;
+    let single_upstream = resolver(vec![without_tcp.address]);
+    let text = ask(&single_upstream, "A www.example.com.").await;
+    assert_eq!(text, ask(&single_upstream, "A www.example.com.").await);
+    assert_eq!(without_tcp.query_count(), 2);
     expect![[r#"
         No Error tc rd ra
         ? www.example.com. A
           www.example.com. 60 IN A 192.0.2.1
     "#]]
     .assert_eq(&text);
-    let whole = Upstream::start(UpstreamBehavior::Truncates).await;
-    let text = ask(&resolver(vec![part.address, whole.address]), "A www.example.com.").await;
+    let with_tcp = TestUpstream::start(UpstreamBehavior::Truncates).await;
+    let text = ask(&resolver(vec![without_tcp.address, with_tcp.address]), "A www.example.com.").await;
     assert!(text.starts_with("No Error rd ra") && text.contains("192.0.2.1"), "{text}");
 }
 
 #[tokio::test]
 async fn a_silent_upstream_is_avoided() {
-    let (silent, failing) =
-        (Upstream::start(UpstreamBehavior::Silent).await, Upstream::start(UpstreamBehavior::Fails).await);
-    let good = Upstream::start(UpstreamBehavior::Knows).await;
+    let (silent, failing) = (
+        TestUpstream::start(UpstreamBehavior::Silent).await,
+        TestUpstream::start(UpstreamBehavior::Fails).await,
+    );
+    let good = TestUpstream::start(UpstreamBehavior::Answers).await;
     let resolver = resolver(vec![silent.address, failing.address, good.address]);
     for name in ["a", "b", "c"] {
         let text = ask(&resolver, &format!("A {name}.example.com.")).await;
         assert!(text.contains("192.0.2.1"), "{text}");
     }
-    assert_eq!((silent.asked(), failing.asked(), good.asked()), (1, 3, 3));
+    assert_eq!((silent.query_count(), failing.query_count(), good.query_count()), (1, 3, 3));
 }
 
 /// With a single resolver, as on most hosts, one lost datagram must not make the name fail.
 #[tokio::test]
 async fn a_lost_query_is_repeated() {
-    let upstream = Upstream::start(UpstreamBehavior::LosesEveryOtherQuery).await;
+    let upstream = TestUpstream::start(UpstreamBehavior::LosesEveryOtherQuery).await;
     let text = ask(&resolver(vec![upstream.address]), "A www.example.com.").await;
     assert!(text.contains("192.0.2.1"), "{text}");
-    assert_eq!(upstream.asked(), 2);
+    assert_eq!(upstream.query_count(), 2);
 }
 
 /// An application that repeats an unanswered query does not block other clients.
 #[tokio::test]
 async fn repeated_queries_without_a_response_do_not_block_others() {
-    let upstream = Upstream::start(UpstreamBehavior::IgnoresOneName).await;
-    let (resolver, mut asking) = (resolver(vec![upstream.address]), JoinSet::new());
-    let begun = Arc::new(AtomicUsize::new(0));
+    let upstream = TestUpstream::start(UpstreamBehavior::IgnoresOneName).await;
+    let (resolver, mut clients) = (resolver(vec![upstream.address]), JoinSet::new());
+    let started = Arc::new(AtomicUsize::new(0));
     for _ in 0..2000 {
         let (resolver, query) = (Arc::clone(&resolver), bytes(&query("A dead.test.")));
-        let begun = Arc::clone(&begun);
-        asking.spawn(async move {
-            begun.fetch_add(1, Ordering::Relaxed);
+        let started = Arc::clone(&started);
+        clients.spawn(async move {
+            started.fetch_add(1, Ordering::Relaxed);
             resolver.answer(&query, Transport::Udp).await
         });
     }
-    while begun.load(Ordering::Relaxed) < 2000 {
+    while started.load(Ordering::Relaxed) < 2000 {
         tokio::task::yield_now().await;
     }
     let text = ask(&resolver, "A www.example.com.").await;
     assert!(text.contains("192.0.2.1"), "{text}");
-    assert_eq!(upstream.asked(), 2, "identical queries share one upstream request");
+    assert_eq!(upstream.query_count(), 2, "identical queries share one upstream request");
 }
 
 #[tokio::test]
 async fn without_upstreams_cluster_names_still_resolve() {
-    let failing = Upstream::start(UpstreamBehavior::Fails).await;
+    let failing = TestUpstream::start(UpstreamBehavior::Fails).await;
     for upstreams in [vec![], vec![failing.address]] {
         let resolver = resolver(upstreams);
         let text = ask(&resolver, "A www.example.com.").await;
@@ -264,8 +266,8 @@ async fn without_upstreams_cluster_names_still_resolve() {
 async fn forwarding_loops_end() {
     let looped = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
     let resolver = resolver(vec![looped.local_addr().expect("bound")]);
-    let (back, asked) = (Arc::clone(&resolver), Arc::new(AtomicUsize::new(0)));
-    let (counter, mut tasks) = (Arc::clone(&asked), JoinSet::new());
+    let (loop_target, query_count) = (Arc::clone(&resolver), Arc::new(AtomicUsize::new(0)));
+    let (counter, mut tasks) = (Arc::clone(&query_count), JoinSet::new());
     tasks.spawn(async move {
         let mut buffer = [0; 2048];
         while let Ok((length, _)) = looped.recv_from(&mut buffer).await {
@@ -273,11 +275,11 @@ async fn forwarding_loops_end() {
             // Without our EDNS options, as a forwarder would send it, so that it is the same query.
             let mut query = Message::from_vec(&buffer[..length]).expect("a query");
             query.edns = None;
-            let back = Arc::clone(&back);
-            tokio::spawn(async move { back.answer(&bytes(&query), Transport::Udp).await });
+            let loop_target = Arc::clone(&loop_target);
+            tokio::spawn(async move { loop_target.answer(&bytes(&query), Transport::Udp).await });
         }
     });
     let text = ask(&resolver, "A www.example.com.").await;
     assert!(text.starts_with("Server Failure"), "{text}");
-    assert_eq!(asked.load(Ordering::Relaxed), 2, "one query per round");
+    assert_eq!(query_count.load(Ordering::Relaxed), 2, "one query per round");
 }

@@ -8,15 +8,15 @@ use super::*;
 
 const UDP_BYTES: usize = 1232;
 
-fn assert_sane(message: &[u8], transport: Transport) {
+fn assert_valid_response(message: &[u8], transport: Transport) {
     let Some(answer) = answer_to(message, transport) else { return };
     assert_eq!(answer[..2], message[..2], "the response has the ID of the query");
     assert_ne!(answer[2] & 0x80, 0, "the response flag is set");
     if transport == Transport::Udp {
         assert!(answer.len() <= UDP_BYTES, "{} bytes", answer.len());
     }
-    let read = Message::from_vec(&answer);
-    assert!(read.is_ok(), "{:?} to {}", read, message.escape_ascii());
+    let decoded = Message::from_vec(&answer);
+    assert!(decoded.is_ok(), "{:?} to {}", decoded, message.escape_ascii());
 }
 
 const QUESTIONS: [&str; 8] = [
@@ -39,7 +39,7 @@ proptest! {
 
     #[test]
     fn random_bytes(message in prop::collection::vec(any::<u8>(), 0..600), transport in transport()) {
-        assert_sane(&message, transport);
+        assert_valid_response(&message, transport);
     }
 
     #[test]
@@ -49,7 +49,7 @@ proptest! {
         transport in transport(),
     ) {
         let head = [0x12, 0x34, 1, 0, 0, 1, 0, counts[0], 0, counts[1], 0, counts[2]];
-        assert_sane(&[&head, &*tail].concat(), transport);
+        assert_valid_response(&[&head, &*tail].concat(), transport);
     }
 
     #[test]
@@ -72,7 +72,7 @@ proptest! {
         if let Some(cut) = cut {
             message.truncate(cut.index(message.len()));
         }
-        assert_sane(&message, transport);
+        assert_valid_response(&message, transport);
     }
 
     /// Names whose labels look like length bytes.
@@ -84,6 +84,6 @@ proptest! {
             message.extend(label);
         }
         message.extend(b"\x03svc\x07cluster\x05local\0\0\x01\0\x01");
-        assert_sane(&message, Transport::Udp);
+        assert_valid_response(&message, Transport::Udp);
     }
 }

@@ -4,14 +4,14 @@ use expect_test::expect;
 
 use super::*;
 
-fn all(questions: &[&str]) -> String {
+fn resolve_all(questions: &[&str]) -> String {
     let ask =
         |question: &&str| answer_to(&bytes(&query(question)), Transport::Udp).expect("answered from memory");
-    questions.iter().map(ask).map(|answer| print(&answer)).collect()
+    questions.iter().map(ask).map(|answer| format_response(&answer)).collect()
 }
 
 #[test]
-fn services() {
+fn cluster_names_resolve() {
     expect![[r#"
         No Error aa rd ra
         ? Web.default.svc.cluster.local. A
@@ -48,7 +48,7 @@ fn services() {
         No Error aa rd ra
         ? cluster.local. NS
           cluster.local. 5 IN NS kube-dns.kube-system.svc.cluster.local.
-    "#]].assert_eq(&all(&[
+    "#]].assert_eq(&resolve_all(&[
         "A Web.default.svc.cluster.local.",
         "AAAA web.default.svc.cluster.local.",
         "SRV _http._tcp.web.default.svc.cluster.local.",
@@ -63,7 +63,7 @@ fn services() {
 }
 
 #[test]
-fn aliases() {
+fn aliases_are_followed() {
     expect![[r#"
         No Error aa rd ra
         ? near.default.svc.cluster.local. A
@@ -84,7 +84,7 @@ fn aliases() {
         ! cluster.local. 5 IN SOA kube-dns.kube-system.svc.cluster.local. hostmaster.kube-dns.kube-system.svc.cluster.local. 7 7200 1800 86400 5
         Server Failure rd ra
         ? a.default.svc.cluster.local. A
-    "#]].assert_eq(&all(&[
+    "#]].assert_eq(&resolve_all(&[
         "A near.default.svc.cluster.local.",
         "CNAME near.default.svc.cluster.local.",
         "MX near.default.svc.cluster.local.",
@@ -94,7 +94,7 @@ fn aliases() {
 }
 
 #[test]
-fn missing_names_and_types() {
+fn negative_responses_have_a_soa_record() {
     expect![[r#"
         Non-Existent Domain aa rd ra
         ? none.default.svc.cluster.local. A
@@ -105,7 +105,7 @@ fn missing_names_and_types() {
         Non-Existent Domain aa rd ra
         ? 9.9.43.10.in-addr.arpa. PTR
         ! 43.10.in-addr.arpa. 5 IN SOA kube-dns.kube-system.svc.cluster.local. hostmaster.kube-dns.kube-system.svc.cluster.local. 7 7200 1800 86400 5
-    "#]].assert_eq(&all(&[
+    "#]].assert_eq(&resolve_all(&[
         "A none.default.svc.cluster.local.",
         "MX web.default.svc.cluster.local.",
         "PTR 9.9.43.10.in-addr.arpa.",
@@ -117,8 +117,8 @@ fn responses_respect_the_edns_size() {
     let big = || query("A big.default.svc.cluster.local.");
     let size = |message: &Message, transport| {
         let answer = answer_to(&bytes(message), transport).expect("answered from memory");
-        let read = Message::from_vec(&answer).expect("the message decodes");
-        (answer.len(), read.answers.len(), read.metadata.truncation, read.edns.is_some())
+        let decoded = Message::from_vec(&answer).expect("the message decodes");
+        (answer.len(), decoded.answers.len(), decoded.metadata.truncation, decoded.edns.is_some())
     };
     assert_eq!(size(&big(), Transport::Udp), (511, 29, true, false));
     assert_eq!(size(&with_edns(big(), 100, 0), Transport::Udp), (506, 28, true, true));
@@ -144,26 +144,26 @@ fn addresses_are_rotated() {
 #[test]
 fn unsupported_messages_are_refused() {
     let mut texts = String::new();
-    let mut show = |what: &str, message: &[u8]| {
+    let mut show = |case: &str, message: &[u8]| {
         let answer = answer_to(message, Transport::Udp);
-        let text = answer.map_or("no answer\n".to_owned(), |answer| print(&answer));
-        write!(texts, "{what}: {text}").expect("a String");
+        let text = answer.map_or("no answer\n".to_owned(), |answer| format_response(&answer));
+        write!(texts, "{case}: {text}").expect("a String");
     };
-    let good = bytes(&query("A web.default.svc.cluster.local."));
+    let valid = bytes(&query("A web.default.svc.cluster.local."));
     let patched = |at: usize, value: u8| {
-        let mut message = good.clone();
+        let mut message = valid.clone();
         message[at] = value;
         message
     };
     show("an answer", &patched(2, 0x80));
-    show("eleven bytes", &good[..11]);
-    show("a header", &good[..12]);
+    show("eleven bytes", &valid[..11]);
+    show("a header", &valid[..12]);
     show("an update", &patched(2, 0x28));
     show("two questions", &patched(5, 2));
     show("a missing record", &patched(11, 1));
-    show("a truncated question", &good[..20]);
+    show("a truncated question", &valid[..20]);
     show("a compressed name", &patched(12, 0xC0));
-    show("another class", &patched(good.len() - 1, 3));
+    show("another class", &patched(valid.len() - 1, 3));
     show("a transfer", &bytes(&query("AXFR cluster.local.")));
     show("an unknown EDNS version", &bytes(&with_edns(query("A web.default.svc.cluster.local."), 1232, 1)));
     expect![[r#"

@@ -11,7 +11,7 @@ use super::*;
 use crate::config::Config;
 use crate::server::serve;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Addresses that only this process and test use.
 fn config(test: u8) -> Config {
@@ -32,20 +32,20 @@ fn service(name: &str, address: &str) -> Object {
         "spec": {"clusterIP": address, "ports": [{"port": 80}]}}))
 }
 
-fn by_udp(server: SocketAddrV4, question: &str) -> Option<String> {
+fn query_udp(server: SocketAddrV4, question: &str) -> Option<String> {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
     socket.set_read_timeout(Some(Duration::from_millis(200))).expect("set");
     socket.send_to(&bytes(&query(question)), server).ok()?;
     let mut buffer = [0; 2048];
     let (length, from) = socket.recv_from(&mut buffer).ok()?;
     assert_eq!(from, server.into());
-    Some(print(&buffer[..length]))
+    Some(format_response(&buffer[..length]))
 }
 
 /// Sends several queries in one write on one connection.
-fn by_tcp(server: SocketAddrV4, questions: &[&str]) -> std::io::Result<Vec<String>> {
+fn query_tcp(server: SocketAddrV4, questions: &[&str]) -> std::io::Result<Vec<String>> {
     let mut stream = TcpStream::connect(server)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     let mut sent = Vec::new();
     for question in questions {
         let message = bytes(&query(question));
@@ -59,12 +59,12 @@ fn by_tcp(server: SocketAddrV4, questions: &[&str]) -> std::io::Result<Vec<Strin
         stream.read_exact(&mut length)?;
         let mut answer = vec![0; u16::from_be_bytes(length).into()];
         stream.read_exact(&mut answer)?;
-        answers.push(print(&answer));
+        answers.push(format_response(&answer));
     }
     Ok(answers)
 }
 
-fn healthy(config: &Config, path: &str) -> bool {
+fn is_healthy(config: &Config, path: &str) -> bool {
     let Ok(mut stream) = TcpStream::connect(config.health) else { return false };
     let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("sent");
@@ -74,11 +74,11 @@ fn healthy(config: &Config, path: &str) -> bool {
 }
 
 /// Polls on another thread until the condition holds.
-async fn until(what: &'static str, condition: impl Fn() -> bool + Send + 'static) {
+async fn wait_until(what: &'static str, condition: impl Fn() -> bool + Send + 'static) {
     let poll = move || {
         let start = Instant::now();
         while !condition() {
-            assert!(start.elapsed() < PATIENCE, "timed out waiting for {what}");
+            assert!(start.elapsed() < TIMEOUT, "timed out waiting for {what}");
             std::thread::park_timeout(Duration::from_millis(10));
         }
     };
@@ -91,22 +91,25 @@ async fn it_follows_changes_and_survives_without_masters() {
     master.store.put(service("web", "10.43.0.5"));
     let (config, stop) = (config(0), CancellationToken::new());
     let server = tokio::spawn(serve(client_of(&[&master]), config.clone(), stop.clone()));
-    let at = config.listen;
+    let address = config.listen;
     let answers = move |name: &str, part: &'static str| {
         let question = format!("A {name}.default.svc.cluster.local.");
-        move || by_udp(at, &question).is_some_and(|answer| answer.contains(part))
+        move || query_udp(address, &question).is_some_and(|answer| answer.contains(part))
     };
-    until("the first answer", answers("web", "10.43.0.5")).await;
-    let seen = config.clone();
-    until("readiness", move || healthy(&seen, "/readyz") && healthy(&seen, "/healthz")).await;
+    wait_until("the first answer", answers("web", "10.43.0.5")).await;
+    let probe_config = config.clone();
+    wait_until("readiness", move || {
+        is_healthy(&probe_config, "/readyz") && is_healthy(&probe_config, "/healthz")
+    })
+    .await;
     master.store.put(service("late", "10.43.0.6"));
-    until("a new Service", answers("late", "10.43.0.6")).await;
+    wait_until("a new Service", answers("late", "10.43.0.6")).await;
     assert!(master.store.remove("services", "default", "web").is_some());
-    until("a Service that is gone", answers("web", "Non-Existent Domain")).await;
+    wait_until("a Service that is gone", answers("web", "Non-Existent Domain")).await;
     master.stop().await;
-    until("an answer without a master", answers("late", "10.43.0.6")).await;
+    wait_until("an answer without a master", answers("late", "10.43.0.6")).await;
     let both = ["A late.default.svc.cluster.local.", "PTR 6.0.43.10.in-addr.arpa."];
-    let answers = tokio::task::spawn_blocking(move || by_tcp(at, &both)).await.expect("no panic");
+    let answers = tokio::task::spawn_blocking(move || query_tcp(address, &both)).await.expect("no panic");
     let answers = answers.expect("answered").concat();
     assert!(
         answers.contains("10.43.0.6") && answers.contains("late.default.svc.cluster.local."),
@@ -123,10 +126,14 @@ async fn without_a_complete_list_it_is_alive_but_not_ready() {
     master.stop().await;
     let (config, stop) = (config(1), CancellationToken::new());
     let server = tokio::spawn(serve(client, config.clone(), stop.clone()));
-    let (seen, at) = (config.clone(), config.listen);
-    until("liveness", move || healthy(&seen, "/healthz")).await;
+    let (probe_config, address) = (config.clone(), config.listen);
+    wait_until("liveness", move || is_healthy(&probe_config, "/healthz")).await;
     let ready = tokio::task::spawn_blocking(move || {
-        (healthy(&config, "/readyz"), by_udp(at, "A web.default.svc.cluster.local."), by_tcp(at, &[]).is_ok())
+        (
+            is_healthy(&config, "/readyz"),
+            query_udp(address, "A web.default.svc.cluster.local."),
+            query_tcp(address, &[]).is_ok(),
+        )
     });
     assert_eq!(ready.await.expect("no panic"), (false, None, false));
     stop.cancel();
@@ -140,27 +147,29 @@ async fn bad_tcp_clients_are_closed() {
     master.store.put(service("web", "10.43.0.5"));
     let (config, stop) = (config(2), CancellationToken::new());
     let server = tokio::spawn(serve(client_of(&[&master]), config.clone(), stop.clone()));
-    let at = config.listen;
-    let asks = move || {
-        by_tcp(at, &["A web.default.svc.cluster.local."]).is_ok_and(|all| all[0].contains("10.43.0.5"))
+    let address = config.listen;
+    let resolves = move || {
+        query_tcp(address, &["A web.default.svc.cluster.local."])
+            .is_ok_and(|all| all[0].contains("10.43.0.5"))
     };
-    until("the first answer", asks).await;
+    wait_until("the first answer", resolves).await;
     let clients = tokio::task::spawn_blocking(move || {
         let closed = |sent: &[u8]| {
-            let mut stream = TcpStream::connect(at).expect("connected");
-            stream.set_read_timeout(Some(PATIENCE)).expect("set");
+            let mut stream = TcpStream::connect(address).expect("connected");
+            stream.set_read_timeout(Some(TIMEOUT)).expect("set");
             stream.write_all(sent).expect("sent");
             // An end of file or a reset: both mean closed.
             matches!(stream.read(&mut [0; 16]), Ok(0) | Err(_))
         };
         assert!(closed(b"\xff\xffGET / HTTP/1.1"), "a query that is too long");
         assert!(closed(b"\0\0"), "an empty query");
-        let idle: Vec<_> = (0..crate::tcp::MAX_CONNECTIONS + 50).map(|_| TcpStream::connect(at)).collect();
+        let idle: Vec<_> =
+            (0..crate::tcp::MAX_CONNECTIONS + 50).map(|_| TcpStream::connect(address)).collect();
         assert!(idle.iter().all(Result::is_ok), "the backlog holds the excess connections");
         idle
     });
     let idle = clients.await.expect("no panic");
-    until("an answer despite idle clients", asks).await;
+    wait_until("an answer despite idle clients", resolves).await;
     drop(idle);
     stop.cancel();
     server.await.expect("no panic").expect("a clean shutdown");

@@ -18,7 +18,7 @@ fn object(value: &Value) -> Arc<Object> {
     Arc::new(Object::from_json(value.to_string().as_bytes()).expect("a map"))
 }
 
-fn pair() -> (String, String) {
+fn generate_key_pair() -> (String, String) {
     let generated =
         rcgen::generate_simple_self_signed(vec!["a.com".to_owned()]).expect("a certificate is generated");
     (generated.cert.pem(), generated.signing_key.serialize_pem())
@@ -44,7 +44,7 @@ fn table() -> IngressTable {
 fn unknown_names_get_the_default_certificate() {
     let (certificates, mut cache) =
         (Certificates::new().expect("a certificate is generated"), CertificateCache::default());
-    let ((certificate, key), (_, other)) = (pair(), pair());
+    let ((certificate, key), (_, other)) = (generate_key_pair(), generate_key_pair());
     let good = secret("good", "1", &certificate, &key);
     let bad = secret("bad", "1", &certificate, &other);
     certificates.update(&table(), &mut cache, |name| {
@@ -67,7 +67,7 @@ fn only_changed_secrets_are_parsed_again() {
         certificates.update(&table(), cache, |name| (name.1 == "good").then(|| Arc::clone(&good)));
         certificates.find(Some("a.com"))
     };
-    let (first, second) = (pair(), pair());
+    let (first, second) = (generate_key_pair(), generate_key_pair());
     let before = update(&mut cache, "1", &first);
     assert!(Arc::ptr_eq(&before, &update(&mut cache, "1", &first)));
     let after = update(&mut cache, "2", &second);
@@ -78,12 +78,15 @@ fn only_changed_secrets_are_parsed_again() {
 
 #[test]
 fn invalid_certificates_name_the_field() {
-    let (certificate, key) = pair();
+    let (certificate, key) = generate_key_pair();
     let reason = |certificate: &str, key: &str| {
         parse_certificate(&secret("s", "1", certificate, key)).expect_err("refused").to_string()
     };
     assert_eq!(reason("", &key), "tls.crt is missing or empty");
     assert_eq!(reason("text", &key), "tls.crt has no PEM block \"CERTIFICATE\"");
     assert_eq!(reason(&certificate, "text"), "tls.key has no PEM block \"PRIVATE KEY\"");
-    assert!(reason(&certificate, &pair().1).starts_with("tls.key: "), "another certificate's key");
+    assert!(
+        reason(&certificate, &generate_key_pair().1).starts_with("tls.key: "),
+        "another certificate's key"
+    );
 }

@@ -1,12 +1,12 @@
 //! Parses one header field, as far as it affects the framing.
 
-use super::{Refusal, refuse};
+use super::{RequestRejection, refuse};
 
 /// The maximum number of digits in a Content-Length, which keeps it within 63 bits.
 const MAX_DIGITS: usize = 18;
 
 /// The meaning of a field for the framing.
-pub(super) enum Field {
+pub(super) enum FramingField {
     Host,
     ContentLength(u64),
     Chunked,
@@ -15,7 +15,7 @@ pub(super) enum Field {
 }
 
 /// Parses `name: value`.
-pub(super) fn parse(line: &[u8]) -> Result<Field, Refusal> {
+pub(super) fn parse(line: &[u8]) -> Result<FramingField, RequestRejection> {
     if matches!(line.first(), Some(b' ' | b'\t')) {
         return refuse(400, "a header field is folded over two lines");
     }
@@ -32,22 +32,22 @@ pub(super) fn parse(line: &[u8]) -> Result<Field, Refusal> {
     classify(name, value.trim_ascii())
 }
 
-fn classify(name: &[u8], value: &[u8]) -> Result<Field, Refusal> {
+fn classify(name: &[u8], value: &[u8]) -> Result<FramingField, RequestRejection> {
     // The length alone rules out most other fields.
     let is = |known: &[u8]| name.eq_ignore_ascii_case(known);
     Ok(match name.len() {
-        4 if is(b"host") => Field::Host,
-        7 if is(b"upgrade") => Field::Upgrade,
-        14 if is(b"content-length") => Field::ContentLength(length(value)?),
-        17 if is(b"transfer-encoding") && value.eq_ignore_ascii_case(b"chunked") => Field::Chunked,
+        4 if is(b"host") => FramingField::Host,
+        7 if is(b"upgrade") => FramingField::Upgrade,
+        14 if is(b"content-length") => FramingField::ContentLength(length(value)?),
+        17 if is(b"transfer-encoding") && value.eq_ignore_ascii_case(b"chunked") => FramingField::Chunked,
         17 if is(b"transfer-encoding") => {
             return refuse(400, "unsupported Transfer-Encoding: only chunked is allowed");
         }
-        _ => Field::Other,
+        _ => FramingField::Other,
     })
 }
 
-fn length(value: &[u8]) -> Result<u64, Refusal> {
+fn length(value: &[u8]) -> Result<u64, RequestRejection> {
     let digits = !value.is_empty() && value.len() <= MAX_DIGITS && value.iter().all(u8::is_ascii_digit);
     if !digits {
         return refuse(400, "Content-Length is not a valid number");

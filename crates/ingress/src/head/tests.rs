@@ -8,9 +8,9 @@ fn scan(text: &str) -> ScanResult {
     HeadScanner::default().scan(text.as_bytes())
 }
 
-fn expect_refusal(text: &str) -> (u16, &'static str) {
+fn expect_rejection(text: &str) -> (u16, &'static str) {
     match scan(text) {
-        ScanResult::Refused(Refusal { status, reason }) => (status, reason),
+        ScanResult::Refused(RequestRejection { status, reason }) => (status, reason),
         other => panic!("{text:?} is not refused: {other:?}"),
     }
 }
@@ -59,7 +59,7 @@ fn later_http_1_versions_are_handled_as_http_1_1() {
 
 #[test]
 fn ambiguous_heads_are_refused() {
-    let with = |fields: &str| expect_refusal(&format!("POST / HTTP/1.1\r\nHost: a\r\n{fields}\r\n\r\n"));
+    let with = |fields: &str| expect_rejection(&format!("POST / HTTP/1.1\r\nHost: a\r\n{fields}\r\n\r\n"));
     for fields in [
         "Content-Length: 5\r\nTransfer-Encoding: chunked",
         "Transfer-Encoding: chunked\r\nContent-Length: 0",
@@ -106,20 +106,24 @@ fn ambiguous_heads_are_refused() {
         "GET / HTTP/1.1\r\n\r\n",
         "GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n",
     ] {
-        assert_eq!(expect_refusal(line).0, 400, "{line:?}");
+        assert_eq!(expect_rejection(line).0, 400, "{line:?}");
     }
 }
 
 #[test]
 fn heads_have_limits() {
     let long = "a".repeat(MAX_LINE_BYTES);
-    assert_eq!(expect_refusal(&format!("GET /{long} HTTP/1.1\r\n")).0, 414);
-    assert_eq!(expect_refusal(&format!("GET /{long}")).0, 414, "before the line is complete");
+    assert_eq!(expect_rejection(&format!("GET /{long} HTTP/1.1\r\n")).0, 414);
+    assert_eq!(expect_rejection(&format!("GET /{long}")).0, 414, "before the line is complete");
     let fields = "X: y\r\n".repeat(MAX_FIELDS + 1);
-    assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nHost: a\r\n{fields}\r\n")).0, 431);
+    assert_eq!(expect_rejection(&format!("GET / HTTP/1.1\r\nHost: a\r\n{fields}\r\n")).0, 431);
     let long = "a".repeat(MAX_HEAD_BYTES);
-    assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nX: {long}\r\n\r\n")).0, 431);
-    assert_eq!(expect_refusal(&format!("GET / HTTP/1.1\r\nX: {long}")).0, 431, "before the line is complete");
+    assert_eq!(expect_rejection(&format!("GET / HTTP/1.1\r\nX: {long}\r\n\r\n")).0, 431);
+    assert_eq!(
+        expect_rejection(&format!("GET / HTTP/1.1\r\nX: {long}")).0,
+        431,
+        "before the line is complete"
+    );
 }
 
 /// Pieces that form heads and near misses.

@@ -6,14 +6,16 @@ use tokio::net::TcpListener;
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{TestIngress, table};
 
-const FULL: &str = "503 Service Unavailable: the ingress has reached its limit of connections to endpoints\n";
+const LIMIT_REACHED: &str =
+    "503 Service Unavailable: the ingress has reached its limit of connections to endpoints\n";
 
 #[tokio::test]
 async fn requests_beyond_the_connection_limit_get_503() {
     let a = TestEndpoint::Echo("a").run().await;
     let busy = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let at = busy.local_addr().expect("bound");
-    let ingress = TestIngress::start_with(table(&[("a.com", &[a.address]), ("busy.com", &[at])]), 2);
+    let busy_address = busy.local_addr().expect("bound");
+    let ingress =
+        TestIngress::start_with(table(&[("a.com", &[a.address]), ("busy.com", &[busy_address])]), 2);
     let mut waiting = Vec::new();
     for _ in 0..2 {
         let mut client = ingress.connect().await;
@@ -23,7 +25,7 @@ async fn requests_beyond_the_connection_limit_get_503() {
         waiting.push((client, endpoint));
     }
     let refused = ingress.get("a.com", "/").await;
-    assert_eq!((refused.status, refused.body.as_str()), (503, FULL));
+    assert_eq!((refused.status, refused.body.as_str()), (503, LIMIT_REACHED));
     let (mut client, mut endpoint) = waiting.remove(0);
     endpoint.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.expect("the response is sent");
     assert_eq!(client.response().await.status, 204);
@@ -46,5 +48,5 @@ async fn a_websocket_holds_its_connection() {
     client.send("echo").await;
     let mut echo = [0; 4];
     client.0.read_exact(&mut echo).await.expect("the connection is open");
-    assert_eq!(ingress.get("a.com", "/").await.body, FULL);
+    assert_eq!(ingress.get("a.com", "/").await.body, LIMIT_REACHED);
 }

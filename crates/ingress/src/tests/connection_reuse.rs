@@ -16,10 +16,10 @@ async fn idle_connections_are_closed_without_a_new_table() {
     let mut client = ingress.connect().await;
     client.send("GET / HTTP/1.1\r\nHost: a.com\r\n\r\n").await;
     let (mut endpoint, _) = listener.accept().await.expect("the ingress connects");
-    let mut space = [0; 1024];
-    assert!(endpoint.read(&mut space).await.expect("a request") > 0);
+    let mut scratch = [0; 1024];
+    assert!(endpoint.read(&mut scratch).await.expect("a request") > 0);
     endpoint.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.expect("the response is sent");
     assert_eq!(client.response().await.status, 204);
-    let end = timeout(Duration::from_secs(120), endpoint.read(&mut space)).await;
+    let end = timeout(Duration::from_secs(120), endpoint.read(&mut scratch)).await;
     assert_eq!(end.expect("the connection is closed").expect("an orderly close"), 0);
 }

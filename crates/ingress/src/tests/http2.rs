@@ -13,10 +13,10 @@ type Connection = (SendRequest<bytes::Bytes>, JoinHandle<Result<(), h2::Error>>)
 
 /// A connection without TLS, and the task that drives it.
 async fn connect(ingress: &TestIngress) -> Connection {
-    connect_as(ingress, &h2::client::Builder::new()).await
+    connect_with(ingress, &h2::client::Builder::new()).await
 }
 
-async fn connect_as(ingress: &TestIngress, builder: &h2::client::Builder) -> Connection {
+async fn connect_with(ingress: &TestIngress, builder: &h2::client::Builder) -> Connection {
     let stream = TcpStream::connect(ingress.http).await.expect("the server is listening");
     let (send, connection) = builder.handshake(stream).await.expect("HTTP/2");
     (send, tokio::spawn(connection))
@@ -55,9 +55,9 @@ async fn idle_http2_connections_are_closed_despite_pings() {
 async fn a_blocked_response_is_reset_and_the_connection_continues() {
     let a = TestEndpoint::Echo("a").run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
-    let mut no_room = h2::client::Builder::new();
-    no_room.initial_window_size(0);
-    let (mut send, connection) = connect_as(&ingress, &no_room).await;
+    let mut zero_window = h2::client::Builder::new();
+    zero_window.initial_window_size(0);
+    let (mut send, connection) = connect_with(&ingress, &zero_window).await;
     let request = http::Request::get("http://a.com/").body(()).expect("a request");
     let answer = send.send_request(request, true).expect("sent").0.await.expect("answered");
     assert_eq!(answer.status(), 200);

@@ -56,7 +56,7 @@ async fn empty_lines_do_not_change_the_deadline() {
 }
 
 #[tokio::test]
-async fn a_later_version_of_http_1_and_spaces_behind_a_chunks_size_are_understood() {
+async fn later_http_1_versions_and_spaces_after_chunk_sizes_are_accepted() {
     let a = TestEndpoint::Echo("a").run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
     let mut client = ingress.connect().await;

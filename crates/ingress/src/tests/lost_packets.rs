@@ -10,7 +10,7 @@ use super::test_ingress::{TestIngress, table};
 use crate::endpoint_connections::connect_timeout;
 
 /// Well before the kernel retransmits.
-const SHORT: Duration = Duration::from_millis(300);
+const BEFORE_RETRANSMISSION: Duration = Duration::from_millis(300);
 
 /// Runs in real time, as the kernel retransmits after a second. A listener with a full backlog
 /// drops packets like a lossy link.
@@ -24,7 +24,7 @@ async fn a_lost_first_packet_is_retransmitted() {
     let ingress = TestIngress::start(table(&[("a.com", &[address])]));
     let mut client = ingress.connect().await;
     client.send("GET / HTTP/1.1\r\nHost: a.com\r\n\r\n").await;
-    timeout(SHORT, client.0.readable()).await.expect_err("the backlog is full");
+    timeout(BEFORE_RETRANSMISSION, client.0.readable()).await.expect_err("the backlog is full");
     drop((listener.accept().await.expect("the first"), first));
     let (mut ingress, _) = listener.accept().await.expect("the SYN is retransmitted");
     assert!(ingress.read(&mut [0; 1024]).await.expect("a request") > 0);

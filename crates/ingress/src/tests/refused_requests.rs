@@ -19,7 +19,7 @@ async fn send_refused_request(ingress: &TestIngress, bytes: &str) -> String {
 async fn smuggled_requests_are_refused() {
     let a = TestEndpoint::Echo("a").run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
-    let behind = "GET /smuggled HTTP/1.1\r\nHost: a.com\r\n\r\n";
+    let smuggled = "GET /smuggled HTTP/1.1\r\nHost: a.com\r\n\r\n";
     for fields in [
         "Content-Length: 6\r\nTransfer-Encoding: chunked",
         "Transfer-Encoding: chunked\r\nContent-Length: 6",
@@ -39,7 +39,7 @@ async fn smuggled_requests_are_refused() {
         "X: y\rContent-Length: 6",
         "X: \0",
     ] {
-        let attack = format!("POST / HTTP/1.1\r\nHost: a.com\r\n{fields}\r\n\r\n0\r\n\r\nX{behind}");
+        let attack = format!("POST / HTTP/1.1\r\nHost: a.com\r\n{fields}\r\n\r\n0\r\n\r\nX{smuggled}");
         assert_eq!(send_refused_request(&ingress, &attack).await, "HTTP/1.1 400 Bad Request", "{fields:?}");
     }
     for attack in [
@@ -49,7 +49,7 @@ async fn smuggled_requests_are_refused() {
         "hello\r\n",
     ] {
         assert_eq!(
-            send_refused_request(&ingress, &format!("{attack}{behind}")).await,
+            send_refused_request(&ingress, &format!("{attack}{smuggled}")).await,
             "HTTP/1.1 400 Bad Request",
             "{attack:?}"
         );
@@ -98,7 +98,7 @@ async fn earlier_requests_are_answered_before_a_refusal() {
 async fn invalid_chunks_are_refused() {
     let a = TestEndpoint::Echo("a").run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
-    let behind = "GET /smuggled HTTP/1.1\r\nHost: a.com\r\n\r\n";
+    let smuggled = "GET /smuggled HTTP/1.1\r\nHost: a.com\r\n\r\n";
     for chunks in [
         "zz\r\n",
         "-1\r\nabc\r\n",
@@ -108,7 +108,7 @@ async fn invalid_chunks_are_refused() {
         "ffffffffffffffffff\r\n",
     ] {
         let attack =
-            format!("POST / HTTP/1.1\r\nHost: a.com\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}{behind}");
+            format!("POST / HTTP/1.1\r\nHost: a.com\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}{smuggled}");
         assert_eq!(send_refused_request(&ingress, &attack).await, "HTTP/1.1 400 Bad Request", "{chunks:?}");
     }
 }
@@ -122,15 +122,15 @@ async fn too_long_heads_are_refused() {
         "HTTP/1.1 414 URI Too Long"
     );
     let field = "a".repeat(40_000);
-    let wanted = "HTTP/1.1 431 Request Header Fields Too Large";
+    let expected = "HTTP/1.1 431 Request Header Fields Too Large";
     assert_eq!(
         send_refused_request(&ingress, &format!("GET / HTTP/1.1\r\nHost: a.com\r\nX: {field}\r\n\r\n")).await,
-        wanted
+        expected
     );
     let fields = "X: y\r\n".repeat(200);
     assert_eq!(
         send_refused_request(&ingress, &format!("GET / HTTP/1.1\r\nHost: a.com\r\n{fields}\r\n")).await,
-        wanted
+        expected
     );
 }
 

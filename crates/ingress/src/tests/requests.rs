@@ -7,7 +7,7 @@ use super::test_ingress::{TestIngress, table};
 use crate::head::MAX_HEAD_BYTES;
 
 /// A port without a listener.
-async fn nobody() -> SocketAddr {
+async fn closed_port() -> SocketAddr {
     TestEndpoint::HangUp.run().await.address
 }
 
@@ -57,10 +57,10 @@ async fn pipelined_requests_with_bodies_are_served_in_order() {
         );
         answers.push((first, last));
     }
-    let of = |index: usize| (answers[index].0.as_str(), answers[index].1.as_str());
-    assert_eq!(of(0), ("post /1 http/1.1", "hello"));
-    assert_eq!(of(1).0, "get /2 http/1.1");
-    assert_eq!(of(2), ("post /3 http/1.1", "abcde"));
+    let answer_at = |index: usize| (answers[index].0.as_str(), answers[index].1.as_str());
+    assert_eq!(answer_at(0), ("post /1 http/1.1", "hello"));
+    assert_eq!(answer_at(1).0, "get /2 http/1.1");
+    assert_eq!(answer_at(2), ("post /3 http/1.1", "abcde"));
 }
 
 #[tokio::test]
@@ -130,13 +130,13 @@ async fn failures_have_their_status() {
         TestEndpoint::Garbage.run().await,
         TestEndpoint::HangUp.run().await,
     );
-    let nobody = nobody().await;
+    let closed_port = closed_port().await;
     let ingress = TestIngress::start(table(&[
         ("empty.com", &[]),
         ("silent.com", &[silent.address]),
         ("garbage.com", &[garbage.address]),
         ("hang-up.com", &[hang_up.address]),
-        ("unknown.com", &[nobody]),
+        ("unknown.com", &[closed_port]),
     ]));
     let status = async |host: &str| ingress.get(host, "/").await.body;
     assert_eq!(status("empty.com").await, "503 Service Unavailable: the service has no ready endpoints\n");
@@ -156,7 +156,7 @@ async fn failures_have_their_status() {
 async fn a_content_length_beside_chunks_is_ignored() {
     let both =
         "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n";
-    let both = TestEndpoint::Says(both).run().await;
+    let both = TestEndpoint::Responds(both).run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[both.address])]));
     let all = ingress.raw("GET / HTTP/1.1\r\nHost: a.com\r\nConnection: close\r\n\r\n").await.to_lowercase();
     assert!(!all.contains("content-length") && all.ends_with("\r\n\r\n5\r\nhello\r\n0\r\n\r\n"), "{all}");
@@ -164,19 +164,19 @@ async fn a_content_length_beside_chunks_is_ignored() {
 
 #[tokio::test]
 async fn a_failed_connect_moves_to_another_endpoint() {
-    let (a, b, nobody) =
-        (TestEndpoint::Echo("a").run().await, TestEndpoint::Echo("b").run().await, nobody().await);
-    let ingress = TestIngress::start(table(&[("a.com", &[nobody, a.address, b.address])]));
-    let mut seen = std::collections::BTreeMap::new();
+    let (a, b, closed_port) =
+        (TestEndpoint::Echo("a").run().await, TestEndpoint::Echo("b").run().await, closed_port().await);
+    let ingress = TestIngress::start(table(&[("a.com", &[closed_port, a.address, b.address])]));
+    let mut counts = std::collections::BTreeMap::new();
     let mut client = ingress.connect().await;
     for turn in 0..60 {
         let method = if turn % 2 == 0 { "GET" } else { "POST" };
         client.send(&format!("{method} / HTTP/1.1\r\nHost: a.com\r\nContent-Length: 2\r\n\r\nok")).await;
         let response = client.response().await;
         assert_eq!(response.status, 200);
-        *seen.entry(response.body.lines().next().unwrap_or_default().to_owned()).or_insert(0) += 1;
+        *counts.entry(response.body.lines().next().unwrap_or_default().to_owned()).or_insert(0) += 1;
     }
-    assert!(seen.len() == 2 && seen.values().all(|count| *count > 10), "{seen:?}");
+    assert!(counts.len() == 2 && counts.values().all(|count| *count > 10), "{counts:?}");
 }
 
 #[tokio::test]
@@ -193,9 +193,9 @@ async fn websockets_are_relayed_in_both_directions() {
     assert_eq!(client.response().await.status, 101);
     for frame in ["\u{1}one", "two"] {
         client.send(frame).await;
-        let mut back = vec![0; frame.len()];
-        tokio::io::AsyncReadExt::read_exact(&mut client.0, &mut back).await.expect("the frame is echoed");
-        assert_eq!(back, frame.as_bytes());
+        let mut echoed = vec![0; frame.len()];
+        tokio::io::AsyncReadExt::read_exact(&mut client.0, &mut echoed).await.expect("the frame is echoed");
+        assert_eq!(echoed, frame.as_bytes());
     }
 }
 

@@ -18,8 +18,9 @@ async fn running_requests_finish_and_close_their_connection() {
     let stopping = tokio::spawn(ingress.server.stop());
     tokio::task::yield_now().await;
     // New connections are still accepted for a moment.
-    let mut late =
-        super::test_ingress::Client(tokio::net::TcpStream::connect(address).await.expect("it still listens"));
+    let mut late = super::test_ingress::RawClient(
+        tokio::net::TcpStream::connect(address).await.expect("it still listens"),
+    );
     let response = late.get("a.com", "/").await;
     assert!(response.status == 200 && response.head.contains("connection: close"), "{response:?}");
     busy.send("k").await;

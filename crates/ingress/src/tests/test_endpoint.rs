@@ -14,13 +14,13 @@ pub(super) enum TestEndpoint {
     /// Reads the request and does not respond.
     Silent,
     /// Reads only the head.
-    Deaf,
+    IgnoresBody,
     /// Reads the request and closes the connection.
     HangUp,
     /// Responds with something that is not HTTP.
     Garbage,
     /// Responds with these bytes.
-    Says(&'static str),
+    Responds(&'static str),
     /// Responds with 101, then echoes everything.
     WebSocket,
 }
@@ -51,25 +51,25 @@ impl TestEndpoint {
 
     async fn serve(self, mut stream: TcpStream) -> Option<()> {
         let mut bytes = Vec::new();
-        if let Self::Deaf = self {
-            until(&mut stream, &mut bytes, b"\r\n\r\n").await?;
+        if let Self::IgnoresBody = self {
+            read_until(&mut stream, &mut bytes, b"\r\n\r\n").await?;
             std::future::pending::<()>().await;
         }
         loop {
-            let (head, body) = request(&mut stream, &mut bytes).await?;
+            let (head, body) = read_request(&mut stream, &mut bytes).await?;
             match self {
                 Self::Echo(name) => {
                     let page = format!("{name}\n{head}\n{}", String::from_utf8_lossy(&body));
                     let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{page}", page.len());
                     stream.write_all(answer.as_bytes()).await.ok()?;
                 }
-                Self::Silent | Self::Deaf => std::future::pending().await,
+                Self::Silent | Self::IgnoresBody => std::future::pending().await,
                 Self::HangUp => return None,
                 Self::Garbage => {
                     stream.write_all(b"+OK this is no HTTP\r\n\r\n").await.ok()?;
                     return None;
                 }
-                Self::Says(answer) => stream.write_all(answer.as_bytes()).await.ok()?,
+                Self::Responds(answer) => stream.write_all(answer.as_bytes()).await.ok()?,
                 Self::WebSocket => {
                     let answer = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n";
                     stream.write_all(answer.as_bytes()).await.ok()?;
@@ -83,24 +83,24 @@ impl TestEndpoint {
 }
 
 /// Reads one request: its head as text, and its body with joined chunks.
-async fn request(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<(String, Vec<u8>)> {
-    let end = until(stream, bytes, b"\r\n\r\n").await?;
+async fn read_request(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<(String, Vec<u8>)> {
+    let end = read_until(stream, bytes, b"\r\n\r\n").await?;
     let head = String::from_utf8_lossy(&bytes.drain(..end).collect::<Vec<_>>()).to_lowercase();
     let field = |name: &str| head.lines().find_map(|line| line.strip_prefix(name).map(str::trim));
     let mut body = Vec::new();
     if let Some(length) = field("content-length:") {
         let length = length.parse().expect("a number");
         while bytes.len() < length {
-            more(stream, bytes).await?;
+            read_more(stream, bytes).await?;
         }
         body.extend(bytes.drain(..length));
     } else if field("transfer-encoding:").is_some() {
         loop {
-            let end = until(stream, bytes, b"\r\n").await?;
+            let end = read_until(stream, bytes, b"\r\n").await?;
             let line = String::from_utf8(bytes.drain(..end).collect()).expect("text");
             let size = usize::from_str_radix(line.trim(), 16).expect("a size");
             while bytes.len() < size + 2 {
-                more(stream, bytes).await?;
+                read_more(stream, bytes).await?;
             }
             body.extend(bytes.drain(..size + 2).take(size));
             if size == 0 {
@@ -111,15 +111,15 @@ async fn request(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<(String,
     Some((head.trim().replace('\r', ""), body))
 }
 
-async fn until(stream: &mut TcpStream, bytes: &mut Vec<u8>, mark: &[u8]) -> Option<usize> {
+async fn read_until(stream: &mut TcpStream, bytes: &mut Vec<u8>, delimiter: &[u8]) -> Option<usize> {
     loop {
-        if let Some(at) = bytes.windows(mark.len()).position(|window| window == mark) {
-            return Some(at + mark.len());
+        if let Some(at) = bytes.windows(delimiter.len()).position(|window| window == delimiter) {
+            return Some(at + delimiter.len());
         }
-        more(stream, bytes).await?;
+        read_more(stream, bytes).await?;
     }
 }
 
-async fn more(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<()> {
+async fn read_more(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<()> {
     (stream.read_buf(bytes).await.ok()? > 0).then_some(())
 }

@@ -10,27 +10,27 @@ use tokio::net::TcpStream;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{IngressSources, IngressTable, build_ingress_table};
 
-use crate::server::{Server, ServerSettings};
+use crate::server::{IngressServer, ServerSettings};
 
 /// A running server.
 pub(super) struct TestIngress {
-    pub(super) server: Server,
+    pub(super) server: IngressServer,
     pub(super) http: SocketAddr,
     pub(super) https: SocketAddr,
-    pub(super) log: Log,
+    pub(super) log: CapturedLog,
 }
 
 /// The content of the access log.
 #[derive(Clone, Default)]
-pub(super) struct Log(Arc<Mutex<Vec<u8>>>);
+pub(super) struct CapturedLog(Arc<Mutex<Vec<u8>>>);
 
-impl Log {
+impl CapturedLog {
     pub(super) fn text(&self) -> String {
         String::from_utf8(self.0.lock().expect("lock is not poisoned").clone()).expect("text")
     }
 }
 
-impl AsyncWrite for Log {
+impl AsyncWrite for CapturedLog {
     fn poll_write(
         self: std::pin::Pin<&mut Self>,
         _: &mut std::task::Context<'_>,
@@ -94,21 +94,22 @@ impl TestIngress {
 
     /// Starts a server with a limit on connections to endpoints.
     pub(super) fn start_with(table: IngressTable, max_endpoint_connections: usize) -> Self {
-        let here = SocketAddr::from(([127, 0, 0, 1], 0));
-        let settings = ServerSettings { http: here, https: here, max_connections: 100 };
-        let log = Log::default();
-        let mut server = Server::new(log.clone(), max_endpoint_connections).expect("the server starts");
+        let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
+        let settings = ServerSettings { http: loopback, https: loopback, max_connections: 100 };
+        let log = CapturedLog::default();
+        let mut server =
+            IngressServer::new(log.clone(), max_endpoint_connections).expect("the server starts");
         server.set_table(table, |_| None);
         let [http, https] = server.listen(&settings).expect("free ports");
         Self { server, http, https, log }
     }
 
-    pub(super) async fn connect(&self) -> Client<TcpStream> {
-        Client(TcpStream::connect(self.http).await.expect("the server is listening"))
+    pub(super) async fn connect(&self) -> RawClient<TcpStream> {
+        RawClient(TcpStream::connect(self.http).await.expect("the server is listening"))
     }
 
     /// Sends a GET on a new connection.
-    pub(super) async fn get(&self, host: &str, path: &str) -> Response {
+    pub(super) async fn get(&self, host: &str, path: &str) -> RawResponse {
         self.connect().await.get(host, path).await
     }
 
@@ -121,28 +122,28 @@ impl TestIngress {
 }
 
 /// A client that sends raw bytes.
-pub(super) struct Client<S>(pub(super) S);
+pub(super) struct RawClient<S>(pub(super) S);
 
 /// One response.
 #[derive(Debug)]
-pub(super) struct Response {
+pub(super) struct RawResponse {
     pub(super) status: u16,
     pub(super) head: String,
     pub(super) body: String,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> RawClient<S> {
     pub(super) async fn send(&mut self, bytes: &str) {
         self.0.write_all(bytes.as_bytes()).await.expect("the bytes are sent");
     }
 
-    pub(super) async fn get(&mut self, host: &str, path: &str) -> Response {
+    pub(super) async fn get(&mut self, host: &str, path: &str) -> RawResponse {
         self.send(&format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n")).await;
         self.response().await
     }
 
     /// Reads one response with a Content-Length.
-    pub(super) async fn response(&mut self) -> Response {
+    pub(super) async fn response(&mut self) -> RawResponse {
         let mut bytes = Vec::new();
         while !bytes.ends_with(b"\r\n\r\n") {
             let byte = self.0.read_u8().await;
@@ -155,7 +156,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let mut body = vec![0; length.map_or(0, |length| length.parse().expect("a number"))];
         self.0.read_exact(&mut body).await.expect("the whole body");
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
-        Response { status, head, body: String::from_utf8(body).expect("text") }
+        RawResponse { status, head, body: String::from_utf8(body).expect("text") }
     }
 
     /// Reads until the server closes the connection.
@@ -169,6 +170,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
 /// A certificate and its key in PEM, and the certificate in the form that a client trusts.
 pub(super) fn certificate(host: &str) -> (String, String, CertificateDer<'static>) {
-    let made = rcgen::generate_simple_self_signed(vec![host.to_owned()]).expect("a certificate is generated");
-    (made.cert.pem(), made.signing_key.serialize_pem(), made.cert.der().clone())
+    let generated =
+        rcgen::generate_simple_self_signed(vec![host.to_owned()]).expect("a certificate is generated");
+    (generated.cert.pem(), generated.signing_key.serialize_pem(), generated.cert.der().clone())
 }

@@ -14,19 +14,19 @@ use xebec_api::object::Object;
 use xebec_dataplane::ingress::{IngressSources, IngressTable, build_ingress_table};
 
 use super::test_endpoint::TestEndpoint;
-use super::test_ingress::{Client, TestIngress, certificate, object, table};
+use super::test_ingress::{RawClient, TestIngress, certificate, object, table};
 use crate::guard::HEAD_TIMEOUT;
 
 /// A table with an endpoint and the Secret `site` for `a.com`.
-fn secured(endpoint: std::net::SocketAddr) -> IngressTable {
-    let mut secured = table(&[("a.com", &[endpoint])]);
+fn tls_table(endpoint: std::net::SocketAddr) -> IngressTable {
+    let mut tls_table = table(&[("a.com", &[endpoint])]);
     let ingress = object(&json!({"metadata": {"namespace": "default", "name": "tls"},
         "spec": {"ingressClassName": "xebec", "tls": [{"hosts": ["a.com"], "secretName": "site"}]}}));
     let secrets = [("default".to_owned(), "site".to_owned())];
     let sources =
         IngressSources { ingresses: &[ingress], classes: &[], services: &[], slices: &[], secrets: &secrets };
-    secured.certificates = build_ingress_table::<Arc<Object>>(&sources).certificates;
-    secured
+    tls_table.certificates = build_ingress_table::<Arc<Object>>(&sources).certificates;
+    tls_table
 }
 
 fn secret(version: &str, certificate: &str, key: &str) -> Arc<Object> {
@@ -35,7 +35,7 @@ fn secret(version: &str, certificate: &str, key: &str) -> Arc<Object> {
 }
 
 /// Performs a handshake for `a.com` that trusts one certificate.
-async fn shake(
+async fn handshake(
     ingress: &TestIngress,
     trusted: &rustls::pki_types::CertificateDer<'static>,
     alpn: &[u8],
@@ -58,14 +58,17 @@ async fn a_new_certificate_applies_to_new_handshakes_only() {
     let mut ingress = TestIngress::start(table(&[]));
     let ((first_pem, first_key, first), (second_pem, second_key, second)) =
         (certificate("a.com"), certificate("a.com"));
-    shake(&ingress, &first, b"http/1.1").await.expect_err("the default certificate is not trusted");
-    ingress.server.set_table(secured(a.address), |_| Some(secret("1", &first_pem, &first_key)));
-    let mut client = Client(shake(&ingress, &first, b"http/1.1").await.expect("trusted"));
+    handshake(&ingress, &first, b"http/1.1").await.expect_err("the default certificate is not trusted");
+    ingress.server.set_table(tls_table(a.address), |_| Some(secret("1", &first_pem, &first_key)));
+    let mut client = RawClient(handshake(&ingress, &first, b"http/1.1").await.expect("trusted"));
     assert!(client.get("a.com", "/").await.body.contains("x-forwarded-proto: https"));
-    ingress.server.set_table(secured(a.address), |_| Some(secret("2", &second_pem, &second_key)));
-    shake(&ingress, &first, b"http/1.1").await.expect_err("the old certificate is no longer served");
+    ingress.server.set_table(tls_table(a.address), |_| Some(secret("2", &second_pem, &second_key)));
+    handshake(&ingress, &first, b"http/1.1").await.expect_err("the old certificate is no longer served");
     assert_eq!(
-        Client(shake(&ingress, &second, b"http/1.1").await.expect("trusted")).get("a.com", "/").await.status,
+        RawClient(handshake(&ingress, &second, b"http/1.1").await.expect("trusted"))
+            .get("a.com", "/")
+            .await
+            .status,
         200
     );
     assert_eq!(client.get("a.com", "/").await.status, 200, "the open connection is not affected");
@@ -88,12 +91,12 @@ where
 }
 
 #[tokio::test]
-async fn http2_is_spoken_with_tls_and_without() {
+async fn http2_works_with_and_without_tls() {
     let a = TestEndpoint::Echo("a").run().await;
     let mut ingress = TestIngress::start(table(&[]));
     let (pem, key, trusted) = certificate("a.com");
-    ingress.server.set_table(secured(a.address), |_| Some(secret("1", &pem, &key)));
-    let stream = shake(&ingress, &trusted, b"h2").await.expect("trusted");
+    ingress.server.set_table(tls_table(a.address), |_| Some(secret("1", &pem, &key)));
+    let stream = handshake(&ingress, &trusted, b"h2").await.expect("trusted");
     assert_eq!(stream.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
     let (status, body) = over_http2(stream, "https").await;
     assert!(
@@ -113,16 +116,16 @@ async fn a_client_that_negotiates_http2_must_use_it() {
     let a = TestEndpoint::Echo("a").run().await;
     let mut ingress = TestIngress::start(table(&[]));
     let (pem, key, trusted) = certificate("a.com");
-    ingress.server.set_table(secured(a.address), |_| Some(secret("1", &pem, &key)));
-    let mut silent = Client(shake(&ingress, &trusted, b"h2").await.expect("trusted"));
-    let said = tokio::time::timeout(2 * HEAD_TIMEOUT, silent.rest()).await;
-    assert_eq!(said.expect("the connection is closed"), "");
-    let mut other = Client(shake(&ingress, &trusted, b"h2").await.expect("trusted"));
+    ingress.server.set_table(tls_table(a.address), |_| Some(secret("1", &pem, &key)));
+    let mut silent = RawClient(handshake(&ingress, &trusted, b"h2").await.expect("trusted"));
+    let received = tokio::time::timeout(2 * HEAD_TIMEOUT, silent.rest()).await;
+    assert_eq!(received.expect("the connection is closed"), "");
+    let mut other = RawClient(handshake(&ingress, &trusted, b"h2").await.expect("trusted"));
     other.send("GET / HTTP/1.1\r\nHost: a.com\r\n\r\n").await;
-    let said = other.rest().await;
+    let received = other.rest().await;
     assert!(
-        said.starts_with("HTTP/1.1 400 ")
-            && said.ends_with("HTTP/1 request on a connection that negotiated HTTP/2\n"),
-        "{said}"
+        received.starts_with("HTTP/1.1 400 ")
+            && received.ends_with("HTTP/1 request on a connection that negotiated HTTP/2\n"),
+        "{received}"
     );
 }

@@ -9,8 +9,8 @@ use super::test_ingress::{TestIngress, table};
 
 #[tokio::test]
 async fn an_endpoint_that_reads_no_body_times_out() {
-    let deaf = TestEndpoint::Deaf.run().await;
-    let ingress = TestIngress::start(table(&[("a.com", &[deaf.address])]));
+    let endpoint = TestEndpoint::IgnoresBody.run().await;
+    let ingress = TestIngress::start(table(&[("a.com", &[endpoint.address])]));
     let (mut from, mut to) = ingress.connect().await.0.into_split();
     let sending = tokio::spawn(async move {
         let mut next = "POST / HTTP/1.1\r\nHost: a.com\r\nContent-Length: 1000000000000\r\n\r\n".to_owned();

@@ -36,33 +36,37 @@ fn web(endpoints: &[(&str, bool)]) -> ServicePort {
     }
 }
 
-const BOTH: [(&str, bool); 2] = [("10.42.0.2:8080", true), ("10.42.1.2:8080", false)];
+const ENDPOINTS: [(&str, bool); 2] = [("10.42.0.2:8080", true), ("10.42.1.2:8080", false)];
 
 /// Covers every kind of client and address, and the client address that the endpoint sees.
 #[test]
 fn connections_reach_endpoints_from_pods_the_host_and_outside() {
     let Some(net) = TestNetwork::new() else { return };
-    let (near, far) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let engine = net.engine();
-    engine.apply(&[web(&BOTH[..1])]);
-    assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
-    assert_eq!(net.ask("pod1", "10.43.0.5:80"), "10.42.0.2:8080 from 10.99.0.1", "a pod reaches itself");
-    assert_eq!(net.ask("node", "10.43.0.5:80"), "10.42.0.2:8080 from 10.99.0.1");
-    assert_eq!(net.ask("node", "127.0.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1");
-    assert_eq!(net.ask("node", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1");
+    engine.apply(&[web(&ENDPOINTS[..1])]);
+    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
+    assert_eq!(net.request("pod1", "10.43.0.5:80"), "10.42.0.2:8080 from 10.99.0.1", "a pod reaches itself");
+    assert_eq!(net.request("node", "10.43.0.5:80"), "10.42.0.2:8080 from 10.99.0.1");
+    assert_eq!(net.request("node", "127.0.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1");
+    assert_eq!(net.request("node", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1");
     assert_eq!(
-        net.ask("outside", "10.99.0.1:30080"),
+        net.request("outside", "10.99.0.1:30080"),
         "10.42.0.2:8080 from 10.99.0.9",
         "the source is preserved"
     );
-    assert_eq!(net.ask("pod3", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.1.2");
-    assert_eq!(net.ask("pod1", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.1", "hairpin by node port");
-    assert_eq!(net.ask("pod2", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.0.3");
-    engine.apply(&[web(&BOTH[1..])]);
-    assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.1.2:8080 from 10.99.0.1");
-    assert_eq!(net.ask("outside", "10.99.0.1:30080"), "10.42.1.2:8080 from 10.99.0.1");
+    assert_eq!(net.request("pod3", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.1.2");
+    assert_eq!(
+        net.request("pod1", "10.99.0.1:30080"),
+        "10.42.0.2:8080 from 10.99.0.1",
+        "hairpin by node port"
+    );
+    assert_eq!(net.request("pod2", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.0.3");
+    engine.apply(&[web(&ENDPOINTS[1..])]);
+    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.1.2:8080 from 10.99.0.1");
+    assert_eq!(net.request("outside", "10.99.0.1:30080"), "10.42.1.2:8080 from 10.99.0.1");
     engine.stop();
-    drop((near, far));
+    drop((local_pod, remote_pod));
 }
 
 /// Only masqueraded connections may appear in the connection tracking table, which costs time and
@@ -70,24 +74,24 @@ fn connections_reach_endpoints_from_pods_the_host_and_outside() {
 #[test]
 fn the_kernel_tracks_no_connection_of_the_proxy() {
     let Some(net) = TestNetwork::new() else { return };
-    let (near, far) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let outside = net.serve("outside", "10.99.0.9:7000");
     let engine = net.engine();
     let tracked = || {
         let count = || std::fs::read_to_string("/proc/sys/net/netfilter/nf_conntrack_count");
         net.in_namespace("node", count).expect("the kernel tracks connections").trim().to_owned()
     };
-    for endpoint in BOTH {
+    for endpoint in ENDPOINTS {
         engine.apply(&[web(&[endpoint])]);
         for (from, to) in [("pod2", "10.43.0.5:80"), ("outside", "10.99.0.1:30080")] {
-            net.ask(from, to);
+            net.request(from, to);
             assert_eq!(tracked(), "0", "{from} to {to}, {endpoint:?}");
         }
     }
-    net.ask("pod2", "10.99.0.9:7000");
+    net.request("pod2", "10.99.0.9:7000");
     assert_eq!(tracked(), "1", "a pod's egress is masqueraded");
     engine.stop();
-    drop((near, far, outside));
+    drop((local_pod, remote_pod, outside));
 }
 
 /// Whatever listens on the host, addresses of the Service network without a Service are refused.
@@ -100,17 +104,20 @@ fn addresses_without_a_service_are_refused() {
     for from in ["pod2", "node"] {
         for to in ["10.43.0.5:80", "10.43.0.5:9100", "10.43.9.9:9100"] {
             assert_eq!(
-                net.try_ask(from, to).expect_err("refused").kind(),
+                net.try_request(from, to).expect_err("refused").kind(),
                 ErrorKind::ConnectionRefused,
                 "{from} {to}"
             );
         }
     }
     assert_eq!(
-        net.try_ask("outside", "10.99.0.1:30080").expect_err("refused").kind(),
+        net.try_request("outside", "10.99.0.1:30080").expect_err("refused").kind(),
         ErrorKind::ConnectionRefused
     );
-    assert!(net.ask("outside", "10.99.0.1:9100").ends_with("from 10.99.0.9"), "host ports stay reachable");
+    assert!(
+        net.request("outside", "10.99.0.1:9100").ends_with("from 10.99.0.9"),
+        "host ports stay reachable"
+    );
     engine.stop();
     drop(daemon);
 }
@@ -119,34 +126,37 @@ fn addresses_without_a_service_are_refused() {
 #[test]
 fn a_dead_endpoint_is_skipped() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     net.ip_in("node", "route add 10.42.1.99/32 dev outside");
     let engine = net.engine();
-    engine.apply(&[web(&[BOTH[0], ("10.42.0.3:8080", true), ("10.42.1.99:8080", false)])]);
+    engine.apply(&[web(&[ENDPOINTS[0], ("10.42.0.3:8080", true), ("10.42.1.99:8080", false)])]);
     for _ in 0..8 {
-        assert!(net.ask("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"));
+        assert!(net.request("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"));
     }
     engine.stop();
-    drop(near);
+    drop(local_pod);
 }
 
 /// Covers an open connection whose Service is deleted, the masquerade, and the cleanup at the end.
 #[test]
 fn open_connections_continue_and_the_cleanup_is_complete() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let outside = net.serve("outside", "10.99.0.9:7000");
     let before = net.node_state();
     let engine = net.engine();
     engine.apply(&[]);
-    assert_eq!(net.ask("pod2", "10.99.0.9:7000"), "10.99.0.9:7000 from 10.99.0.1");
-    engine.apply(&[web(&BOTH[..1])]);
+    assert_eq!(net.request("pod2", "10.99.0.9:7000"), "10.99.0.9:7000 from 10.99.0.1");
+    engine.apply(&[web(&ENDPOINTS[..1])]);
     let mut connection = net.connect("pod2", "10.43.0.5:80").expect("connected");
     connection.write_all(b"one").expect("sent");
     // A later connection was answered, so this one has its endpoint by now.
-    assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
+    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
     engine.apply(&[]);
-    assert_eq!(net.try_ask("pod2", "10.43.0.5:80").expect_err("gone").kind(), ErrorKind::ConnectionRefused);
+    assert_eq!(
+        net.try_request("pod2", "10.43.0.5:80").expect_err("gone").kind(),
+        ErrorKind::ConnectionRefused
+    );
     connection.write_all(b"two").expect("sent");
     connection.shutdown(Shutdown::Write).expect("half-closed");
     let mut answer = String::new();
@@ -155,23 +165,23 @@ fn open_connections_continue_and_the_cleanup_is_complete() {
     engine.stop();
     assert_eq!(net.node_state(), before);
     net.in_namespace("node", || {
-        remove_leftovers("10.43.0.0/16".parse().expect("a network")).expect("the cleanup is idempotent")
+        remove_kernel_state("10.43.0.0/16".parse().expect("a network")).expect("the cleanup is idempotent")
     });
-    drop((near, outside));
+    drop((local_pod, outside));
 }
 
 /// The next change restores a flushed table.
 #[test]
 fn a_flushed_table_is_rebuilt() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let engine = net.engine();
-    engine.apply(&[web(&BOTH[1..])]);
+    engine.apply(&[web(&ENDPOINTS[1..])]);
     net.in_namespace("node", || nft::remove_table().expect("removed"));
-    engine.apply(&[web(&BOTH[..1]), ServicePort { node_port: Some(30081), ..web(&BOTH[..1]) }]);
-    assert_eq!(net.ask("outside", "10.99.0.1:30081"), "10.42.0.2:8080 from 10.99.0.9");
+    engine.apply(&[web(&ENDPOINTS[..1]), ServicePort { node_port: Some(30081), ..web(&ENDPOINTS[..1]) }]);
+    assert_eq!(net.request("outside", "10.99.0.1:30081"), "10.42.0.2:8080 from 10.99.0.9");
     engine.stop();
-    drop(near);
+    drop(local_pod);
 }
 
 /// A client may also connect to an endpoint directly, from the same address as the proxy's
@@ -179,21 +189,21 @@ fn a_flushed_table_is_rebuilt() {
 #[test]
 fn direct_connections_of_a_client_are_not_affected() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let engine = net.engine();
-    engine.apply(&[web(&BOTH[..1])]);
-    let give_away = |host: &str, ports: &'static str| {
+    engine.apply(&[web(&ENDPOINTS[..1])]);
+    let set_port_range = |host: &str, ports: &'static str| {
         let path = "/proc/sys/net/ipv4/ip_local_port_range";
         net.in_namespace(host, || std::fs::write(path, ports)).expect("a sysctl");
     };
-    give_away("node", "40000 40001");
-    give_away("pod2", "40000 40001");
-    let own = [(); 2].map(|()| net.connect("pod2", "10.42.0.2:8080").expect("connected"));
-    give_away("pod2", "32768 60999");
+    set_port_range("node", "40000 40001");
+    set_port_range("pod2", "40000 40001");
+    let direct_connections = [(); 2].map(|()| net.connect("pod2", "10.42.0.2:8080").expect("connected"));
+    set_port_range("pod2", "32768 60999");
     for _ in 0..4 {
-        assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
+        assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
     }
-    for mut stream in own {
+    for mut stream in direct_connections {
         stream.write_all(b"who?").expect("the connection is open");
         stream.shutdown(Shutdown::Write).expect("half-closed");
         let mut answer = String::new();
@@ -201,7 +211,7 @@ fn direct_connections_of_a_client_are_not_affected() {
         assert_eq!(answer, "10.42.0.2:8080 from 10.42.0.3");
     }
     engine.stop();
-    drop(near);
+    drop(local_pod);
 }
 
 /// The proxy refuses to start if it would cut the node off from its neighbors.
@@ -231,25 +241,25 @@ fn a_service_network_that_contains_a_node_network_is_refused() {
 fn ports_in_time_wait_are_reused() {
     let Some(net) = TestNetwork::new() else { return };
     let path = "/proc/sys/net/ipv4/tcp_tw_reuse";
-    for (before, meanwhile) in [("2", "1"), ("0", "0")] {
+    for (before, while_running) in [("2", "1"), ("0", "0")] {
         net.in_namespace("node", || std::fs::write(path, before).expect("a sysctl"));
-        let now = || net.in_namespace("node", || std::fs::read_to_string(path)).expect("a sysctl");
+        let read_sysctl = || net.in_namespace("node", || std::fs::read_to_string(path)).expect("a sysctl");
         let engine = net.engine();
-        assert_eq!(now().trim(), meanwhile);
+        assert_eq!(read_sysctl().trim(), while_running);
         engine.stop();
-        assert_eq!(now().trim(), before);
+        assert_eq!(read_sysctl().trim(), before);
     }
     // A proxy that was killed leaves its table and the sysctl.
     let services = "10.43.0.0/16".parse().expect("a network");
     net.in_namespace("node", || std::fs::write(path, "1").expect("a sysctl"));
     let clean_up = || net.in_namespace("node", || clean_up(services).expect("cleaned up"));
-    let now = || net.in_namespace("node", || std::fs::read_to_string(path)).expect("a sysctl");
+    let read_sysctl = || net.in_namespace("node", || std::fs::read_to_string(path)).expect("a sysctl");
     clean_up();
-    assert_eq!(now().trim(), "1", "without a table, the sysctl is left alone");
+    assert_eq!(read_sysctl().trim(), "1", "without a table, the sysctl is left alone");
     let engine = net.engine();
-    engine.apply(&[web(&BOTH[..1])]);
+    engine.apply(&[web(&ENDPOINTS[..1])]);
     clean_up();
-    assert_eq!(now().trim(), "2");
+    assert_eq!(read_sysctl().trim(), "2");
     engine.stop();
 }
 
@@ -259,15 +269,15 @@ fn net_admin_suffices_to_enable_port_reuse() {
     use caps::{CapSet, Capability};
     let Some(net) = TestNetwork::new() else { return };
     net.in_namespace("node", || {
-        let rights = [Capability::CAP_NET_ADMIN, Capability::CAP_NET_BIND_SERVICE];
-        caps::set(None, CapSet::Effective, &rights.into_iter().collect())
+        let capabilities = [Capability::CAP_NET_ADMIN, Capability::CAP_NET_BIND_SERVICE];
+        caps::set(None, CapSet::Effective, &capabilities.into_iter().collect())
             .expect("capabilities can be dropped");
-        let now = || std::fs::read_to_string("/proc/sys/net/ipv4/tcp_tw_reuse").expect("a sysctl");
-        assert_eq!(now().trim(), "2");
+        let read_sysctl = || std::fs::read_to_string("/proc/sys/net/ipv4/tcp_tw_reuse").expect("a sysctl");
+        assert_eq!(read_sysctl().trim(), "2");
         let time_wait_reuse = TimeWaitReuse::enable();
-        assert_eq!(now().trim(), "1");
+        assert_eq!(read_sysctl().trim(), "1");
         drop(time_wait_reuse);
-        assert_eq!(now().trim(), "2");
+        assert_eq!(read_sysctl().trim(), "2");
     });
 }
 
@@ -275,43 +285,47 @@ fn net_admin_suffices_to_enable_port_reuse() {
 #[test]
 fn removed_kernel_state_is_restored_without_a_change() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let engine = net.engine();
-    engine.apply(&[web(&BOTH[..1])]);
+    engine.apply(&[web(&ENDPOINTS[..1])]);
     let before = net.node_state();
     engine.restore_kernel_state();
     assert_eq!(net.node_state(), before, "intact state is unchanged");
     let services = "10.43.0.0/16".parse().expect("a network");
-    net.in_namespace("node", || remove_leftovers(services).expect("removed"));
+    net.in_namespace("node", || remove_kernel_state(services).expect("removed"));
     assert_ne!(net.node_state(), before);
     engine.restore_kernel_state();
     assert_eq!(net.node_state(), before);
-    assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
-    assert_eq!(net.ask("outside", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.9");
+    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
+    assert_eq!(net.request("outside", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.9");
     engine.stop();
-    drop(near);
+    drop(local_pod);
 }
 
 /// All Services fit into one batch, and one more Service adds one element.
 #[test]
 fn ten_thousand_services_fit() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let engine = net.engine();
     let many: Vec<ServicePort> = (1..=10_000_u32)
         .map(|number| {
             let ip = Ipv4Addr::from(u32::from(Ipv4Addr::new(10, 43, 64, 0)) + number);
-            ServicePort { addresses: vec![SocketAddrV4::new(ip, 80)], node_port: None, ..web(&BOTH[..1]) }
+            ServicePort {
+                addresses: vec![SocketAddrV4::new(ip, 80)],
+                node_port: None,
+                ..web(&ENDPOINTS[..1])
+            }
         })
         .collect();
     engine.apply(&many);
-    assert_eq!(net.ask("pod2", "10.43.64.1:80"), "10.42.0.2:8080 from 10.42.0.3");
-    let one_more = [many, vec![web(&BOTH[..1])]].concat();
+    assert_eq!(net.request("pod2", "10.43.64.1:80"), "10.42.0.2:8080 from 10.42.0.3");
+    let one_more = [many, vec![web(&ENDPOINTS[..1])]].concat();
     engine.apply(&one_more);
-    assert_eq!(net.ask("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
+    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
     engine.apply(&one_more[10_000..]);
-    let error = net.try_ask("pod2", "10.43.64.1:80").expect_err("gone");
+    let error = net.try_request("pod2", "10.43.64.1:80").expect_err("gone");
     assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
     engine.stop();
-    drop(near);
+    drop(local_pod);
 }

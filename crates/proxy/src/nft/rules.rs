@@ -46,7 +46,7 @@ use ipnet::Ipv4Net;
 use xebec_api::pod_tunnel;
 
 use super::expression::{Expressions, Header, Meta, R0, R1, R2};
-use super::{EXTERNAL, ICMP, INNER_EXTERNAL, INNER_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
+use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
 use super::{TABLE, TCP, TableSettings, UDP, octets};
 use crate::netlink::Attributes;
 
@@ -70,11 +70,19 @@ const NODE_PORT: u32 = (PROTOCOL << 6) | PORT;
 const NODE_PORTS_SET: Set = Set { name: NODE_PORTS, id: 2, key_type: NODE_PORT, key_bytes: 8 };
 const EXTERNAL_SET: Set = Set { name: EXTERNAL, id: 3, key_type: SERVICE, key_bytes: 12 };
 const NODES_SET: Set = Set { name: NODES, id: 4, key_type: ADDRESS, key_bytes: 4 };
-const INNER_EXTERNAL_SET: Set = Set { name: INNER_EXTERNAL, id: 5, key_type: SERVICE, key_bytes: 12 };
-const INNER_NODE_PORTS_SET: Set = Set { name: INNER_NODE_PORTS, id: 6, key_type: NODE_PORT, key_bytes: 8 };
+const INSIDE_ONLY_EXTERNAL_SET: Set =
+    Set { name: INSIDE_ONLY_EXTERNAL, id: 5, key_type: SERVICE, key_bytes: 12 };
+const INSIDE_ONLY_NODE_PORTS_SET: Set =
+    Set { name: INSIDE_ONLY_NODE_PORTS, id: 6, key_type: NODE_PORT, key_bytes: 8 };
 
-pub(super) const SETS: [&Set; 6] =
-    [&SERVICES_SET, &NODE_PORTS_SET, &EXTERNAL_SET, &NODES_SET, &INNER_EXTERNAL_SET, &INNER_NODE_PORTS_SET];
+pub(super) const SETS: [&Set; 6] = [
+    &SERVICES_SET,
+    &NODE_PORTS_SET,
+    &EXTERNAL_SET,
+    &NODES_SET,
+    &INSIDE_ONLY_EXTERNAL_SET,
+    &INSIDE_ONLY_NODE_PORTS_SET,
+];
 
 impl Set {
     pub(super) fn attributes(&self) -> Attributes {
@@ -122,7 +130,7 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15
         (PREROUTING, destination(ipv4(), services).reject_with_icmp().into_attributes()),
         (PREROUTING, tunnel_from_unknown_node().drop().into_attributes()),
         (PREROUTING, has_host_socket(to_local_address(service(&EXTERNAL_SET))).accept().into_attributes()),
-        (PREROUTING, from_outside(service(&INNER_EXTERNAL_SET), pods).drop().into_attributes()),
+        (PREROUTING, from_outside(service(&INSIDE_ONLY_EXTERNAL_SET), pods).drop().into_attributes()),
         (PREROUTING, redirect(service(&EXTERNAL_SET), settings)),
         (
             PREROUTING,
@@ -130,7 +138,9 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15
         ),
         (
             PREROUTING,
-            from_outside(to_local_address(node_port(&INNER_NODE_PORTS_SET)), pods).drop().into_attributes(),
+            from_outside(to_local_address(node_port(&INSIDE_ONLY_NODE_PORTS_SET)), pods)
+                .drop()
+                .into_attributes(),
         ),
         (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), settings)),
         (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(UDP)), settings)),
@@ -205,8 +215,8 @@ fn tunnel_from_unknown_node() -> Expressions {
     let [_, network @ ..] = pod_tunnel::NETWORK_ID.to_be_bytes();
     let port =
         ipv4_protocol(UDP).payload(Header::Transport, 2, 2, R0).equals(R0, &pod_tunnel::PORT.to_be_bytes());
-    let ours = port.payload(Header::Transport, 12, 3, R0).equals(R0, &network);
-    let source = ours.payload(Header::Network, SOURCE, 4, R0);
+    let pod_tunnel_packet = port.payload(Header::Transport, 12, 3, R0).equals(R0, &network);
+    let source = pod_tunnel_packet.payload(Header::Network, SOURCE, 4, R0);
     to_local_address(source.lookup_absent(NODES, NODES_SET.id, R0))
 }
 

@@ -79,8 +79,8 @@ mod tests {
             ("unacknowledged retransmissions", 15_000, 3, 0, true),
             ("a closed window with unanswered probes", 15_000, 0, 3, true),
         ];
-        for (what, silent_ms, retransmits, probes, gone) in cases {
-            assert_eq!(ConnectionHealth { silent_ms, retransmits, probes }.is_dead(), gone, "{what}");
+        for (case, silent_ms, retransmits, probes, is_dead) in cases {
+            assert_eq!(ConnectionHealth { silent_ms, retransmits, probes }.is_dead(), is_dead, "{case}");
         }
     }
 
@@ -88,10 +88,10 @@ mod tests {
     #[tokio::test]
     async fn a_full_connection_is_not_dead() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
-        let near = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
-        let (_far, _) = listener.accept().await.expect("accepted");
-        while near.try_write(&[0; 1 << 16]).is_ok() {}
-        let health = ConnectionHealth::from_socket(&near).expect("the socket option is readable");
+        let client = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
+        let (_server, _) = listener.accept().await.expect("accepted");
+        while client.try_write(&[0; 1 << 16]).is_ok() {}
+        let health = ConnectionHealth::from_socket(&client).expect("the socket option is readable");
         assert!(health.silent_ms < DEAD_AFTER_MS && !health.is_dead(), "{health:?}");
     }
 }

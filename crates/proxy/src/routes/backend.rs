@@ -21,7 +21,7 @@ pub(crate) struct Backend {
 /// flag whenever it moves bytes.
 #[derive(Debug, Default)]
 struct ActiveRelays {
-    gone: bool,
+    removed: bool,
     relays: Slab<AbortHandle>,
 }
 
@@ -49,14 +49,14 @@ impl Backend {
     /// The pod is gone: aborts all relays to it, and any that start later.
     pub(crate) fn abort_relays(&self) {
         let mut active_relays = self.active_relays();
-        active_relays.gone = true;
+        active_relays.removed = true;
         active_relays.relays.iter().for_each(|(_, relay)| relay.abort());
     }
 
     /// Whether the pod is gone.
     #[cfg(test)]
-    pub(crate) fn is_gone(&self) -> bool {
-        self.active_relays().gone
+    pub(crate) fn is_removed(&self) -> bool {
+        self.active_relays().removed
     }
 
     /// Deprioritizes the endpoint until `until_ms`, after a failed connection.
@@ -81,7 +81,7 @@ impl BackendConnection {
     pub(crate) fn register_relay(&self) -> (RelayGuard<'_>, AbortRegistration) {
         let (handle, registration) = AbortHandle::new_pair();
         let mut active_relays = self.active_relays();
-        if active_relays.gone {
+        if active_relays.removed {
             handle.abort();
         }
         let key = active_relays.relays.insert(handle);

@@ -30,12 +30,12 @@ fn build(ports: &[ServicePort]) -> Routes {
     Routes::build(&Routes::default(), ports)
 }
 
-fn from(text: &str, inside: bool) -> ClientOrigin {
+fn client_at(text: &str, inside: bool) -> ClientOrigin {
     ClientOrigin { address: text.parse().expect("an address"), inside }
 }
 
 fn find(routes: &Routes, text: &str) -> Arc<Route> {
-    Arc::clone(routes.find(Protocol::Tcp, address(text), from("192.0.2.1", false)).expect("a route"))
+    Arc::clone(routes.find(Protocol::Tcp, address(text), client_at("192.0.2.1", false)).expect("a route"))
 }
 
 #[test]
@@ -51,14 +51,14 @@ fn addresses_and_node_ports_are_separate_per_protocol() {
     let elements = routes.elements();
     expect![[r#"{(Tcp, 10.43.0.5:80), (Udp, 10.43.0.10:53)} {(Tcp, 30080), (Udp, 30080)}"#]]
         .assert_eq(&format!("{:?} {:?}", elements.services, elements.node_ports));
-    let origin = from("192.0.2.1", false);
+    let origin = client_at("192.0.2.1", false);
     let count =
         |protocol, text| routes.find(protocol, address(text), origin).map_or(0, |route| route.backends.len());
-    let of = |protocol| {
+    let counts = |protocol| {
         ["10.43.0.5:80", "10.99.0.1:30080", "10.43.0.6:80", "10.43.0.5:81", "10.43.0.10:53"]
             .map(|text| count(protocol, text))
     };
-    assert_eq!((of(Protocol::Tcp), of(Protocol::Udp)), ([2, 2, 0, 0, 0], [0, 1, 0, 0, 1]));
+    assert_eq!((counts(Protocol::Tcp), counts(Protocol::Udp)), ([2, 2, 0, 0, 0], [0, 1, 0, 0, 1]));
 }
 
 /// Clients outside get the endpoints that the traffic policy allows. Load balancer addresses accept
@@ -77,24 +77,31 @@ fn external_routes_depend_on_the_origin_of_a_client() {
     let count = |routes: &Routes, to: &str, origin| {
         routes.find(Protocol::Tcp, address(to), origin).map_or(0, |route| route.backends.len())
     };
-    let all_of = |routes: &Routes| {
+    let backend_counts = |routes: &Routes| {
         ["10.43.0.5:80", "203.0.113.1:80", "203.0.113.2:80", "203.0.113.1:30080"].map(|to| {
-            let origins = [from("192.0.2.1", false), from("198.51.100.1", false), from("10.42.0.9", true)];
+            let origins = [
+                client_at("192.0.2.1", false),
+                client_at("198.51.100.1", false),
+                client_at("10.42.0.9", true),
+            ];
             origins.map(|origin| count(routes, to, origin))
         })
     };
-    assert_eq!(all_of(&build(std::slice::from_ref(&web))), [[1, 1, 1], [1, 1, 2], [1, 0, 0], [1, 1, 2]]);
+    assert_eq!(
+        backend_counts(&build(std::slice::from_ref(&web))),
+        [[1, 1, 1], [1, 1, 2], [1, 0, 0], [1, 1, 2]]
+    );
     // Clients on another node, and pods that use that node's address.
     let routes =
         build(std::slice::from_ref(&web)).with_nodes(&["198.51.100.1".parse().expect("a node")].into());
-    assert_eq!(all_of(&routes), [[1, 1, 1], [1, 2, 2], [1, 0, 0], [1, 2, 2]]);
+    assert_eq!(backend_counts(&routes), [[1, 1, 1], [1, 2, 2], [1, 0, 0], [1, 2, 2]]);
     // The inside-only sets are empty as long as outside clients have an endpoint.
     assert!(
         routes.elements().inside_only_external.is_empty()
             && routes.elements().inside_only_node_ports.is_empty()
     );
     let routes = build(&[ServicePort { outside_endpoints: Vec::new(), ..web }]);
-    assert_eq!(all_of(&routes), [[1, 1, 1], [0, 0, 2], [0, 0, 0], [0, 0, 2]]);
+    assert_eq!(backend_counts(&routes), [[1, 1, 1], [0, 0, 2], [0, 0, 0], [0, 0, 2]]);
     let elements = routes.elements();
     assert!(elements.external.contains(&(Protocol::Tcp, address("203.0.113.1:80"))));
     // Without an endpoint for outside clients, the kernel drops their packets.
@@ -118,29 +125,33 @@ fn remaining_endpoints_keep_their_state() {
 /// port, and when the whole Service is deleted.
 #[test]
 fn only_connections_to_removed_endpoints_are_aborted() {
-    let of = |list: &[&str]| port("10.43.0.5:80", None, list);
-    let retired = ServicePort { retired: endpoints(&["10.42.0.2:1"]), ..of(&["10.42.0.3:1"]) };
-    let other_port = of(&["10.42.0.2:9"]);
+    let service_with = |list: &[&str]| port("10.43.0.5:80", None, list);
+    let retired = ServicePort { retired: endpoints(&["10.42.0.2:1"]), ..service_with(&["10.42.0.3:1"]) };
+    let other_port = service_with(&["10.42.0.2:9"]);
     let cases: [(&str, Vec<ServicePort>, bool); 4] = [
         ("the endpoint is retired", vec![retired], false),
         ("its Service changed its port", vec![other_port], false),
         ("its Service is gone", vec![], false),
-        ("its pod is gone", vec![of(&["10.42.0.3:1"])], true),
+        ("its pod is gone", vec![service_with(&["10.42.0.3:1"])], true),
     ];
-    for (what, next, ends) in cases {
-        let old = build(&[of(&["10.42.0.2:1", "10.42.0.3:1"])]);
+    for (case, next, is_aborted) in cases {
+        let old = build(&[service_with(&["10.42.0.2:1", "10.42.0.3:1"])]);
         let backend = Arc::clone(&find(&old, "10.43.0.5:80").backends[0]);
         let next = Routes::build(&old, &next);
         old.abort_removed_endpoints(&next);
-        assert_eq!(backend.is_gone(), ends, "{what}");
+        assert_eq!(backend.is_removed(), is_aborted, "{case}");
         // The endpoint was retired first, and is removed now.
-        let last = Routes::build(&next, &[of(&["10.42.0.4:1"])]);
+        let last = Routes::build(&next, &[service_with(&["10.42.0.4:1"])]);
         next.abort_removed_endpoints(&last);
-        assert_eq!(backend.is_gone(), ends || what == "the endpoint is retired", "{what}, then gone");
+        assert_eq!(
+            backend.is_removed(),
+            is_aborted || case == "the endpoint is retired",
+            "{case}, then gone"
+        );
     }
 }
 
-fn drawing(seed: usize) -> impl FnMut(usize) -> usize {
+fn seeded_draw(seed: usize) -> impl FnMut(usize) -> usize {
     let mut number = seed;
     move |limit| {
         number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -154,13 +165,13 @@ fn picks_are_even_and_avoid_busy_failed_and_tried_endpoints() {
     let route = find(&routes, "10.43.0.5:80");
     let addresses: Vec<SocketAddrV4> =
         route.backends.iter().map(|backend| backend.endpoint.address).collect();
-    let pick = |held, tried: &[SocketAddrV4], seed| {
-        route.pick(held, tried, 100, &mut drawing(seed)).map(|backend| backend.endpoint.address)
+    let pick = |preferred, tried: &[SocketAddrV4], seed| {
+        route.pick(preferred, tried, 100, &mut seeded_draw(seed)).map(|backend| backend.endpoint.address)
     };
-    let picked = |held, tried: &[SocketAddrV4]| -> HashSet<Option<SocketAddrV4>> {
-        (0..64).map(|seed| pick(held, tried, seed)).collect()
+    let picked = |preferred, tried: &[SocketAddrV4]| -> HashSet<Option<SocketAddrV4>> {
+        (0..64).map(|seed| pick(preferred, tried, seed)).collect()
     };
-    let mut draw = drawing(1);
+    let mut draw = seeded_draw(1);
     let mut counts = [0_i32; 3];
     for _ in 0..9000 {
         let backend = route.pick(None, &[], 100, &mut draw).expect("one of three");

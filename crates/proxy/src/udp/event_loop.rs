@@ -15,7 +15,7 @@ use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use xebec_dataplane::Protocol;
 
-use super::Signals;
+use super::WorkerSignals;
 use super::datagram_batch::DatagramBatch;
 use super::flow_table::{FlowKey, FlowTable};
 use super::sockets;
@@ -37,7 +37,7 @@ const WAKE_TOKEN: u64 = u64::MAX - 1;
 /// The state of the loop, owned by its thread.
 pub(super) struct EventLoop {
     epoll: Epoll,
-    signals: Arc<Signals>,
+    signals: Arc<WorkerSignals>,
     listener: OwnedFd,
     forwarder: Arc<Forwarder>,
     routes: Arc<Routes>,
@@ -58,7 +58,7 @@ impl EventLoop {
     pub(super) fn new(
         listener: OwnedFd,
         forwarder: Arc<Forwarder>,
-        signals: Arc<Signals>,
+        signals: Arc<WorkerSignals>,
         limit: usize,
     ) -> io::Result<Self> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
@@ -112,7 +112,7 @@ impl EventLoop {
         self.routes = self.forwarder.routes();
         let (routes, forwarder) = (&self.routes, &self.forwarder);
         let is_in_use = |key: FlowKey, flow: &EndpointSocket| {
-            find_route(routes, forwarder, key).is_some_and(|route| route.has(flow.backend.endpoint))
+            find_route(routes, forwarder, key).is_some_and(|route| route.has_endpoint(flow.backend.endpoint))
         };
         self.flows.retain(is_in_use);
         self.reply_sockets.retain(|address, _| routes.serves(Protocol::Udp, *address));
@@ -139,8 +139,8 @@ impl EventLoop {
     /// another.
     fn send_to_endpoint(&mut self, key: FlowKey, run: Range<usize>, now_ms: u64) {
         for _ in 0..MAX_ATTEMPTS {
-            let known = self.flows.find_by_client(key, now_ms).map(|(number, _)| number);
-            let Some(number) = known.or_else(|| self.open_flow(key, now_ms)) else { return };
+            let existing = self.flows.find_by_client(key, now_ms).map(|(number, _)| number);
+            let Some(number) = existing.or_else(|| self.open_flow(key, now_ms)) else { return };
             let Some(flow) = self.flows.get(number) else { return };
             match self.batch.send(&flow.socket, run.clone(), None) {
                 Err(error) if is_refusal(&error) => self.drop_refused_flow(number),
@@ -225,8 +225,11 @@ fn find_route<'r>(routes: &'r Routes, forwarder: &Forwarder, key: FlowKey) -> Op
 }
 
 /// The socket that replies from an address, opened on first use.
-fn reply_socket(all: &mut HashMap<SocketAddrV4, OwnedFd>, address: SocketAddrV4) -> io::Result<&OwnedFd> {
-    match all.entry(address) {
+fn reply_socket(
+    by_address: &mut HashMap<SocketAddrV4, OwnedFd>,
+    address: SocketAddrV4,
+) -> io::Result<&OwnedFd> {
+    match by_address.entry(address) {
         std::collections::hash_map::Entry::Occupied(entry) => Ok(entry.into_mut()),
         std::collections::hash_map::Entry::Vacant(entry) => Ok(entry.insert(sockets::reply_socket(address)?)),
     }

@@ -14,7 +14,7 @@ use slab::Slab;
 /// The idle timeout of a flow with one request and its reply, such as a DNS query.
 pub(super) const SHORT_IDLE_MS: u64 = 30_000;
 /// The idle timeout of a flow that continued after the first reply.
-pub(super) const LASTING_IDLE_MS: u64 = 120_000;
+pub(super) const LONG_LIVED_IDLE_MS: u64 = 120_000;
 
 /// A client and its original destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -28,7 +28,7 @@ pub(super) struct FlowTable<T> {
     entries: Slab<FlowEntry<T>>,
     /// When the table is full, the flow that was idle longest goes first, per kind.
     short: LruCache<FlowKey, usize>,
-    lasting: LruCache<FlowKey, usize>,
+    long_lived: LruCache<FlowKey, usize>,
     limit: usize,
 }
 
@@ -36,13 +36,13 @@ struct FlowEntry<T> {
     key: FlowKey,
     last_ms: u64,
     answered: bool,
-    lasting: bool,
+    long_lived: bool,
     flow: T,
 }
 
 impl<T> FlowEntry<T> {
     fn is_expired(&self, now_ms: u64) -> bool {
-        let idle = if self.lasting { LASTING_IDLE_MS } else { SHORT_IDLE_MS };
+        let idle = if self.long_lived { LONG_LIVED_IDLE_MS } else { SHORT_IDLE_MS };
         now_ms.saturating_sub(self.last_ms) >= idle
     }
 }
@@ -50,8 +50,8 @@ impl<T> FlowEntry<T> {
 impl<T> FlowTable<T> {
     /// An empty table for at most `limit` flows.
     pub(super) fn new(limit: NonZeroUsize) -> Self {
-        let (short, lasting) = (LruCache::unbounded(), LruCache::unbounded());
-        Self { entries: Slab::new(), short, lasting, limit: limit.get() }
+        let (short, long_lived) = (LruCache::unbounded(), LruCache::unbounded());
+        Self { entries: Slab::new(), short, long_lived, limit: limit.get() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -60,14 +60,14 @@ impl<T> FlowTable<T> {
 
     /// Finds the flow of a client's datagram and restarts its idle timeout.
     pub(super) fn find_by_client(&mut self, key: FlowKey, now_ms: u64) -> Option<(usize, &T)> {
-        let known = self.lasting.get(&key).or_else(|| self.short.get(&key));
+        let known = self.long_lived.get(&key).or_else(|| self.short.get(&key));
         let number = *known?;
         let entry = &mut self.entries[number];
         entry.last_ms = now_ms;
-        if entry.answered && !entry.lasting {
-            entry.lasting = true;
+        if entry.answered && !entry.long_lived {
+            entry.long_lived = true;
             self.short.pop(&key);
-            self.lasting.put(key, number);
+            self.long_lived.put(key, number);
         }
         Some((number, &entry.flow))
     }
@@ -77,7 +77,7 @@ impl<T> FlowTable<T> {
         let entry = self.entries.get_mut(number)?;
         entry.last_ms = now_ms;
         entry.answered = true;
-        let same_kind = if entry.lasting { &mut self.lasting } else { &mut self.short };
+        let same_kind = if entry.long_lived { &mut self.long_lived } else { &mut self.short };
         same_kind.promote(&entry.key);
         Some((entry.key, &entry.flow))
     }
@@ -89,25 +89,25 @@ impl<T> FlowTable<T> {
     /// Adds a new flow. If the table is full, this removes the flow that was idle longest.
     pub(super) fn add(&mut self, key: FlowKey, flow: T, now_ms: u64) -> usize {
         if self.entries.len() >= self.limit {
-            self.make_room();
+            self.evict_one();
         }
-        let entry = FlowEntry { key, last_ms: now_ms, answered: false, lasting: false, flow };
+        let entry = FlowEntry { key, last_ms: now_ms, answered: false, long_lived: false, flow };
         let number = self.entries.insert(entry);
         self.short.put(key, number);
         number
     }
 
-    fn make_room(&mut self) {
-        let short = self.short.len() > self.limit / 2 || self.lasting.is_empty();
-        let quietest = if short { self.short.pop_lru() } else { self.lasting.pop_lru() };
-        if let Some((_, number)) = quietest {
+    fn evict_one(&mut self) {
+        let short = self.short.len() > self.limit / 2 || self.long_lived.is_empty();
+        let evicted = if short { self.short.pop_lru() } else { self.long_lived.pop_lru() };
+        if let Some((_, number)) = evicted {
             self.entries.remove(number);
         }
     }
 
     pub(super) fn remove(&mut self, number: usize) {
         if let Some(entry) = self.entries.try_remove(number) {
-            let same_kind = if entry.lasting { &mut self.lasting } else { &mut self.short };
+            let same_kind = if entry.long_lived { &mut self.long_lived } else { &mut self.short };
             same_kind.pop(&entry.key);
         }
     }
@@ -123,11 +123,11 @@ impl<T> FlowTable<T> {
     }
 
     fn drop_if(&mut self, expired: impl Fn(&FlowEntry<T>) -> bool) {
-        let (short, lasting) = (&mut self.short, &mut self.lasting);
+        let (short, long_lived) = (&mut self.short, &mut self.long_lived);
         self.entries.retain(|_, entry| {
             let expired = expired(entry);
             if expired {
-                let same_kind = if entry.lasting { &mut *lasting } else { &mut *short };
+                let same_kind = if entry.long_lived { &mut *long_lived } else { &mut *short };
                 same_kind.pop(&entry.key);
             }
             !expired

@@ -5,12 +5,12 @@ use proptest::prelude::*;
 use super::*;
 
 /// A slice's Service and its endpoints: address, whether it has a hostname, whether it is ready.
-type Contents = (u8, Vec<(u8, bool, bool)>);
+type SliceContents = (u8, Vec<(u8, bool, bool)>);
 
 #[derive(Clone, Debug)]
-enum Step {
+enum ZoneOperation {
     Service(u8, Option<Value>),
-    Slice(u8, Option<Contents>),
+    Slice(u8, Option<SliceContents>),
     Publish,
 }
 
@@ -25,17 +25,18 @@ fn spec() -> impl Strategy<Value = Value> {
     ]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ZoneOperation> {
     let endpoint = (0_u8..4, any::<bool>(), any::<bool>());
     let contents = (0_u8..3, prop::collection::vec(endpoint, 0..4));
     prop_oneof![
-        (0_u8..3, prop::option::of(spec())).prop_map(|(name, spec)| Step::Service(name, spec)),
-        (0_u8..4, prop::option::of(contents)).prop_map(|(name, contents)| Step::Slice(name, contents)),
-        Just(Step::Publish),
+        (0_u8..3, prop::option::of(spec())).prop_map(|(name, spec)| ZoneOperation::Service(name, spec)),
+        (0_u8..4, prop::option::of(contents))
+            .prop_map(|(name, contents)| ZoneOperation::Slice(name, contents)),
+        Just(ZoneOperation::Publish),
     ]
 }
 
-fn make_slice((service, endpoints): &Contents) -> Option<Arc<DnsSlice>> {
+fn make_slice((service, endpoints): &SliceContents) -> Option<Arc<DnsSlice>> {
     let endpoint = |(address, named, ready): &(u8, bool, bool)| {
         let hostname = if *named { format!("h{address}") } else { String::new() };
         json!({"addresses": [format!("10.42.0.{address}")], "hostname": hostname, "conditions": {"ready": ready}})
@@ -58,18 +59,18 @@ fn every_name(table: &DnsTable) -> String {
 proptest! {
     #[test]
     fn the_table_depends_only_on_the_current_objects(steps in prop::collection::vec(step(), 0..40)) {
-        let (mut gradual, mut services, mut slices) = (zone(), [None, None, None], [None, None, None, None]);
+        let (mut incremental, mut services, mut slices) = (zone(), [None, None, None], [None, None, None, None]);
         for step in &steps {
             match step {
-                Step::Service(name, spec) => {
+                ZoneOperation::Service(name, spec) => {
                     services[usize::from(*name)] = spec.as_ref();
-                    gradual.set_service("default", &format!("s{name}"), spec.as_ref().and_then(service));
+                    incremental.set_service("default", &format!("s{name}"), spec.as_ref().and_then(service));
                 }
-                Step::Slice(name, contents) => {
+                ZoneOperation::Slice(name, contents) => {
                     slices[usize::from(*name)] = contents.as_ref();
-                    gradual.set_slice("default", &format!("x{name}"), contents.as_ref().and_then(make_slice));
+                    incremental.set_slice("default", &format!("x{name}"), contents.as_ref().and_then(make_slice));
                 }
-                Step::Publish => drop(gradual.publish(1)),
+                ZoneOperation::Publish => drop(incremental.publish(1)),
             }
         }
         let mut fresh = zone();
@@ -79,10 +80,10 @@ proptest! {
         for (name, contents) in slices.iter().enumerate() {
             fresh.set_slice("default", &format!("x{name}"), contents.and_then(make_slice));
         }
-        let (gradual, fresh) = (gradual.publish(2), fresh.publish(2));
-        prop_assert_eq!(every_name(&gradual), every_name(&fresh));
-        prop_assert_eq!(gradual.pointers.len(), fresh.pointers.len());
-        prop_assert_eq!(gradual.services.len(), fresh.services.len());
+        let (incremental, fresh) = (incremental.publish(2), fresh.publish(2));
+        prop_assert_eq!(every_name(&incremental), every_name(&fresh));
+        prop_assert_eq!(incremental.pointers.len(), fresh.pointers.len());
+        prop_assert_eq!(incremental.services.len(), fresh.services.len());
     }
 }
 

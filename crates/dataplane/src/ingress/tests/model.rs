@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::super::{IngressSources, IngressTable, build_ingress_table};
-use super::{Cluster, ingress, to};
+use super::{TestCluster, backend, ingress};
 
 const SERVICES: [&str; 3] = ["a", "b", "c"];
 
@@ -29,16 +29,16 @@ fn rule() -> impl Strategy<Value = Rule> {
 }
 
 fn spec(rules: &[Rule]) -> Value {
-    let one = |rule: &Rule| {
+    let to_json = |rule: &Rule| {
         let kind = if rule.exact { "Exact" } else { "Prefix" };
-        let path = json!({"path": rule.path, "pathType": kind, "backend": to(rule.service)});
-        let mut one = json!({"http": {"paths": [path]}});
+        let path = json!({"path": rule.path, "pathType": kind, "backend": backend(rule.service)});
+        let mut json = json!({"http": {"paths": [path]}});
         if !rule.host.is_empty() {
-            one["host"] = json!(rule.host);
+            json["host"] = json!(rule.host);
         }
-        one
+        json
     };
-    json!({"rules": rules.iter().map(one).collect::<Vec<_>>()})
+    json!({"rules": rules.iter().map(to_json).collect::<Vec<_>>()})
 }
 
 fn elements(path: &str) -> Vec<&str> {
@@ -46,19 +46,19 @@ fn elements(path: &str) -> Vec<&str> {
 }
 
 impl Rule {
-    fn takes_host(&self, host: &str) -> bool {
+    fn matches_host(&self, host: &str) -> bool {
         match self.host.strip_prefix("*.") {
             Some(rest) => host.split_once('.').is_some_and(|(_, tail)| tail == rest),
             None => self.host.is_empty() || self.host == host,
         }
     }
 
-    fn takes_path(&self, path: &str) -> bool {
+    fn matches_path(&self, path: &str) -> bool {
         if self.exact { self.path == path } else { elements(path).starts_with(&elements(&self.path)) }
     }
 
     /// The specificity of the rule.
-    fn weight(&self) -> (u8, bool, usize) {
+    fn specificity(&self) -> (u8, bool, usize) {
         let host = if self.host.is_empty() { 0 } else { 1 + u8::from(!self.host.starts_with("*.")) };
         (host, self.exact, elements(&self.path).len())
     }
@@ -67,8 +67,8 @@ impl Rule {
 /// The expected backend: the first of the most specific rules.
 fn expected<'a>(rules: &'a [Rule], host: &str, path: &str) -> Option<&'a str> {
     let mut best: Option<&Rule> = None;
-    for rule in rules.iter().filter(|rule| rule.takes_host(host) && rule.takes_path(path)) {
-        if best.is_none_or(|best| rule.weight() > best.weight()) {
+    for rule in rules.iter().filter(|rule| rule.matches_host(host) && rule.matches_path(path)) {
+        if best.is_none_or(|best| rule.specificity() > best.specificity()) {
             best = Some(rule);
         }
     }
@@ -126,7 +126,7 @@ proptest! {
     ) {
         let path = if path.is_empty() { "/".to_owned() } else { path };
         // The younger Ingress is listed first, as age decides and not the position.
-        let cluster = Cluster::new(vec![ingress("y", 2, spec(&younger)), ingress("o", 1, spec(&older))]);
+        let cluster = TestCluster::new(vec![ingress("y", 2, spec(&younger)), ingress("o", 1, spec(&older))]);
         let all = [older, younger].concat();
         let table = cluster.table();
         prop_assert_eq!(answer(&table, host, &path), expected(&all, host, &path));
@@ -136,13 +136,13 @@ proptest! {
     fn an_older_ingress_keeps_its_rules(
         older in prop::collection::vec(rule(), 1..6), younger in prop::collection::vec(rule(), 0..6)
     ) {
-        let alone = Cluster::new(vec![ingress("o", 1, spec(&older))]).table();
-        let both = Cluster::new(vec![ingress("o", 1, spec(&older)), ingress("y", 2, spec(&younger))]).table();
+        let alone = TestCluster::new(vec![ingress("o", 1, spec(&older))]).table();
+        let both = TestCluster::new(vec![ingress("o", 1, spec(&older)), ingress("y", 2, spec(&younger))]).table();
         for rule in older.iter().filter(|rule| rule.exact) {
             let host = rule.host.replace('*', "any");
             let host = if host.is_empty() { "nobody.org".to_owned() } else { host };
-            let same = younger.iter().any(|other| other.weight() > rule.weight() && other.takes_host(&host));
-            prop_assert!(same || answer(&both, &host, &rule.path) == answer(&alone, &host, &rule.path));
+            let is_shadowed = younger.iter().any(|other| other.specificity() > rule.specificity() && other.matches_host(&host));
+            prop_assert!(is_shadowed || answer(&both, &host, &rule.path) == answer(&alone, &host, &rule.path));
         }
     }
 

@@ -13,8 +13,8 @@ use crate::query::{self, HEADER_BYTES};
 /// `www.example.com`, its type and its class.
 const QUESTION: &[u8] = b"\x03www\x07example\x03com\0\0\x01\0\x01";
 const ID: u16 = 4660;
-/// The number of responses that [`good`] makes.
-const KINDS: usize = 5;
+/// The number of responses that [`valid_response`] makes.
+const RESPONSE_KINDS: usize = 5;
 
 /// The query, always with the same id.
 fn query_message() -> Message {
@@ -26,10 +26,10 @@ fn query_message() -> Message {
 }
 
 /// One of several valid responses to it.
-fn good(kind: usize) -> Vec<u8> {
+fn valid_response(kind: usize) -> Vec<u8> {
     let mut answer = query_message();
     answer.metadata.message_type = MessageType::Response;
-    let own = answer.queries[0].name().clone();
+    let queried = answer.queries[0].name().clone();
     let other = Name::from_ascii("a.b.example.com.").expect("a name");
     let address = |name: &Name, last: u8| {
         Record::from_rdata(name.clone(), 60, RData::A(A(Ipv4Addr::new(192, 0, 2, last))))
@@ -37,21 +37,21 @@ fn good(kind: usize) -> Vec<u8> {
     match kind {
         0 => {
             for last in 1..4 {
-                answer.add_answer(address(&own, last));
+                answer.add_answer(address(&queried, last));
             }
         }
         1 => {
-            answer.add_answer(Record::from_rdata(own, 30, RData::CNAME(CNAME(other.clone()))));
+            answer.add_answer(Record::from_rdata(queried, 30, RData::CNAME(CNAME(other.clone()))));
             answer.add_answer(address(&other, 1));
         }
         2 => {
             answer.metadata.response_code = ResponseCode::NXDomain;
-            let head = SOA::new(other.clone(), own, 1, 2, 3, 4, 20);
-            answer.add_authority(Record::from_rdata(other, 600, RData::SOA(head)));
+            let soa = SOA::new(other.clone(), queried, 1, 2, 3, 4, 20);
+            answer.add_authority(Record::from_rdata(other, 600, RData::SOA(soa)));
         }
         3 => {
             let texts = TXT::new(vec!["x".repeat(255), String::new()]);
-            answer.add_answer(Record::from_rdata(own, 0, RData::TXT(texts)));
+            answer.add_answer(Record::from_rdata(queried, 0, RData::TXT(texts)));
         }
         _ => answer.metadata.truncation = true,
     }
@@ -59,7 +59,7 @@ fn good(kind: usize) -> Vec<u8> {
 }
 
 /// Parses bytes as a response and forwards it. Returns whether it was valid.
-fn exercise(bytes: &[u8]) -> bool {
+fn parse_and_forward(bytes: &[u8]) -> bool {
     let query_message = query_message();
     let Some(answer) = parse_response(bytes, &query_message) else { return false };
     let Ok(response) = UpstreamResponse::new(answer, Instant::now()) else { return false };
@@ -79,7 +79,7 @@ fn exercise(bytes: &[u8]) -> bool {
 
 #[test]
 fn valid_responses_are_accepted() {
-    assert!((0..KINDS).all(|kind| exercise(&good(kind))));
+    assert!((0..RESPONSE_KINDS).all(|kind| parse_and_forward(&valid_response(kind))));
 }
 
 proptest! {
@@ -87,7 +87,7 @@ proptest! {
 
     #[test]
     fn random_bytes(bytes in prop::collection::vec(any::<u8>(), 0..600)) {
-        exercise(&bytes);
+        parse_and_forward(&bytes);
     }
 
     #[test]
@@ -98,17 +98,17 @@ proptest! {
     ) {
         let [high, low] = ID.to_be_bytes();
         let head = [high, low, 0x81, flags, 0, 1, 0, counts[0], 0, counts[1], 0, counts[2]];
-        exercise(&[&head, QUESTION, &*tail].concat());
+        parse_and_forward(&[&head, QUESTION, &*tail].concat());
     }
 
     #[test]
     fn corrupted_responses(
-        kind in 0..KINDS,
+        kind in 0..RESPONSE_KINDS,
         records_only in any::<bool>(),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..6),
         cut in prop::option::of(any::<prop::sample::Index>()),
     ) {
-        let mut bytes = good(kind);
+        let mut bytes = valid_response(kind);
         // Corruption behind the question leaves the response recognizable, so that it reaches more
         // code.
         let first = if records_only { HEADER_BYTES + QUESTION.len() } else { 0 };
@@ -119,7 +119,7 @@ proptest! {
         if let Some(cut) = cut {
             bytes.truncate(cut.index(bytes.len()));
         }
-        exercise(&bytes);
+        parse_and_forward(&bytes);
     }
 
     /// Records of unusual types, each with its own parser.
@@ -145,6 +145,6 @@ proptest! {
             bytes.extend_from_slice(&u16::try_from(data.len()).expect("the value fits").to_be_bytes());
             bytes.extend_from_slice(data);
         }
-        exercise(&bytes);
+        parse_and_forward(&bytes);
     }
 }

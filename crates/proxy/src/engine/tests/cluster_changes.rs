@@ -27,13 +27,13 @@ fn slice(address: &str) -> Value {
 #[test]
 fn changes_of_services_and_endpoints_take_effect() {
     let Some(net) = TestNetwork::new() else { return };
-    let (near, far) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let store = Arc::new(Store::default());
     put(&store, &slice("10.42.0.2"));
-    let (cancel, seen) = (CancellationToken::new(), Arc::clone(&store));
+    let (cancel, master_store) = (CancellationToken::new(), Arc::clone(&store));
     let stop = cancel.clone();
     let proxy = net.start_on_node(move || async move {
-        let mut master = Fake::with_store(seen).await;
+        let mut master = Fake::with_store(master_store).await;
         let config = Config::from_environment(|key| (key == "XEBEC_SERVERS").then(|| "unused".to_owned()));
         watch_and_serve(client_of(&[&master]), &config.expect("a valid configuration"), &stop)
             .await
@@ -50,15 +50,15 @@ fn changes_of_services_and_endpoints_take_effect() {
             answer.as_ref().is_ok_and(|answer| answer.starts_with(address))
         }
     };
-    net.ask_until("pod2", "10.43.0.5:80", answers("10.42.0.2:8080"));
+    net.request_until("pod2", "10.43.0.5:80", answers("10.42.0.2:8080"));
     put(&store, &slice("10.42.1.2"));
-    net.ask_until("pod2", "10.43.0.5:80", answers("10.42.1.2:8080"));
+    net.request_until("pod2", "10.43.0.5:80", answers("10.42.1.2:8080"));
     assert!(store.remove("services", "default", "web").is_some());
     let refused = |answer: &std::io::Result<String>| {
         answer.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
     };
-    net.ask_until("pod2", "10.43.0.5:80", refused);
+    net.request_until("pod2", "10.43.0.5:80", refused);
     cancel.cancel();
     proxy.join().expect("a clean shutdown");
-    drop((near, far));
+    drop((local_pod, remote_pod));
 }

@@ -9,20 +9,20 @@ const CONNECTIONS: u32 = 10_000;
 /// The value that chi-square with three degrees of freedom exceeds once in ten thousand runs.
 const CHI_SQUARE: f64 = 21.1;
 
-const FOUR: [(&str, bool); 4] = [
+const FOUR_ENDPOINTS: [(&str, bool); 4] = [
     ("10.42.0.2:8080", true),
     ("10.42.0.3:8080", true),
     ("10.42.1.2:8080", false),
     ("10.42.1.2:8081", false),
 ];
 
-fn four_servers(net: &TestNetwork) -> [test_network::Server; 4] {
+fn four_servers(net: &TestNetwork) -> [test_network::TcpTestServer; 4] {
     let hosts = ["pod1", "pod2", "pod3", "pod3"];
-    std::array::from_fn(|index| net.serve(hosts[index], FOUR[index].0))
+    std::array::from_fn(|index| net.serve(hosts[index], FOUR_ENDPOINTS[index].0))
 }
 
-fn who(net: &TestNetwork, from: &str) -> String {
-    let answer = net.ask(from, "10.99.0.1:30080");
+fn responding_endpoint(net: &TestNetwork, from: &str) -> String {
+    let answer = net.request(from, "10.99.0.1:30080");
     answer.split(' ').next().expect("an address").to_owned()
 }
 
@@ -31,11 +31,11 @@ fn ten_thousand_connections_spread_evenly() {
     let Some(net) = TestNetwork::new() else { return };
     let servers = four_servers(&net);
     let engine = net.engine();
-    engine.apply(&[web(&FOUR)]);
+    engine.apply(&[web(&FOUR_ENDPOINTS)]);
     let mut counts: HashMap<String, u32> = HashMap::new();
     net.in_namespace("outside", || {
         for _ in 0..CONNECTIONS {
-            let answer = test_network::ask_here("10.99.0.1:30080").expect("answered");
+            let answer = test_network::request_here("10.99.0.1:30080").expect("answered");
             *counts.entry(answer.split(' ').next().expect("an address").to_owned()).or_default() += 1;
         }
     });
@@ -58,20 +58,24 @@ fn client_affinity_lasts_until_its_timeout() {
         affinity: Some(Duration::from_secs(seconds)),
         ..web(endpoints)
     };
-    engine.apply(&[sticky(&FOUR[1..], 3600)]);
-    let first = who(&net, "outside");
-    (0..20).for_each(|_| assert_eq!(who(&net, "outside"), first));
-    engine.apply(&[sticky(&FOUR, 3600)]);
-    (0..20).for_each(|_| assert_eq!(who(&net, "outside"), first, "a new endpoint does not move the client"));
-    let others: Vec<(&str, bool)> = FOUR.into_iter().filter(|(address, _)| *address != first).collect();
+    engine.apply(&[sticky(&FOUR_ENDPOINTS[1..], 3600)]);
+    let first = responding_endpoint(&net, "outside");
+    (0..20).for_each(|_| assert_eq!(responding_endpoint(&net, "outside"), first));
+    engine.apply(&[sticky(&FOUR_ENDPOINTS, 3600)]);
+    (0..20).for_each(|_| {
+        assert_eq!(responding_endpoint(&net, "outside"), first, "a new endpoint does not move the client")
+    });
+    let others: Vec<(&str, bool)> =
+        FOUR_ENDPOINTS.into_iter().filter(|(address, _)| *address != first).collect();
     engine.apply(&[sticky(&others, 3600)]);
-    let second = who(&net, "outside");
+    let second = responding_endpoint(&net, "outside");
     assert_ne!(second, first);
-    (0..20).for_each(|_| assert_eq!(who(&net, "outside"), second));
+    (0..20).for_each(|_| assert_eq!(responding_endpoint(&net, "outside"), second));
     // With a timeout of zero every client is new.
-    engine.apply(&[sticky(&FOUR, 0)]);
-    let met: std::collections::HashSet<String> = (0..64).map(|_| who(&net, "outside")).collect();
-    assert_eq!(met.len(), 4);
+    engine.apply(&[sticky(&FOUR_ENDPOINTS, 0)]);
+    let reached: std::collections::HashSet<String> =
+        (0..64).map(|_| responding_endpoint(&net, "outside")).collect();
+    assert_eq!(reached.len(), 4);
     engine.stop();
     drop(servers);
 }
@@ -82,12 +86,13 @@ fn an_endpoint_that_is_not_ready_gets_no_new_connection() {
     let Some(net) = TestNetwork::new() else { return };
     let servers = four_servers(&net);
     let engine = net.engine();
-    for ready in [&FOUR[..], &FOUR[..1], &FOUR[1..], &FOUR[2..3]] {
-        let retired = FOUR.iter().filter(|endpoint| !ready.contains(endpoint));
+    for ready in [&FOUR_ENDPOINTS[..], &FOUR_ENDPOINTS[..1], &FOUR_ENDPOINTS[1..], &FOUR_ENDPOINTS[2..3]] {
+        let retired = FOUR_ENDPOINTS.iter().filter(|endpoint| !ready.contains(endpoint));
         let retired = retired.map(|(text, local)| Endpoint { address: address(text), local: *local });
         engine.apply(&[ServicePort { retired: retired.collect(), ..web(ready) }]);
-        let met: std::collections::HashSet<String> = (0..64).map(|_| who(&net, "outside")).collect();
-        assert_eq!(met, ready.iter().map(|(address, _)| (*address).to_owned()).collect());
+        let reached: std::collections::HashSet<String> =
+            (0..64).map(|_| responding_endpoint(&net, "outside")).collect();
+        assert_eq!(reached, ready.iter().map(|(address, _)| (*address).to_owned()).collect());
     }
     engine.stop();
     drop(servers);

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 
 use super::*;
 
-const FAR: Endpoint =
+const REMOTE_ENDPOINT: Endpoint =
     Endpoint { address: SocketAddrV4::new(std::net::Ipv4Addr::new(10, 42, 1, 2), 8080), local: false };
 
 /// Opens a connection and waits until the remote endpoint has accepted it.
@@ -12,20 +12,20 @@ fn open_connection(net: &TestNetwork) -> TcpStream {
     let mut stream = net.connect("outside", "10.99.0.1:30080").expect("connected");
     stream.write_all(b"one").expect("sent");
     // A later connection was answered, so this one has its endpoint by now.
-    assert!(net.ask("outside", "10.99.0.1:30080").starts_with("10.42.1.2:8080"));
+    assert!(net.request("outside", "10.99.0.1:30080").starts_with("10.42.1.2:8080"));
     stream
 }
 
 #[test]
 fn a_connection_to_a_terminating_endpoint_ends_with_it() {
     let Some(net) = TestNetwork::new() else { return };
-    let (near, far) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let engine = net.engine();
-    engine.apply(&[web(&BOTH[1..])]);
-    let (mut drained, mut cut) = (open_connection(&net), open_connection(&net));
-    engine.apply(&[ServicePort { retired: vec![FAR], ..web(&BOTH[..1]) }]);
+    engine.apply(&[web(&ENDPOINTS[1..])]);
+    let (mut drained, mut aborted) = (open_connection(&net), open_connection(&net));
+    engine.apply(&[ServicePort { retired: vec![REMOTE_ENDPOINT], ..web(&ENDPOINTS[..1]) }]);
     assert!(
-        net.ask("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"),
+        net.request("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"),
         "new connections use the ready endpoint"
     );
     drained.write_all(b"two").expect("sent");
@@ -33,28 +33,28 @@ fn a_connection_to_a_terminating_endpoint_ends_with_it() {
     let mut answer = String::new();
     drained.read_to_string(&mut answer).expect("answered");
     assert_eq!(answer, "10.42.1.2:8080 from 10.99.0.1");
-    engine.apply(&[web(&BOTH[..1])]);
-    let error = cut.read(&mut [0; 8]).expect_err("the client is reset when the endpoint is removed");
+    engine.apply(&[web(&ENDPOINTS[..1])]);
+    let error = aborted.read(&mut [0; 8]).expect_err("the client is reset when the endpoint is removed");
     assert_eq!(error.kind(), ErrorKind::ConnectionReset);
     engine.stop();
-    drop((near, far));
+    drop((local_pod, remote_pod));
 }
 
 /// A pending connect is aborted when the endpoint is removed, and the next endpoint is tried.
 #[test]
 fn a_pending_connect_moves_on_when_its_endpoint_is_removed() {
     let Some(net) = TestNetwork::new() else { return };
-    let near = net.serve("pod1", "10.42.0.2:8080");
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
     net.ip_in("node", "route add 10.42.1.99/32 dev outside");
     let engine = net.engine();
     engine.apply(&[web(&[("10.42.1.99:8080", false)])]);
     let mut waiting = net.connect("outside", "10.99.0.1:30080").expect("connected");
-    engine.apply(&[web(&BOTH[..1])]);
+    engine.apply(&[web(&ENDPOINTS[..1])]);
     waiting.write_all(b"one").expect("sent");
     waiting.shutdown(Shutdown::Write).expect("half-closed");
     let mut answer = String::new();
     waiting.read_to_string(&mut answer).expect("answered");
     assert_eq!(answer, "10.42.0.2:8080 from 10.99.0.9");
     engine.stop();
-    drop(near);
+    drop(local_pod);
 }

@@ -21,7 +21,7 @@ use xebec_tests::skips::root_or_skip;
 
 use crate::engine::Engine;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const HOST_MAC: &str = "ee:ee:ee:ee:ee:ee";
 const HOSTS: [&str; 5] = ["node", "pod1", "pod2", "pod3", "outside"];
 
@@ -43,11 +43,11 @@ impl TestNetwork {
             net.ip(&["netns", "add", &net.name(host)]);
             net.ip_in(host, "link set lo up");
         }
-        net.wire();
+        net.connect_hosts();
         Some(net)
     }
 
-    fn wire(&self) {
+    fn connect_hosts(&self) {
         self.in_namespace("node", || {
             for (key, value) in
                 [("ip_forward", "1"), ("conf/all/rp_filter", "1"), ("conf/default/rp_filter", "1")]
@@ -86,8 +86,8 @@ impl TestNetwork {
 
     fn ip(&self, arguments: &[&str]) -> String {
         let output = Command::new("ip").args(arguments).output().expect("the ip tool");
-        let complaint = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "ip {arguments:?}: {complaint}");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "ip {arguments:?}: {stderr}");
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
@@ -120,7 +120,7 @@ impl TestNetwork {
     }
 
     /// Starts a TCP server that reads to the end, then replies with its address and the client's.
-    pub(super) fn serve(&self, host: &str, address: &'static str) -> Server {
+    pub(super) fn serve(&self, host: &str, address: &'static str) -> TcpTestServer {
         let stop = Arc::new(AtomicBool::new(false));
         let listener = self.in_namespace(host, || TcpListener::bind(address).expect("bound"));
         let bound = listener.local_addr().expect("bound");
@@ -137,11 +137,11 @@ impl TestNetwork {
                 });
             }
         });
-        Server { stop, bound, name, thread: Some(thread) }
+        TcpTestServer { stop, bound, name, thread: Some(thread) }
     }
 
     /// Starts a UDP server that echoes each datagram with its address and the client's.
-    pub(super) fn echo(&self, host: &str, address: &'static str) -> Echo {
+    pub(super) fn echo(&self, host: &str, address: &'static str) -> UdpEchoServer {
         let stop = Arc::new(AtomicBool::new(false));
         let socket = self.in_namespace(host, || UdpSocket::bind(address).expect("bound"));
         socket.set_read_timeout(Some(Duration::from_millis(50))).expect("a timeout");
@@ -155,7 +155,7 @@ impl TestNetwork {
                 let _ = socket.send_to(&answer, peer);
             }
         });
-        Echo { stop, thread: Some(thread) }
+        UdpEchoServer { stop, thread: Some(thread) }
     }
 
     pub(super) fn connect(&self, from: &str, to: &str) -> io::Result<TcpStream> {
@@ -163,12 +163,12 @@ impl TestNetwork {
     }
 
     /// Sends a request and returns the reply.
-    pub(super) fn try_ask(&self, from: &str, to: &str) -> io::Result<String> {
-        self.in_namespace(from, || ask_here(to))
+    pub(super) fn try_request(&self, from: &str, to: &str) -> io::Result<String> {
+        self.in_namespace(from, || request_here(to))
     }
 
-    pub(super) fn ask(&self, from: &str, to: &str) -> String {
-        self.try_ask(from, to).unwrap_or_else(|error| panic!("{from} to {to}: {error}"))
+    pub(super) fn request(&self, from: &str, to: &str) -> String {
+        self.try_request(from, to).unwrap_or_else(|error| panic!("{from} to {to}: {error}"))
     }
 
     /// Runs `work` on the node, on a thread and runtime of its own.
@@ -185,15 +185,20 @@ impl TestNetwork {
         })
     }
 
-    /// Repeats the request until `is_expected` accepts the outcome. Panics after [`PATIENCE`].
-    pub(super) fn ask_until(&self, from: &str, to: &str, is_expected: impl Fn(&io::Result<String>) -> bool) {
+    /// Repeats the request until `is_expected` accepts the outcome. Panics after [`TIMEOUT`].
+    pub(super) fn request_until(
+        &self,
+        from: &str,
+        to: &str,
+        is_expected: impl Fn(&io::Result<String>) -> bool,
+    ) {
         let start = std::time::Instant::now();
         loop {
-            let answer = self.try_ask(from, to);
+            let answer = self.try_request(from, to);
             if is_expected(&answer) {
                 return;
             }
-            assert!(start.elapsed() < PATIENCE, "{from} to {to}: still {answer:?}");
+            assert!(start.elapsed() < TIMEOUT, "{from} to {to}: still {answer:?}");
             std::thread::sleep(Duration::from_millis(10));
         }
     }
@@ -201,7 +206,7 @@ impl TestNetwork {
     /// Starts the proxy's engine on the node.
     pub(super) fn engine(&self) -> EngineHandle {
         let (commands, mut inbox) = tokio::sync::mpsc::channel::<EngineCommand>(1);
-        let (done, outbox) = mpsc::channel();
+        let (done, completions) = mpsc::channel();
         let thread = self.start_on_node(move || async move {
             let network = |text: &str| text.parse().expect("a network");
             let start = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), 100);
@@ -220,8 +225,8 @@ impl TestNetwork {
             }
             engine.stop().await.expect("stopped");
         });
-        outbox.recv_timeout(PATIENCE).expect("the engine started");
-        EngineHandle { commands, outbox, thread }
+        completions.recv_timeout(TIMEOUT).expect("the engine started");
+        EngineHandle { commands, completions, thread }
     }
 }
 
@@ -235,13 +240,13 @@ impl Drop for TestNetwork {
 
 fn connect_here(to: &str) -> io::Result<TcpStream> {
     let to: SocketAddr = to.parse::<SocketAddrV4>().expect("an address").into();
-    let stream = TcpStream::connect_timeout(&to, PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    let stream = TcpStream::connect_timeout(&to, TIMEOUT)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     Ok(stream)
 }
 
 /// Sends a request from the current namespace and returns the reply.
-pub(super) fn ask_here(to: &str) -> io::Result<String> {
+pub(super) fn request_here(to: &str) -> io::Result<String> {
     let mut stream = connect_here(to)?;
     stream.write_all(b"who?")?;
     stream.shutdown(std::net::Shutdown::Write)?;
@@ -258,7 +263,7 @@ fn enter(name: &str) {
 /// An engine on its own thread.
 pub(super) struct EngineHandle {
     commands: tokio::sync::mpsc::Sender<EngineCommand>,
-    outbox: mpsc::Receiver<()>,
+    completions: mpsc::Receiver<()>,
     thread: JoinHandle<()>,
 }
 
@@ -282,7 +287,7 @@ impl EngineHandle {
 
     fn send(&self, command: EngineCommand) {
         self.commands.blocking_send(command).expect("the engine is running");
-        self.outbox.recv_timeout(PATIENCE).expect("done");
+        self.completions.recv_timeout(TIMEOUT).expect("done");
     }
 
     pub(super) fn stop(self) {
@@ -292,12 +297,12 @@ impl EngineHandle {
 }
 
 /// A UDP server that runs until it is dropped.
-pub(super) struct Echo {
+pub(super) struct UdpEchoServer {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Drop for Echo {
+impl Drop for UdpEchoServer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         drop(self.thread.take().map(JoinHandle::join));
@@ -305,14 +310,14 @@ impl Drop for Echo {
 }
 
 /// A TCP server that runs until it is dropped.
-pub(super) struct Server {
+pub(super) struct TcpTestServer {
     stop: Arc<AtomicBool>,
     bound: SocketAddr,
     name: String,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Drop for Server {
+impl Drop for TcpTestServer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         let (name, bound) = (self.name.clone(), self.bound);

@@ -18,19 +18,19 @@ fn find(flows: &mut FlowTable<u16>, client: u16, now_ms: u64) -> bool {
 }
 
 #[test]
-fn short_flows_expire_before_lasting_ones() {
+fn short_flows_expire_before_long_lived_ones() {
     let mut flows = table(8);
     let short = flows.add(key(1), 1, 0);
-    let lasting = flows.add(key(2), 2, 0);
-    for number in [short, lasting] {
+    let long_lived = flows.add(key(2), 2, 0);
+    for number in [short, long_lived] {
         flows.find_by_endpoint(number, 10);
     }
-    assert_eq!(flows.find_by_client(key(2), 20), Some((lasting, &2)));
+    assert_eq!(flows.find_by_client(key(2), 20), Some((long_lived, &2)));
     flows.expire(SHORT_IDLE_MS + 9);
     assert_eq!(flows.get(short), Some(&1), "the reply restarted the idle timeout");
     flows.expire(SHORT_IDLE_MS + 10);
-    assert_eq!((flows.get(short), flows.get(lasting)), (None, Some(&2)));
-    flows.expire(LASTING_IDLE_MS + 20);
+    assert_eq!((flows.get(short), flows.get(long_lived)), (None, Some(&2)));
+    flows.expire(LONG_LIVED_IDLE_MS + 20);
     assert!(flows.is_empty());
 }
 
@@ -47,21 +47,21 @@ fn the_longest_idle_flow_is_evicted() {
 #[test]
 fn each_kind_of_flow_keeps_half_of_the_table() {
     let mut flows = table(8);
-    let talk = |flows: &mut FlowTable<u16>, client| {
+    let add_long_lived = |flows: &mut FlowTable<u16>, client| {
         let number = flows.add(key(client), client, 0);
         flows.find_by_endpoint(number, 0);
         assert!(find(flows, client, 0));
         number
     };
-    let first = talk(&mut flows, 1);
+    let first = add_long_lived(&mut flows, 1);
     for client in 2..100 {
         flows.add(key(client), client, 1);
     }
     assert_eq!(flows.get(first), Some(&1), "short flows do not evict a long-lived one");
     for client in 100..200 {
-        talk(&mut flows, client);
+        add_long_lived(&mut flows, client);
     }
-    assert_eq!((flows.short.len(), flows.lasting.len()), (4, 4));
+    assert_eq!((flows.short.len(), flows.long_lived.len()), (4, 4));
     assert!(find(&mut flows, 99, 2) && find(&mut flows, 199, 2) && !find(&mut flows, 1, 2));
 }
 
@@ -72,24 +72,24 @@ fn rejected_flows_are_removed() {
     flows.retain(|_, flow| flow % 2 == 0);
     flows.remove(numbers[0]);
     flows.remove(numbers[0]);
-    let left: Vec<bool> = (0..4).map(|client| find(&mut flows, client, 1)).collect();
-    assert_eq!(left, [false, false, true, false]);
+    let remaining: Vec<bool> = (0..4).map(|client| find(&mut flows, client, 1)).collect();
+    assert_eq!(remaining, [false, false, true, false]);
 }
 
 #[derive(Clone, Debug)]
-enum Step {
-    Ask(u16),
-    Answer(usize),
+enum FlowOperation {
+    Request(u16),
+    Reply(usize),
     Remove(usize),
     Expire,
 }
 
-fn step() -> impl Strategy<Value = (Step, u64)> {
+fn step() -> impl Strategy<Value = (FlowOperation, u64)> {
     let step = prop_oneof![
-        (0..12_u16).prop_map(Step::Ask),
-        (0..12_usize).prop_map(Step::Answer),
-        (0..12_usize).prop_map(Step::Remove),
-        Just(Step::Expire),
+        (0..12_u16).prop_map(FlowOperation::Request),
+        (0..12_usize).prop_map(FlowOperation::Reply),
+        (0..12_usize).prop_map(FlowOperation::Remove),
+        Just(FlowOperation::Expire),
     ];
     (step, 0..40_000_u64)
 }
@@ -99,21 +99,21 @@ proptest! {
     #[test]
     fn lookups_by_key_and_number_agree(steps in prop::collection::vec(step(), 0..100)) {
         let (mut flows, mut now) = (table(5), 0);
-        for (step, passed) in steps {
-            now += passed;
+        for (step, elapsed_ms) in steps {
+            now += elapsed_ms;
             match step {
-                Step::Ask(client) if !find(&mut flows, client, now) => drop(flows.add(key(client), client, now)),
-                Step::Ask(_) => {}
-                Step::Answer(number) => drop(flows.find_by_endpoint(number, now)),
-                Step::Remove(number) => flows.remove(number),
-                Step::Expire => flows.expire(now),
+                FlowOperation::Request(client) if !find(&mut flows, client, now) => drop(flows.add(key(client), client, now)),
+                FlowOperation::Request(_) => {}
+                FlowOperation::Reply(number) => drop(flows.find_by_endpoint(number, now)),
+                FlowOperation::Remove(number) => flows.remove(number),
+                FlowOperation::Expire => flows.expire(now),
             }
-            let keys = flows.short.len() + flows.lasting.len();
+            let keys = flows.short.len() + flows.long_lived.len();
             prop_assert!(flows.entries.len() <= 5 && flows.entries.len() == keys);
-            for (kind, lasting) in [(&flows.short, false), (&flows.lasting, true)] {
+            for (kind, long_lived) in [(&flows.short, false), (&flows.long_lived, true)] {
                 for (key, number) in kind {
                     let entry = &flows.entries[*number];
-                    prop_assert_eq!((entry.key, entry.lasting), (*key, lasting));
+                    prop_assert_eq!((entry.key, entry.long_lived), (*key, long_lived));
                 }
             }
         }
