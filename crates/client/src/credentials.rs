@@ -9,8 +9,6 @@ use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::pinned_ca::PinnedCa;
-
 /// Trust and identity of a client.
 #[derive(Clone)]
 pub struct Credentials {
@@ -25,9 +23,6 @@ pub struct Credentials {
 pub enum Trust {
     /// Servers with a certificate of this CA, in PEM.
     Ca(Vec<u8>),
-    /// Servers of the CA with this SHA-256 digest of its DER. The server must send the CA
-    /// certificate.
-    Pinned([u8; 32]),
     /// None, for servers on loopback without TLS.
     Nobody,
 }
@@ -109,9 +104,6 @@ impl Credentials {
         Ok(match &self.trust {
             Trust::Ca(pem) => builder.with_root_certificates(root_store(pem)?),
             Trust::Nobody => builder.with_root_certificates(RootCertStore::empty()),
-            Trust::Pinned(digest) => {
-                builder.dangerous().with_custom_certificate_verifier(Arc::new(PinnedCa::new(*digest)))
-            }
         })
     }
 }

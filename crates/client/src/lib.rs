@@ -19,7 +19,6 @@ pub mod fake;
 mod in_pod;
 pub mod kubeconfig;
 mod master_pool;
-mod pinned_ca;
 mod read;
 mod request_failure;
 mod resource_name;

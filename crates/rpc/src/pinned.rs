@@ -91,3 +91,65 @@ impl ServerCertVerifier for PinnedCaVerifier {
         tls::provider().signature_verification_algorithms.supported_schemes()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{BasicConstraints, Certificate, CertificateParams, IsCa, Issuer, KeyPair};
+    use tonic::transport::server::TcpIncoming;
+    use tonic::transport::{Identity, Server, ServerTlsConfig};
+
+    use super::*;
+    use crate::error::with_causes;
+
+    struct TestCa {
+        certificate: Certificate,
+        issuer: Issuer<'static, KeyPair>,
+    }
+
+    fn generate_ca() -> TestCa {
+        let key = KeyPair::generate().expect("a key");
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let certificate = params.self_signed(&key).expect("signed");
+        TestCa { certificate, issuer: Issuer::new(params, key) }
+    }
+
+    /// Starts a server on loopback with a certificate that `signer` issued for `host`, followed by
+    /// the certificate of `presented`. Returns its address.
+    fn serve(host: &str, signer: &TestCa, presented: &TestCa) -> String {
+        tls::install_provider();
+        let key = KeyPair::generate().expect("a key");
+        let params = CertificateParams::new(vec![host.to_owned()]).expect("a valid name");
+        let certificate = params.signed_by(&key, &signer.issuer).expect("signed");
+        let chain = certificate.pem() + &presented.certificate.pem();
+        let config = ServerTlsConfig::new().identity(Identity::from_pem(chain, key.serialize_pem()));
+        let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let address = incoming.local_addr().expect("bound").to_string();
+        let mut server = Server::builder().tls_config(config).expect("a valid TLS configuration");
+        let (_, health) = tonic_health::server::health_reporter();
+        tokio::spawn(server.add_service(health).serve_with_incoming(incoming));
+        address
+    }
+
+    async fn connect_pinned(address: &str, ca: &TestCa) -> Result<(), String> {
+        connect(address, &hash(ca.certificate.der())).await.map(drop).map_err(|error| with_causes(&error))
+    }
+
+    #[tokio::test]
+    async fn only_the_pinned_ca_is_trusted() {
+        let (ca, foreign_ca) = (generate_ca(), generate_ca());
+        let address = serve("127.0.0.1", &ca, &ca);
+        assert_eq!(connect_pinned(&address, &ca).await, Ok(()));
+        let error = connect_pinned(&address, &foreign_ca).await.expect_err("the hash differs");
+        assert!(error.contains(OTHER_CLUSTER), "{error}");
+    }
+
+    #[tokio::test]
+    async fn the_pinned_ca_must_have_signed_the_certificate_for_the_address() {
+        let (ca, foreign_ca) = (generate_ca(), generate_ca());
+        for address in [serve("127.0.0.1", &foreign_ca, &ca), serve("other.test", &ca, &ca)] {
+            let error = connect_pinned(&address, &ca).await.expect_err("the certificate is invalid");
+            assert!(error.contains("invalid peer certificate"), "{error}");
+        }
+    }
+}

@@ -176,7 +176,7 @@ impl Cluster {
         };
         let ca = match &config.credentials.trust {
             Trust::Ca(pem) => Some(STANDARD.encode(pem)),
-            Trust::Pinned(_) | Trust::Nobody => None,
+            Trust::Nobody => None,
         };
         Self {
             server,

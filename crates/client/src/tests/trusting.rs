@@ -1,7 +1,6 @@
 //! TLS: which certificates the client accepts.
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
-use ring::digest::{SHA256, digest};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Identity as ServerIdentity, Server as TonicServer, ServerTlsConfig};
 
@@ -10,7 +9,6 @@ use crate::{Client, Credentials, Identity, Trust};
 
 struct Authority {
     pem: String,
-    digest: [u8; 32],
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -19,8 +17,7 @@ fn authority() -> Authority {
     let mut params = CertificateParams::new(Vec::new()).expect("no names");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let certificate = params.self_signed(&key).expect("signed");
-    let digest = digest(&SHA256, certificate.der()).as_ref().try_into().expect("32 bytes");
-    Authority { pem: certificate.pem(), digest, issuer: Issuer::new(params, key) }
+    Authority { pem: certificate.pem(), issuer: Issuer::new(params, key) }
 }
 
 /// A server with health checks only, as only TLS is tested.
@@ -51,10 +48,8 @@ async fn only_the_right_authority_is_trusted() {
     let (ours, foreign) = (authority(), authority());
     let address = serve(&ours).await;
     assert_eq!(outcome(&address, Trust::Ca(ours.pem.clone().into())).await, Ok(()));
-    assert_eq!(outcome(&address, Trust::Pinned(ours.digest)).await, Ok(()));
     // A certificate error fails at once, because a retry cannot succeed.
     let refused = Err(Reason::Unauthorized);
     assert_eq!(outcome(&address, Trust::Ca(foreign.pem.clone().into())).await, refused);
-    assert_eq!(outcome(&address, Trust::Pinned(foreign.digest)).await, refused);
     assert_eq!(outcome(&address, Trust::Nobody).await, refused);
 }
