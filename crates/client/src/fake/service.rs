@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, PoisonError};
 
 use futures::Stream;
-use serde_json::{Map, Value};
+use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 use xebec_api::error::{ApiError, Reason};
@@ -39,24 +39,6 @@ fn storage_name(target: &Target) -> String {
 
 fn object(object: &Object) -> Response<ObjectResponse> {
     Response::new(ObjectResponse { object: Some(encode(object, Encoding::Json)), warnings: Vec::new() })
-}
-
-fn merge(base: &mut Value, patch: &Value) {
-    let Value::Object(patch) = patch else {
-        *base = patch.clone();
-        return;
-    };
-    if !base.is_object() {
-        *base = Value::Object(Map::new());
-    }
-    let base = base.as_object_mut().expect("base is a map");
-    for (key, value) in patch {
-        if value.is_null() {
-            base.remove(key);
-        } else {
-            merge(base.entry(key.clone()).or_insert(Value::Null), value);
-        }
-    }
 }
 
 impl FakeResources {
@@ -208,7 +190,7 @@ impl Resources for FakeResources {
         let version = patch.pointer("/metadata/resourceVersion").and_then(Value::as_str);
         check_precondition(&target, version.unwrap_or_default(), old.resource_version())?;
         let mut value = old.into_value();
-        merge(&mut value, &patch);
+        json_patch::merge(&mut value, &patch);
         let Value::Object(map) = value else {
             return Err(Status::invalid_argument("the patched value is not an object"));
         };
