@@ -16,7 +16,7 @@ mod table_builder;
 
 pub use backend::IngressBackend;
 pub use class::{CONTROLLER, is_served};
-pub use ingress_table::{IngressTable, SecretName};
+pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
 pub use problem::IngressProblem;
 pub use table_builder::{IngressSources, build_ingress_table};
 

@@ -3,7 +3,7 @@
 //! A changed Secret applies to the next handshake. Hosts whose Secret is unusable get the default
 //! certificate, which is self-signed and not meant to be trusted.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use xebec_api::object::Object;
 use xebec_api::tls_secret::{self, TlsSecretError};
-use xebec_dataplane::ingress::{IngressTable, SecretName};
+use xebec_dataplane::ingress::{IngressTable, SecretName, find_by_server_name};
 
 /// The host name in the default certificate.
 const DEFAULT_HOST: &str = "ingress.xebec.invalid";
@@ -35,7 +35,7 @@ pub enum CertificateError {
 /// The certificates of all hosts.
 #[derive(Debug)]
 pub(crate) struct Certificates {
-    by_host: ArcSwap<HashMap<String, Arc<CertifiedKey>>>,
+    by_host: ArcSwap<BTreeMap<String, Arc<CertifiedKey>>>,
     default: Arc<CertifiedKey>,
 }
 
@@ -61,7 +61,7 @@ impl Certificates {
         secret: impl Fn(&SecretName) -> Option<Arc<Object>>,
     ) {
         let mut next = CertificateCache::default();
-        let mut by_host = HashMap::new();
+        let mut by_host = BTreeMap::new();
         for (host, name) in &table.certificates {
             if !next.0.contains_key(name) {
                 let Some(secret) = secret(name) else { continue };
@@ -77,11 +77,7 @@ impl Certificates {
 
     fn find(&self, name: Option<&str>) -> Arc<CertifiedKey> {
         let by_host = self.by_host.load();
-        let found = name.and_then(|name| {
-            let name = name.to_ascii_lowercase();
-            let wildcard = || by_host.get(&format!("*.{}", name.split_once('.')?.1));
-            by_host.get(&name).or_else(wildcard)
-        });
+        let found = name.and_then(|name| find_by_server_name(&by_host, name));
         Arc::clone(found.unwrap_or(&self.default))
     }
 }

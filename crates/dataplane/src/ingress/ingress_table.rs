@@ -37,14 +37,15 @@ impl IngressTable {
         let paths = scopes.iter().flatten().find_map(|rules| rules.find(path));
         paths.or_else(|| scopes.iter().flatten().find_map(|rules| rules.default_backend()))
     }
+}
 
-    /// The Secret with the certificate for a server name.
-    #[must_use]
-    pub fn certificate(&self, name: &str) -> Option<&SecretName> {
-        let name = normalize_host(name);
-        let wildcard = || self.certificates.get(&format!("*.{}", parent_domain(&name)?));
-        self.certificates.get(name.as_ref()).or_else(wildcard)
-    }
+/// Looks up a TLS server name in a map by host, such as [`IngressTable::certificates`]. The exact
+/// host takes precedence over a wildcard.
+#[must_use]
+pub fn find_by_server_name<'a, T>(by_host: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
+    let name = name.to_ascii_lowercase();
+    let wildcard = || by_host.get(&format!("*.{}", parent_domain(&name)?));
+    by_host.get(&name).or_else(wildcard)
 }
 
 /// The host without its first label, which a star stands for.

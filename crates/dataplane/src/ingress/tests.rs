@@ -256,8 +256,11 @@ fn problems_are_reported_and_affect_no_other_rule() {
         &table,
         &[("x.com", "/"), ("x.com", "/b/c"), ("y.com", "/gone"), ("y.com", "/udp"), ("y.com", "/")],
     ));
-    assert_eq!(table.certificate("X.com").map(|secret| secret.1.as_str()), Some("site"));
-    assert_eq!(table.certificate("y.com"), None);
+    assert_eq!(
+        find_by_server_name(&table.certificates, "X.com").map(|secret| secret.1.as_str()),
+        Some("site")
+    );
+    assert_eq!(find_by_server_name(&table.certificates, "y.com"), None);
 }
 
 #[test]
@@ -269,9 +272,15 @@ fn certificates_match_names_and_wildcards() {
     )]);
     let names = ["one.com", "a.two.com", "two.com", "a.b.two.com", "three.com"];
     let table = cluster.table();
-    assert_eq!(names.map(|name| table.certificate(name).is_some()), [true, true, false, false, false]);
+    assert_eq!(
+        names.map(|name| find_by_server_name(&table.certificates, name).is_some()),
+        [true, true, false, false, false]
+    );
     cluster.secrets.clear();
-    assert_eq!(names.map(|name| cluster.table().certificate(name).is_some()), [false; 5]);
+    assert_eq!(
+        names.map(|name| find_by_server_name(&cluster.table().certificates, name).is_some()),
+        [false; 5]
+    );
 }
 
 #[test]
