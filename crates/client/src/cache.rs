@@ -4,9 +4,10 @@
 //! is lost or repeated. If that revision was compacted, the cache lists again. The content may be
 //! older than the store, but is always one consistent state.
 
+mod group;
 mod list_watch;
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use tokio::sync::{broadcast, watch};
@@ -20,6 +21,7 @@ use crate::client::Client;
 use crate::read::ListParams;
 use crate::resource_name::ResourceName;
 use crate::watch::{WatchParams, WatchStream};
+pub use group::CacheGroup;
 use list_watch::{CacheEntry, CachedObjects, WatchAction, WatchMachine, WatchResult};
 
 /// How many changes a subscriber may lag behind before it has to read the whole list again.
@@ -73,9 +75,7 @@ impl<T> Clone for Change<T> {
 pub struct Cache<T = Object> {
     objects: Arc<RwLock<CachedObjects<T>>>,
     changes: broadcast::Sender<Change<T>>,
-    synced: watch::Receiver<bool>,
-    cancel: CancellationToken,
-    task: std::sync::Mutex<Option<JoinHandle<()>>>,
+    task: Arc<CacheTask>,
 }
 
 impl Cache {
@@ -95,6 +95,15 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
         selection: Selection,
         extract: fn(Object) -> T,
     ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
+        Self::spawn(client, selection, extract, None)
+    }
+
+    fn spawn(
+        client: Client,
+        selection: Selection,
+        extract: fn(Object) -> T,
+        group_signal: Option<watch::Sender<()>>,
+    ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
         let (changes, receiver) = broadcast::channel(CHANGE_CAPACITY);
         let (synced_sender, synced) = watch::channel(false);
         let objects = Arc::new(RwLock::new(CachedObjects::new()));
@@ -106,13 +115,15 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
             objects: Arc::clone(&objects),
             changes: changes.clone(),
             synced: synced_sender,
+            group_signal,
             stream: None,
         };
         let token = cancel.clone();
-        let task = tokio::spawn(async move {
+        let handle = tokio::spawn(async move {
             let _ = token.run_until_cancelled(driver.run()).await;
         });
-        (Arc::new(Self { objects, changes, synced, cancel, task: Some(task).into() }), receiver)
+        let task = Arc::new(CacheTask { synced, cancel, handle: Some(handle).into() });
+        (Arc::new(Self { objects, changes, task }), receiver)
     }
 
     /// Finds an object by namespace (`""` for cluster scope) and name.
@@ -140,26 +151,43 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
     /// Whether the first list is complete.
     #[must_use]
     pub fn is_synced(&self) -> bool {
-        *self.synced.borrow()
+        *self.task.synced.borrow()
     }
 
-    /// Waits for the first list. Returns `false` if the cache is stopped before.
+    /// Waits for the first list. Returns `false` if the cache is stopped first.
     pub async fn synced(&self) -> bool {
-        self.synced.clone().wait_for(|synced| *synced).await.is_ok()
+        self.task.synced().await
     }
 
     /// Stops the task and waits for it. The content stays readable.
     pub async fn stop(&self) {
+        self.task.stop().await;
+    }
+}
+
+/// The task that updates a cache. It is canceled on drop.
+struct CacheTask {
+    synced: watch::Receiver<bool>,
+    cancel: CancellationToken,
+    handle: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl CacheTask {
+    async fn synced(&self) -> bool {
+        self.synced.clone().wait_for(|synced| *synced).await.is_ok()
+    }
+
+    async fn stop(&self) {
         self.cancel.cancel();
-        let task = self.task.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(task) = task {
+        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(handle) = handle {
             // A panic was already reported by the task.
-            let _ = task.await;
+            let _ = handle.await;
         }
     }
 }
 
-impl<T> Drop for Cache<T> {
+impl Drop for CacheTask {
     fn drop(&mut self) {
         self.cancel.cancel();
     }
@@ -172,6 +200,8 @@ struct CacheDriver<T> {
     objects: Arc<RwLock<CachedObjects<T>>>,
     changes: broadcast::Sender<Change<T>>,
     synced: watch::Sender<bool>,
+    /// Notifies the [`CacheGroup`] of each change, if the cache is in one.
+    group_signal: Option<watch::Sender<()>>,
     stream: Option<WatchStream>,
 }
 
@@ -191,6 +221,9 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
                 for change in machine.step(&mut objects, input) {
                     // An error means that there are no subscribers.
                     let _ = self.changes.send(change);
+                    if let Some(signal) = &self.group_signal {
+                        signal.send_replace(());
+                    }
                 }
             }
             if listed {

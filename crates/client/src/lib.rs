@@ -5,7 +5,8 @@
 //! request only if that is safe: a write that may have been executed is repeated only if it names
 //! the version or the object it is for.
 //!
-//! A [`Cache`] keeps a collection in memory by list and watch.
+//! A [`Cache`] keeps a collection in memory by list and watch. A [`CacheGroup`] tells when to
+//! rebuild a table that is derived from several caches.
 
 mod backoff;
 mod bearer;
@@ -31,7 +32,7 @@ mod tests;
 
 pub use backoff::Backoff;
 pub use bearer::BearerInterceptor;
-pub use cache::{Cache, Change, Selection};
+pub use cache::{Cache, CacheGroup, Change, Selection};
 pub use client::{Client, Settings};
 pub use credentials::{Credentials, Identity, TlsError, Trust};
 pub use in_pod::{InClusterConfig, InClusterError};

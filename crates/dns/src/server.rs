@@ -110,7 +110,7 @@ async fn serve_queries(
     stop: &CancellationToken,
 ) -> Result<(), DnsError> {
     let mut watcher = ZoneWatcher::start(client, config.zone.clone());
-    let Some(Some(table)) = stop.run_until_cancelled(watcher.first_table()).await else { return Ok(()) };
+    let Some(table) = watcher.first_table(stop).await else { return Ok(()) };
     let resolv_conf = std::fs::read_to_string(&config.resolv_conf).unwrap_or_default();
     let upstreams = forward::read_upstreams(&resolv_conf, &config.own_addresses);
     tracing::info!(address = %config.listen, ?upstreams, "serving DNS");

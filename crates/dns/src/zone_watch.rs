@@ -2,21 +2,17 @@
 //! changed Services are compiled.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use tokio::sync::broadcast::{Receiver, error::RecvError};
+use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change, Client, Selection};
+use xebec_client::{Cache, CacheGroup, Change, Client, Selection};
 use xebec_dataplane::dns::{ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 
 use crate::resolver::Resolver;
 
-/// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
-/// node dies.
-const DEBOUNCE: Duration = Duration::from_millis(20);
-
-/// The part of an object that is kept in memory, mostly a hundredth of it.
+/// The part of an object that is kept in memory, typically 1% of its size.
 #[derive(Debug, PartialEq)]
 struct WatchedObject {
     namespace: Box<str>,
@@ -31,7 +27,7 @@ enum ObjectData {
     Slice(Option<Arc<DnsSlice>>),
 }
 
-/// Extracts that part.
+/// Extracts the part of an object that DNS needs.
 type ExtractFn = fn(Object) -> WatchedObject;
 
 /// The watched resources, by group and plural.
@@ -58,6 +54,7 @@ struct ResourceWatch {
 /// The zone and the watches that update it.
 pub(crate) struct ZoneWatcher {
     zone: ClusterZone,
+    caches: CacheGroup,
     watches: Vec<ResourceWatch>,
     settings: ZoneSettings,
 }
@@ -65,20 +62,19 @@ pub(crate) struct ZoneWatcher {
 impl ZoneWatcher {
     /// Starts the watches.
     pub(crate) fn start(client: &Client, settings: ZoneSettings) -> Self {
+        let mut caches = CacheGroup::default();
         let watches = WATCHED_RESOURCES.map(|(group, plural, extract)| {
             let selection = Selection::all((group, plural));
-            let (cache, changes) = Cache::start_with(client.clone(), selection, extract);
-            ResourceWatch { cache, changes }
+            let cache = caches.start_with(client, selection, extract);
+            ResourceWatch { changes: cache.changes(), cache }
         });
-        Self { zone: ClusterZone::new(settings.clone()), watches: watches.into(), settings }
+        Self { zone: ClusterZone::new(settings.clone()), caches, watches: watches.into(), settings }
     }
 
-    /// Waits for the first complete table. Returns `None` if the watches are stopped before.
-    pub(crate) async fn first_table(&mut self) -> Option<DnsTable> {
-        for watch in &self.watches {
-            if !watch.cache.synced().await {
-                return None;
-            }
+    /// Waits for the first complete table. Returns `None` if `stop` fires first.
+    pub(crate) async fn first_table(&mut self, stop: &CancellationToken) -> Option<DnsTable> {
+        if !self.caches.synced(stop).await {
+            return None;
         }
         self.rebuild();
         Some(self.zone.publish(serial_now()))
@@ -86,36 +82,15 @@ impl ZoneWatcher {
 
     /// Publishes every change to the resolver until `stop`.
     pub(crate) async fn run(mut self, resolver: &Resolver, stop: &CancellationToken) {
-        while stop.run_until_cancelled(self.wait_for_change()).await.is_some() {
-            if stop.run_until_cancelled(tokio::time::sleep(DEBOUNCE)).await.is_none() {
-                break;
-            }
+        while self.caches.changed(stop).await {
             self.apply_pending_changes();
             resolver.set_table(self.zone.publish(serial_now()));
         }
-        for watch in &self.watches {
-            watch.cache.stop().await;
-        }
-    }
-
-    /// Waits for a change of any resource, and applies it.
-    async fn wait_for_change(&mut self) {
-        let [a, b, c] = &mut self.watches[..] else { unreachable!("there are three kinds") };
-        let change = tokio::select! {
-            change = a.changes.recv() => change,
-            change = b.changes.recv() => change,
-            change = c.changes.recv() => change,
-        };
-        match change {
-            Ok(change) => apply_change(&mut self.zone, &change),
-            Err(RecvError::Lagged(_)) => self.rebuild(),
-            Err(RecvError::Closed) => std::future::pending().await,
-        }
+        self.caches.stop().await;
     }
 
     /// Applies all changes that have arrived.
     fn apply_pending_changes(&mut self) {
-        use tokio::sync::broadcast::error::TryRecvError;
         let mut lagged = false;
         for watch in &mut self.watches {
             loop {
@@ -161,7 +136,7 @@ fn apply_change(zone: &mut ClusterZone, change: &Change<WatchedObject>) {
 }
 
 /// The serial number is the time, so that servers with the same records have about the same number.
-#[allow(clippy::disallowed_methods, reason = "a serial number is a time, and nothing is decided by it")]
+#[allow(clippy::disallowed_methods, reason = "the SOA serial is a timestamp and affects no decision")]
 fn serial_now() -> u32 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     u32::try_from(since.as_secs()).unwrap_or(u32::MAX)

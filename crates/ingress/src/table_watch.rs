@@ -2,21 +2,16 @@
 //! server a new table after each change.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio::sync::broadcast::{Receiver, error::RecvError};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change, Client, InClusterError, Selection};
+use xebec_client::{Cache, CacheGroup, Client, InClusterError, Selection};
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 
 use crate::config::Config;
 use crate::memory_bounds::MAX_CONNECTIONS;
 use crate::server::{IngressServer, ServerError, ServerSettings};
 
-/// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
-/// node dies.
-const DEBOUNCE: Duration = Duration::from_millis(20);
 /// File descriptors that are reserved for uses other than connections.
 const RESERVED_FILES: u64 = 256;
 
@@ -28,7 +23,7 @@ pub enum IngressError {
     Api(#[from] InClusterError),
     /// The server failed.
     #[error(transparent)]
-    IngressServer(#[from] ServerError),
+    Server(#[from] ServerError),
 }
 
 /// Serves the Ingresses of its classes until `cancel`, then lets requests finish.
@@ -49,125 +44,67 @@ async fn watch_and_serve(
     settings: &ServerSettings,
     cancel: &CancellationToken,
 ) -> Result<(), IngressError> {
-    let mut watches = IngressWatches::start(&client);
-    let result = match cancel.run_until_cancelled(watches.synced()).await {
-        Some(true) => serve(&mut watches, settings, cancel).await,
-        _ => Ok(()),
-    };
-    watches.stop().await;
+    let mut group = CacheGroup::default();
+    let caches = IngressCaches::start(&mut group, &client);
+    let result = serve(&mut group, &caches, settings, cancel).await;
+    group.stop().await;
     result
 }
 
 async fn serve(
-    watches: &mut IngressWatches,
+    group: &mut CacheGroup,
+    caches: &IngressCaches,
     settings: &ServerSettings,
     cancel: &CancellationToken,
 ) -> Result<(), IngressError> {
+    if !group.synced(cancel).await {
+        return Ok(());
+    }
     let mut server = IngressServer::new(tokio::io::stdout(), settings.max_connections)?;
-    watches.publish_table(&mut server);
+    caches.publish_table(&mut server);
     let [http, https] = server.listen(settings)?;
     tracing::info!(%http, %https, "serving Ingresses");
-    loop {
-        watches.publish_table(&mut server);
-        let next_change = async {
-            watches.wait_for_change().await;
-            tokio::time::sleep(DEBOUNCE).await;
-        };
-        if cancel.run_until_cancelled(next_change).await.is_none() {
-            tracing::info!("stopping: waiting for running requests");
-            server.stop().await;
-            return Ok(());
-        }
+    while group.changed(cancel).await {
+        caches.publish_table(&mut server);
     }
+    tracing::info!("stopping: waiting for running requests");
+    server.stop().await;
+    Ok(())
 }
 
-/// The watches on all objects in the table.
-struct IngressWatches {
-    ingresses: ResourceWatch,
-    classes: ResourceWatch,
-    services: ResourceWatch,
-    slices: ResourceWatch,
-    secrets: ResourceWatch,
+/// The objects that the table is built from.
+struct IngressCaches {
+    ingresses: Arc<Cache>,
+    classes: Arc<Cache>,
+    services: Arc<Cache>,
+    slices: Arc<Cache>,
+    secrets: Arc<Cache>,
 }
 
-struct ResourceWatch {
-    cache: Arc<Cache>,
-    changes: Receiver<Change>,
-}
-
-impl ResourceWatch {
-    fn start(client: &Client, group: &'static str, plural: &'static str, field_selector: &str) -> Self {
-        let selection =
-            Selection { field_selector: field_selector.to_owned(), ..Selection::all((group, plural)) };
-        let (cache, changes) = Cache::start(client.clone(), selection);
-        Self { cache, changes }
-    }
-
-    /// Waits for a change. Never returns once the sender is closed.
-    async fn wait_for_change(&mut self) {
-        if let Err(RecvError::Closed) = self.changes.recv().await {
-            std::future::pending::<()>().await;
-        }
-    }
-}
-
-impl IngressWatches {
-    fn start(client: &Client) -> Self {
-        let networking = "networking.k8s.io";
+impl IngressCaches {
+    fn start(group: &mut CacheGroup, client: &Client) -> Self {
+        let field_selector = "type=kubernetes.io/tls".to_owned();
         Self {
-            ingresses: ResourceWatch::start(client, networking, "ingresses", ""),
-            classes: ResourceWatch::start(client, networking, "ingressclasses", ""),
-            services: ResourceWatch::start(client, "", "services", ""),
-            slices: ResourceWatch::start(client, "discovery.k8s.io", "endpointslices", ""),
-            secrets: ResourceWatch::start(client, "", "secrets", "type=kubernetes.io/tls"),
-        }
-    }
-
-    fn all(&mut self) -> [&mut ResourceWatch; 5] {
-        [&mut self.ingresses, &mut self.classes, &mut self.services, &mut self.slices, &mut self.secrets]
-    }
-
-    async fn synced(&mut self) -> bool {
-        for watch in self.all() {
-            if !watch.cache.synced().await {
-                return false;
-            }
-        }
-        true
-    }
-
-    /// Waits until one of the caches changes.
-    async fn wait_for_change(&mut self) {
-        let [ingresses, classes, services, slices, secrets] = self.all();
-        tokio::select! {
-            () = ingresses.wait_for_change() => {}
-            () = classes.wait_for_change() => {}
-            () = services.wait_for_change() => {}
-            () = slices.wait_for_change() => {}
-            () = secrets.wait_for_change() => {}
+            ingresses: group.start(client, Selection::all(("networking.k8s.io", "ingresses"))),
+            classes: group.start(client, Selection::all(("networking.k8s.io", "ingressclasses"))),
+            services: group.start(client, Selection::all(("", "services"))),
+            slices: group.start(client, Selection::all(("discovery.k8s.io", "endpointslices"))),
+            secrets: group.start(client, Selection { field_selector, ..Selection::all(("", "secrets")) }),
         }
     }
 
     /// Builds a table from the caches and gives it to the server.
-    fn publish_table(&mut self, server: &mut IngressServer) {
-        // Changes before this point are in the lists that are read next.
-        self.all().into_iter().for_each(|watch| watch.changes = watch.changes.resubscribe());
+    fn publish_table(&self, server: &mut IngressServer) {
         let key = |secret: &Arc<Object>| (secret.namespace().to_owned(), secret.name().to_owned());
-        let secrets: Vec<SecretName> = self.secrets.cache.list().iter().map(key).collect();
+        let secrets: Vec<SecretName> = self.secrets.list().iter().map(key).collect();
         let table = build_ingress_table(&IngressSources {
-            ingresses: &self.ingresses.cache.list(),
-            classes: &self.classes.cache.list(),
-            services: &self.services.cache.list(),
-            slices: &self.slices.cache.list(),
+            ingresses: &self.ingresses.list(),
+            classes: &self.classes.list(),
+            services: &self.services.list(),
+            slices: &self.slices.list(),
             secrets: &secrets,
         });
-        server.set_table(table, |(namespace, name)| self.secrets.cache.get(namespace, name));
-    }
-
-    async fn stop(mut self) {
-        for watch in self.all() {
-            watch.cache.stop().await;
-        }
+        server.set_table(table, |(namespace, name)| self.secrets.get(namespace, name));
     }
 }
 

@@ -6,20 +6,17 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::broadcast::{Receiver, error::RecvError};
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Cache, Change, Client, InClusterError, Selection};
+use xebec_client::{Cache, CacheGroup, Client, InClusterError, Selection};
 use xebec_dataplane::{ProxyNode, build_route_table, node_addresses};
 
 use crate::config::Config;
 use crate::engine::{Engine, EngineError};
 use crate::host_networks;
 
-/// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
-/// node dies.
-const DEBOUNCE: Duration = Duration::from_millis(20);
 /// How long to wait after the kernel refused a change.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How often to check the kernel's state, which other programs may change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// File descriptors that are reserved for uses other than connections.
@@ -52,74 +49,69 @@ pub(crate) async fn watch_and_serve(
     config: &Config,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let (services, service_changes) = Cache::start(client.clone(), Selection::all(("", "services")));
-    let selection = Selection::all(("discovery.k8s.io", "endpointslices"));
-    let (slices, slice_changes) = Cache::start(client.clone(), selection);
-    let selection = Selection::all(("", "nodes"));
-    let (nodes, node_changes) = Cache::start_with(client, selection, |node| node_addresses(&node));
-    // Change nothing before all lists are complete: the rules of an earlier proxy may still serve.
-    let listed = async { services.synced().await && slices.synced().await && nodes.synced().await };
-    let result = match cancel.run_until_cancelled(listed).await {
-        Some(true) => {
-            let changes = [service_changes, slice_changes];
-            let watches =
-                ClusterWatches { services: &services, slices: &slices, nodes: &nodes, changes, node_changes };
-            serve(config, watches, cancel).await
-        }
-        _ => Ok(()),
-    };
-    services.stop().await;
-    slices.stop().await;
-    nodes.stop().await;
+    let mut group = CacheGroup::default();
+    let caches = ProxyCaches::start(&mut group, &client);
+    let result = serve(&mut group, &caches, config, cancel).await;
+    group.stop().await;
     result
 }
 
-/// The addresses of one Node.
-type NodeAddresses = BTreeSet<Ipv4Addr>;
-
-/// The watched state of the cluster.
-struct ClusterWatches<'a> {
-    services: &'a Arc<Cache>,
-    slices: &'a Arc<Cache>,
-    nodes: &'a Arc<Cache<NodeAddresses>>,
-    changes: [Receiver<Change>; 2],
-    node_changes: Receiver<Change<NodeAddresses>>,
-}
-
 async fn serve(
+    group: &mut CacheGroup,
+    caches: &ProxyCaches,
     config: &Config,
-    mut watches: ClusterWatches<'_>,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
+    // Change nothing before all lists are complete: the rules of an earlier proxy may still serve.
+    if !group.synced(cancel).await {
+        return Ok(());
+    }
     let mut engine = Engine::start(config.service_cidr, config.pod_cidr, connection_limit()).await?;
     tracing::info!(node = %config.node_name, "serving Services");
-    loop {
-        // Changes before this point are in the lists that are read next.
-        watches.changes.iter_mut().for_each(|changes| *changes = changes.resubscribe());
-        watches.node_changes = watches.node_changes.resubscribe();
-        let (services, slices) = (watches.services.list(), watches.slices.list());
-        let node = watches.proxy_node(config);
-        let ports = build_route_table(&services, &slices, &node);
-        let mut outcome = engine.apply(&ports, &node.host_addresses()).await;
-        loop {
-            match cancel.run_until_cancelled(watches.next_step(&outcome)).await {
-                None => return engine.stop().await,
-                Some(NextStep::Apply) => break,
-                Some(NextStep::CheckKernel) => outcome = engine.restore_kernel_state().await,
-            }
+    while !cancel.is_cancelled() {
+        if let Err(error) = apply_until_changed(&mut engine, group, caches, config, cancel).await {
+            tracing::error!(%error, "cannot update the kernel's tables; retrying");
+            cancel.run_until_cancelled(sleep(RETRY_DELAY)).await;
         }
     }
+    engine.stop().await
 }
 
-/// What the loop does next.
-enum NextStep {
-    /// Apply the routes: the cluster changed, or the last attempt failed.
-    Apply,
-    /// Check the kernel's state: nothing changed for a while.
-    CheckKernel,
+/// Applies the current routes, then keeps the kernel's state intact until the cluster changes or
+/// `cancel` fires.
+async fn apply_until_changed(
+    engine: &mut Engine,
+    group: &mut CacheGroup,
+    caches: &ProxyCaches,
+    config: &Config,
+    cancel: &CancellationToken,
+) -> Result<(), EngineError> {
+    let node = caches.proxy_node(config);
+    let ports = build_route_table(&caches.services.list(), &caches.slices.list(), &node);
+    engine.apply(&ports, &node.host_addresses()).await?;
+    while timeout(CHECK_INTERVAL, group.changed(cancel)).await.is_err() {
+        engine.restore_kernel_state().await?;
+    }
+    Ok(())
 }
 
-impl ClusterWatches<'_> {
+/// The objects that the routes are built from.
+struct ProxyCaches {
+    services: Arc<Cache>,
+    slices: Arc<Cache>,
+    /// The addresses of each Node.
+    nodes: Arc<Cache<BTreeSet<Ipv4Addr>>>,
+}
+
+impl ProxyCaches {
+    fn start(group: &mut CacheGroup, client: &Client) -> Self {
+        Self {
+            services: group.start(client, Selection::all(("", "services"))),
+            slices: group.start(client, Selection::all(("discovery.k8s.io", "endpointslices"))),
+            nodes: group.start_with(client, Selection::all(("", "nodes")), |node| node_addresses(&node)),
+        }
+    }
+
     /// This node and the addresses of the hosts around it.
     fn proxy_node(&self, config: &Config) -> ProxyNode {
         let own_addresses = host_networks::own_addresses().unwrap_or_else(|error| {
@@ -132,35 +124,6 @@ impl ClusterWatches<'_> {
             own_addresses,
             node_addresses: self.nodes.list().iter().flat_map(|node| node.iter().copied()).collect(),
         }
-    }
-
-    /// Waits for the next step, given the outcome of the last attempt.
-    async fn next_step(&mut self, outcome: &Result<(), EngineError>) -> NextStep {
-        if let Err(error) = outcome {
-            tracing::error!(%error, "cannot update the kernel's tables; retrying");
-            tokio::time::sleep(RETRY).await;
-        } else if tokio::time::timeout(CHECK_INTERVAL, self.changed()).await.is_err() {
-            return NextStep::CheckKernel;
-        }
-        tokio::time::sleep(DEBOUNCE).await;
-        NextStep::Apply
-    }
-
-    /// Waits until one of the caches changes.
-    async fn changed(&mut self) {
-        let [services, slices] = &mut self.changes;
-        tokio::select! {
-            () = wait_for_change(services) => {}
-            () = wait_for_change(slices) => {}
-            () = wait_for_change(&mut self.node_changes) => {}
-        }
-    }
-}
-
-/// Waits for a change. Never returns once the sender is closed.
-async fn wait_for_change<T>(changes: &mut Receiver<Change<T>>) {
-    if let Err(RecvError::Closed) = changes.recv().await {
-        std::future::pending::<()>().await;
     }
 }
 

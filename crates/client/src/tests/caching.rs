@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::fake::{Fake, client_of};
-use crate::{Cache, Change, Selection};
+use crate::{Cache, CacheGroup, Change, Selection};
 
 async fn next(changes: &mut Receiver<Change>) -> String {
     let change =
@@ -72,4 +73,21 @@ async fn a_compacted_revision_is_listed_again() {
     assert_eq!(next(&mut changes).await, "-a");
     assert_eq!(next(&mut changes).await, "+b=1");
     assert_eq!(cache.list().len(), 1);
+}
+
+#[tokio::test]
+async fn a_group_syncs_all_caches_and_reports_a_change_of_any() {
+    let master = Fake::start().await;
+    master.store.put(config_map("a", "1"));
+    let client = client_of(&[&master]);
+    let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+    let secrets = group.start(&client, Selection::all(("", "secrets")));
+    let names = group.start_with(&client, Selection::all(config_maps()), |object| object.name().to_owned());
+    assert!(group.synced(&cancel).await && secrets.is_synced());
+    assert_eq!(names.list().len(), 1);
+
+    master.store.put(config_map("b", "1"));
+    assert_eq!(timeout(Duration::from_secs(5), group.changed(&cancel)).await, Ok(true));
+    assert_eq!(names.list().len(), 2);
+    group.stop().await;
 }

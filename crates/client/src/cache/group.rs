@@ -1,0 +1,154 @@
+//! The watch, debounce and rebuild loop for a table that is derived from several caches.
+//!
+//! The owner builds its table after [`CacheGroup::synced`], and again after each
+//! [`CacheGroup::changed`]. No change is lost: one that arrives during a rebuild causes another.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
+
+use super::{Cache, CacheTask, Selection};
+use crate::client::Client;
+
+/// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
+/// node fails. Later changes do not extend the wait.
+const DEBOUNCE: Duration = Duration::from_millis(20);
+
+/// Caches that sync, report changes and stop together.
+pub struct CacheGroup {
+    tasks: Vec<Arc<CacheTask>>,
+    signal: watch::Sender<()>,
+    /// Marked as changed while the owner's table is out of date.
+    pending: watch::Receiver<()>,
+}
+
+impl Default for CacheGroup {
+    fn default() -> Self {
+        let (signal, pending) = watch::channel(());
+        Self { tasks: Vec::new(), signal, pending }
+    }
+}
+
+impl CacheGroup {
+    /// Starts a cache of whole objects in this group.
+    pub fn start(&mut self, client: &Client, selection: Selection) -> Arc<Cache> {
+        self.start_with(client, selection, |object| object)
+    }
+
+    /// Starts a cache of extracts in this group. See [`Cache::start_with`].
+    pub fn start_with<T: PartialEq + Send + Sync + 'static>(
+        &mut self,
+        client: &Client,
+        selection: Selection,
+        extract: fn(Object) -> T,
+    ) -> Arc<Cache<T>> {
+        let (cache, _) = Cache::spawn(client.clone(), selection, extract, Some(self.signal.clone()));
+        self.tasks.push(Arc::clone(&cache.task));
+        cache
+    }
+
+    /// Waits for the first list of every cache. Returns `false` if `cancel` fires or a cache is
+    /// stopped first.
+    pub async fn synced(&mut self, cancel: &CancellationToken) -> bool {
+        for task in &self.tasks {
+            if cancel.run_until_cancelled(task.synced()).await != Some(true) {
+                return false;
+            }
+        }
+        self.pending.mark_unchanged();
+        true
+    }
+
+    /// Waits for a change of any cache, and briefly for the rest of its burst. Returns `false` if
+    /// `cancel` fires first.
+    ///
+    /// Cancel safe: if the future is dropped, the next call reports the change.
+    pub async fn changed(&mut self, cancel: &CancellationToken) -> bool {
+        let burst = async {
+            self.pending.changed().await.expect("the group holds a sender");
+            // Keep the change pending, in case this future is dropped while it sleeps.
+            self.pending.mark_changed();
+            sleep(DEBOUNCE).await;
+            self.pending.mark_unchanged();
+        };
+        cancel.run_until_cancelled(burst).await.is_some()
+    }
+
+    /// Stops all caches and waits for their tasks.
+    pub async fn stop(self) {
+        for task in &self.tasks {
+            task.stop().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Instant, sleep_until, timeout};
+
+    use super::*;
+
+    /// Runs the loop for one second, with changes at `changes_ms` and rebuilds that take
+    /// `rebuild_ms`. Returns the times at which rebuilds start.
+    async fn rebuild_times_ms(changes_ms: &[u64], rebuild_ms: u64) -> Vec<u128> {
+        let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+        let (signal, start) = (group.signal.clone(), Instant::now());
+        let send_changes = async {
+            for change_ms in changes_ms {
+                sleep_until(start + Duration::from_millis(*change_ms)).await;
+                signal.send_replace(());
+            }
+            sleep_until(start + Duration::from_secs(1)).await;
+            cancel.cancel();
+        };
+        let mut times_ms = Vec::new();
+        let rebuild = async {
+            while group.changed(&cancel).await {
+                times_ms.push(start.elapsed().as_millis());
+                sleep(Duration::from_millis(rebuild_ms)).await;
+            }
+        };
+        tokio::join!(send_changes, rebuild);
+        times_ms
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_burst_causes_one_rebuild() {
+        assert_eq!(rebuild_times_ms(&[100, 105, 119, 500], 0).await, [120, 520]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn continuous_changes_do_not_postpone_rebuilds() {
+        assert_eq!(rebuild_times_ms(&[0, 15, 30, 45, 60, 75], 0).await, [20, 50, 80]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_during_a_rebuild_causes_another() {
+        assert_eq!(rebuild_times_ms(&[0, 50], 100).await, [20, 140]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn cancellation_interrupts_the_debounce() {
+        assert_eq!(rebuild_times_ms(&[0, 990], 0).await, [20]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_dropped_wait_keeps_its_change() {
+        let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+        group.signal.send_replace(());
+        timeout(DEBOUNCE / 2, group.changed(&cancel)).await.expect_err("the debounce is not over");
+        assert_eq!(timeout(2 * DEBOUNCE, group.changed(&cancel)).await, Ok(true));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_first_lists_do_not_count_as_a_change() {
+        let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+        group.signal.send_replace(());
+        assert!(group.synced(&cancel).await);
+        timeout(2 * DEBOUNCE, group.changed(&cancel)).await.expect_err("nothing changed after the sync");
+    }
+}
