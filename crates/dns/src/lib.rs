@@ -5,7 +5,6 @@
 //! cluster name takes no lock, no allocation and no task switch.
 
 mod config;
-mod datagram_batch;
 mod forward;
 mod health;
 mod query;

@@ -11,10 +11,12 @@ use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, bind, sets
 use nix::sys::time::TimeVal;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
+use xebec_datagram::{BATCH_SIZE, DatagramBatch};
 
-use crate::datagram_batch::DatagramBatch;
 use crate::resolver::{AnswerOutcome, Resolver, Transport};
 
+/// The size limit of a query; real ones have less than 300 bytes. Longer ones get no response.
+const MAX_QUERY_BYTES: usize = 1024;
 /// How soon an idle thread notices that it should stop.
 const STOP_CHECK_MS: i64 = 250;
 /// The receive buffer for queries that arrive while a thread is busy.
@@ -103,10 +105,11 @@ struct UdpServer {
 
 impl UdpServer {
     fn run(self) {
-        let mut batch = DatagramBatch::new();
+        let mut batch = DatagramBatch::new(MAX_QUERY_BYTES);
+        let mut responses = [const { Vec::new() }; BATCH_SIZE];
         while !self.stop.is_cancelled() {
             match batch.receive(&self.socket) {
-                Ok(count) => self.answer(&mut batch, count),
+                Ok(count) => self.answer(&batch, &mut responses[..count]),
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
                 Err(error) => {
                     tracing::warn!(%error, "cannot receive queries; retrying");
@@ -116,16 +119,16 @@ impl UdpServer {
         }
     }
 
-    fn answer(&self, batch: &mut DatagramBatch, count: usize) {
+    fn answer(&self, batch: &DatagramBatch, responses: &mut [Vec<u8>]) {
         let table = self.resolver.table();
-        for index in 0..count {
-            let (query, answer) = batch.slot(index);
-            match self.resolver.answer_from_memory(&table, query, Transport::Udp, answer) {
+        for (index, response) in responses.iter_mut().enumerate() {
+            let query = batch.payload(index);
+            match self.resolver.answer_from_memory(&table, query, Transport::Udp, response) {
                 AnswerOutcome::Answered => {}
-                AnswerOutcome::NoResponse => answer.clear(),
+                AnswerOutcome::NoResponse => response.clear(),
                 AnswerOutcome::AskUpstream(_) => {
-                    answer.clear();
-                    let (query, peer) = batch.query(index);
+                    response.clear();
+                    let peer = batch.addresses(index).source;
                     let pending =
                         PendingQuery { query: query.to_vec(), peer, socket: Arc::clone(&self.socket) };
                     // If the queue is full, the query is dropped and the client retries.
@@ -133,6 +136,6 @@ impl UdpServer {
                 }
             }
         }
-        batch.send(&self.socket, count);
+        batch.reply(&self.socket, responses);
     }
 }

@@ -7,7 +7,6 @@
 //! long or the endpoint is no longer in use. Datagrams are read and written in batches. Nothing is
 //! queued: what a socket does not accept is lost, as UDP allows.
 
-mod datagram_batch;
 mod event_loop;
 mod flow_table;
 mod sockets;

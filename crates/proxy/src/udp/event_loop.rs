@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use xebec_datagram::DatagramBatch;
 use xebec_dataplane::Protocol;
 
 use super::WorkerSignals;
-use super::datagram_batch::DatagramBatch;
 use super::flow_table::{FlowKey, FlowTable};
 use super::sockets;
 use crate::forward::Forwarder;
@@ -24,6 +24,8 @@ use crate::routes::{BackendConnection, Route, Routes};
 
 /// The maximum number of ready sockets per iteration.
 const MAX_EVENTS: usize = 64;
+/// Enough for any UDP datagram.
+const MAX_DATAGRAM_BYTES: usize = 1 << 16;
 /// How often to remove idle flows, while there are any.
 const SWEEP_MS: u16 = 1000;
 /// How long to wait after an error of the loop itself.
@@ -44,7 +46,7 @@ pub(super) struct EventLoop {
     flows: FlowTable<EndpointSocket>,
     /// Sockets that reply from a Service's address.
     reply_sockets: HashMap<SocketAddrV4, OwnedFd>,
-    batch: Box<DatagramBatch>,
+    batch: DatagramBatch,
     swept_ms: u64,
 }
 
@@ -66,7 +68,7 @@ impl EventLoop {
         epoll.add(&signals.wake, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
         let flows = FlowTable::new(NonZeroUsize::new(limit).unwrap_or(NonZeroUsize::MIN));
         let (routes, reply_sockets) = (forwarder.routes(), HashMap::new());
-        let batch = DatagramBatch::new();
+        let batch = DatagramBatch::new(MAX_DATAGRAM_BYTES);
         Ok(Self { epoll, signals, listener, forwarder, routes, flows, reply_sockets, batch, swept_ms: 0 })
     }
 
@@ -119,17 +121,17 @@ impl EventLoop {
     }
 
     fn receive_from_clients(&mut self, now_ms: u64) -> io::Result<()> {
-        let received = match self.batch.receive(&self.listener) {
+        let received = match self.batch.try_receive(&self.listener) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
             outcome => outcome?,
         };
         let mut start = 0;
         while start < received {
-            let run = self.batch.run(start);
-            start = run.end;
-            let datagram = self.batch.datagram(run.start);
-            if let Some(destination) = datagram.destination {
-                self.send_to_endpoint(FlowKey { client: datagram.from, destination }, run, now_ms);
+            let indices = self.batch.same_flow(start);
+            start = indices.end;
+            let addresses = self.batch.addresses(indices.start);
+            if let Some(destination) = addresses.destination {
+                self.send_to_endpoint(FlowKey { client: addresses.source, destination }, indices, now_ms);
             }
         }
         Ok(())
@@ -137,12 +139,12 @@ impl EventLoop {
 
     /// Sends a client's datagrams to its endpoint. If the endpoint refused earlier ones, picks
     /// another.
-    fn send_to_endpoint(&mut self, key: FlowKey, run: Range<usize>, now_ms: u64) {
+    fn send_to_endpoint(&mut self, key: FlowKey, indices: Range<usize>, now_ms: u64) {
         for _ in 0..MAX_ATTEMPTS {
             let existing = self.flows.find_by_client(key, now_ms).map(|(number, _)| number);
             let Some(number) = existing.or_else(|| self.open_flow(key, now_ms)) else { return };
             let Some(flow) = self.flows.get(number) else { return };
-            match self.batch.send(&flow.socket, run.clone(), None) {
+            match self.batch.forward(&flow.socket, indices.clone(), None) {
                 Err(error) if is_refusal(&error) => self.drop_refused_flow(number),
                 Err(error) if error.kind() != ErrorKind::WouldBlock => {
                     return tracing::debug!(%error, destination = %key.destination, "cannot send to an endpoint");
@@ -201,7 +203,7 @@ impl EventLoop {
     /// Sends an endpoint's datagrams to the client, from the address that the client used.
     fn receive_from_endpoint(&mut self, number: usize, now_ms: u64) {
         let Some((key, flow)) = self.flows.find_by_endpoint(number, now_ms) else { return };
-        let received = match self.batch.receive(&flow.socket) {
+        let received = match self.batch.try_receive(&flow.socket) {
             Ok(received) => received,
             Err(error) if error.kind() == ErrorKind::WouldBlock => return,
             Err(error) => {
@@ -210,7 +212,7 @@ impl EventLoop {
             }
         };
         let sent = match reply_socket(&mut self.reply_sockets, key.destination) {
-            Ok(socket) => self.batch.send(socket, 0..received, Some(key.client)),
+            Ok(socket) => self.batch.forward(socket, 0..received, Some(key.client)),
             Err(error) => Err(error),
         };
         if let Err(error) = sent {

@@ -1,0 +1,13 @@
+//! Batched UDP I/O over IPv4, for the DNS server and the Service proxy.
+//!
+//! System calls dominate the cost of a small datagram, so a [`DatagramBatch`] receives and sends up
+//! to [`BATCH_SIZE`] of them per call. It allocates only when it is created, and copies no payload.
+
+mod batch;
+mod syscalls;
+
+#[cfg(test)]
+mod tests;
+
+pub use batch::DatagramBatch;
+pub use syscalls::{BATCH_SIZE, DatagramAddresses};

@@ -1,0 +1,181 @@
+//! Safe wrappers that make one system call each: `recvmmsg(2)`, `sendmmsg(2)` and `sendmsg(2)`.
+//!
+//! Message headers live on the stack of a wrapper, so no raw pointer outlives its call.
+
+#![allow(unsafe_code, reason = "nix's wrappers allocate, and tie all buffers to a single call")]
+
+use std::io::{self, IoSlice};
+use std::mem::zeroed;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::fd::{AsRawFd, BorrowedFd};
+use std::ptr;
+
+/// The maximum number of datagrams per system call. More would delay the first one and save little.
+pub const BATCH_SIZE: usize = 32;
+
+const UNSPECIFIED: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+// SAFETY: a header consists of integers and raw pointers, for which zero is valid.
+const EMPTY_HEADER: libc::mmsghdr = unsafe { zeroed() };
+
+/// Aligned space for one control message of up to 16 bytes, the size of an IPv4 socket address.
+pub(crate) type ControlBuffer = [u64; 4];
+
+/// The source and the original destination of a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DatagramAddresses {
+    /// The sender.
+    pub source: SocketAddrV4,
+    /// The destination before any redirect. Only [`crate::DatagramBatch::try_receive`] reports it,
+    /// on a socket with `IP_RECVORIGDSTADDR`.
+    pub destination: Option<SocketAddrV4>,
+}
+
+/// What the kernel reports about a datagram.
+#[derive(Clone, Copy)]
+pub(crate) struct ReceivedDatagram {
+    pub(crate) addresses: DatagramAddresses,
+    /// The length of the payload; zero if it was truncated.
+    pub(crate) length: u16,
+}
+
+impl ReceivedDatagram {
+    pub(crate) const EMPTY: Self =
+        Self { addresses: DatagramAddresses { source: UNSPECIFIED, destination: None }, length: 0 };
+}
+
+/// Receives into [`BATCH_SIZE`] equal parts of `buffers`, and describes each part in `datagrams`.
+/// Returns the number of datagrams. `controls` is empty if original destinations are not needed.
+pub(crate) fn receive(
+    socket: BorrowedFd<'_>,
+    flags: libc::c_int,
+    buffers: &mut [u8],
+    controls: &mut [ControlBuffer],
+    datagrams: &mut [ReceivedDatagram; BATCH_SIZE],
+) -> io::Result<usize> {
+    let mut names = [to_sockaddr(UNSPECIFIED); BATCH_SIZE];
+    let mut vectors = [libc::iovec { iov_base: ptr::null_mut(), iov_len: 0 }; BATCH_SIZE];
+    let mut headers = [EMPTY_HEADER; BATCH_SIZE];
+    for (index, buffer) in buffers.chunks_exact_mut(buffers.len() / BATCH_SIZE).enumerate() {
+        vectors[index] = libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: buffer.len() };
+        let header = &mut headers[index].msg_hdr;
+        header.msg_iov = &raw mut vectors[index];
+        header.msg_iovlen = 1;
+        set_name(header, &mut names[index]);
+    }
+    for (header, control) in headers.iter_mut().zip(controls) {
+        header.msg_hdr.msg_control = control.as_mut_ptr().cast();
+        header.msg_hdr.msg_controllen = size_of::<ControlBuffer>();
+    }
+    // SAFETY: each header points to distinct, writable memory of the stated length, which outlives
+    // the call.
+    let count = to_count(unsafe {
+        libc::recvmmsg(socket.as_raw_fd(), headers.as_mut_ptr(), BATCH_SIZE as u32, flags, ptr::null_mut())
+    })?;
+    for (index, header) in headers[..count].iter().enumerate() {
+        // SAFETY: the kernel has just filled this header, and `controls` is still borrowed.
+        let destination = unsafe { original_destination(&header.msg_hdr) };
+        let is_truncated = header.msg_hdr.msg_flags & libc::MSG_TRUNC != 0;
+        datagrams[index] = ReceivedDatagram {
+            addresses: DatagramAddresses { source: from_sockaddr(&names[index]), destination },
+            length: if is_truncated { 0 } else { u16::try_from(header.msg_len).unwrap_or(0) },
+        };
+    }
+    Ok(count)
+}
+
+/// Reads the `IP_ORIGDSTADDR` control message.
+///
+/// # Safety
+/// The kernel must have filled `header`, and its [`ControlBuffer`], if any, must still be valid.
+unsafe fn original_destination(header: &libc::msghdr) -> Option<SocketAddrV4> {
+    // SAFETY: the first message is null or starts a buffer with space for a socket address.
+    unsafe {
+        let message = libc::CMSG_FIRSTHDR(header);
+        let cmsg = message.as_ref()?;
+        if (cmsg.cmsg_level, cmsg.cmsg_type) != (libc::IPPROTO_IP, libc::IP_ORIGDSTADDR) {
+            return None;
+        }
+        Some(from_sockaddr(&libc::CMSG_DATA(message).cast::<libc::sockaddr_in>().read_unaligned()))
+    }
+}
+
+/// Sends up to [`BATCH_SIZE`] datagrams without blocking, and returns how many were sent. `receiver`
+/// maps an index to an address, or to `None` for the peer of a connected socket.
+pub(crate) fn send(
+    socket: BorrowedFd<'_>,
+    payloads: &[IoSlice<'_>],
+    receiver: impl Fn(usize) -> Option<SocketAddrV4>,
+) -> io::Result<usize> {
+    let mut names = [to_sockaddr(UNSPECIFIED); BATCH_SIZE];
+    let mut headers = [EMPTY_HEADER; BATCH_SIZE];
+    let headers = &mut headers[..payloads.len()];
+    for (index, (header, name)) in headers.iter_mut().zip(&mut names).enumerate() {
+        set_payloads(&mut header.msg_hdr, &payloads[index..=index]);
+        if let Some(receiver) = receiver(index) {
+            *name = to_sockaddr(receiver);
+            set_name(&mut header.msg_hdr, name);
+        }
+    }
+    // SAFETY: the headers point to `payloads` and `names`, which outlive the call and are only read.
+    to_count(unsafe {
+        libc::sendmmsg(socket.as_raw_fd(), headers.as_mut_ptr(), headers.len() as u32, libc::MSG_DONTWAIT)
+    })
+}
+
+/// Sends one message without blocking, which the kernel splits into datagrams of `segment_bytes`.
+pub(crate) fn send_segmented(
+    socket: BorrowedFd<'_>,
+    payloads: &[IoSlice<'_>],
+    segment_bytes: u16,
+    receiver: Option<SocketAddrV4>,
+) -> io::Result<()> {
+    let mut header = EMPTY_HEADER.msg_hdr;
+    set_payloads(&mut header, payloads);
+    let mut name = receiver.map(to_sockaddr);
+    if let Some(name) = &mut name {
+        set_name(&mut header, name);
+    }
+    let mut control = ControlBuffer::default();
+    header.msg_control = control.as_mut_ptr().cast();
+    // SAFETY: `control` has space for a message of two bytes, and everything that the header points
+    // to outlives the call.
+    let sent = unsafe {
+        header.msg_controllen = libc::CMSG_SPACE(2) as usize;
+        let message = libc::CMSG_FIRSTHDR(&header);
+        (*message).cmsg_level = libc::SOL_UDP;
+        (*message).cmsg_type = libc::UDP_SEGMENT;
+        (*message).cmsg_len = libc::CMSG_LEN(2) as usize;
+        libc::CMSG_DATA(message).cast::<u16>().write_unaligned(segment_bytes);
+        libc::sendmsg(socket.as_raw_fd(), &header, libc::MSG_DONTWAIT)
+    };
+    to_count(sent).map(drop)
+}
+
+fn set_name(header: &mut libc::msghdr, name: &mut libc::sockaddr_in) {
+    header.msg_name = ptr::from_mut(name).cast();
+    header.msg_namelen = size_of::<libc::sockaddr_in>() as libc::socklen_t;
+}
+
+fn set_payloads(header: &mut libc::msghdr, payloads: &[IoSlice<'_>]) {
+    // `IoSlice` is guaranteed to have the layout of `iovec`.
+    header.msg_iov = payloads.as_ptr().cast_mut().cast();
+    header.msg_iovlen = payloads.len();
+}
+
+/// Converts the result of a system call, which is negative on failure.
+fn to_count(result: impl TryInto<usize>) -> io::Result<usize> {
+    result.try_into().map_err(|_| io::Error::last_os_error())
+}
+
+fn from_sockaddr(name: &libc::sockaddr_in) -> SocketAddrV4 {
+    SocketAddrV4::new(Ipv4Addr::from(u32::from_be(name.sin_addr.s_addr)), u16::from_be(name.sin_port))
+}
+
+fn to_sockaddr(address: SocketAddrV4) -> libc::sockaddr_in {
+    libc::sockaddr_in {
+        sin_family: libc::AF_INET as libc::sa_family_t,
+        sin_port: address.port().to_be(),
+        sin_addr: libc::in_addr { s_addr: u32::from(*address.ip()).to_be() },
+        sin_zero: [0; 8],
+    }
+}
