@@ -18,9 +18,9 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use crate::client::Client;
-use crate::read::ListParams;
 use crate::resource_name::ResourceName;
-use crate::watch::{WatchParams, WatchStream};
+use crate::verbs::read::ListParams;
+use crate::verbs::watch::{WatchParams, WatchStream};
 pub use group::CacheGroup;
 use list_watch::{CacheEntry, CachedObjects, WatchAction, WatchMachine, WatchResult};
 

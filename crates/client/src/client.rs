@@ -7,10 +7,10 @@ use std::time::Duration;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1::{self, resources_client::ResourcesClient};
 
-use crate::call::{self, RetryPolicy};
 use crate::credentials::{Credentials, TlsError};
+use crate::failover::call::{self, RetryPolicy};
+use crate::failover::master_pool::{Channel, MasterPool};
 use crate::kubeconfig::{Kubeconfig, KubeconfigError};
-use crate::master_pool::{Channel, MasterPool};
 use crate::server::Server;
 
 /// The largest message: a page of a list, with room to spare.

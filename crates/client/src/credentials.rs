@@ -1,6 +1,9 @@
 //! The client's trust and identity, and the rustls configuration made from them: TLS 1.3, ring,
 //! HTTP/2.
 
+pub(crate) mod bearer;
+pub(crate) mod in_cluster;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 

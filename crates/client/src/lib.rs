@@ -9,38 +9,31 @@
 //! rebuild a table that is derived from several caches.
 
 mod backoff;
-mod bearer;
 mod cache;
-mod call;
 mod client;
-mod connector;
 mod credentials;
+mod failover;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
-mod in_pod;
 pub mod kubeconfig;
-mod master_pool;
-mod read;
-mod request_failure;
 mod resource_name;
 mod server;
-mod watch;
-mod write;
+mod verbs;
 
 #[cfg(test)]
 mod tests;
 
 pub use backoff::Backoff;
-pub use bearer::BearerInterceptor;
 pub use cache::{Cache, CacheGroup, Change, Selection};
 pub use client::{Client, Settings};
+pub use credentials::bearer::BearerInterceptor;
+pub use credentials::in_cluster::{InClusterConfig, InClusterError};
 pub use credentials::{Credentials, Identity, TlsError, Trust};
-pub use in_pod::{InClusterConfig, InClusterError};
+pub use failover::master_pool::Channel;
 pub use kubeconfig::Kubeconfig;
-pub use master_pool::Channel;
-pub use read::{ListParams, ObjectList};
 pub use resource_name::ResourceName;
 pub use server::{Server, ServerError};
-pub use watch::{Event, WatchParams, WatchStream};
-pub use write::{DeleteParams, Patch, Propagation};
+pub use verbs::read::{ListParams, ObjectList};
+pub use verbs::watch::{Event, WatchParams, WatchStream};
+pub use verbs::write::{DeleteParams, Patch, Propagation};
 pub use xebec_api::error::{ApiError, Reason};

@@ -2,9 +2,9 @@
 //! nothing.
 
 mod caching;
-mod calling;
-mod lost_answers;
-mod trusting;
+mod failover;
+mod lost_responses;
+mod tls;
 
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};

@@ -22,8 +22,8 @@ use xebec_api::object::Object;
 
 use crate::backoff::Backoff;
 use crate::cache::Change;
-use crate::read::ObjectList;
-use crate::watch::Event;
+use crate::verbs::read::ObjectList;
+use crate::verbs::watch::Event;
 
 const FIRST_WAIT: Duration = Duration::from_millis(50);
 const MAX_WAIT: Duration = Duration::from_secs(2);

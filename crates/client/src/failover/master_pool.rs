@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rustls::ClientConfig;
 use tonic::service::interceptor::InterceptedService;
 
-use crate::bearer::BearerInterceptor;
-use crate::request_failure::RequestFailure;
+use crate::credentials::bearer::BearerInterceptor;
+use crate::credentials::{Credentials, TlsError};
+use crate::failover::connector;
+use crate::failover::request_failure::RequestFailure;
 use crate::server::Server;
-use crate::{connector, credentials::Credentials, credentials::TlsError};
 
 /// A connection to a master that adds the client's token, for any service.
 pub type Channel = InterceptedService<tonic::transport::Channel, BearerInterceptor>;

@@ -10,8 +10,8 @@ use xebec_api::error::{ApiError, Reason};
 
 use crate::backoff::Backoff;
 use crate::client::Client;
-use crate::master_pool::Channel;
-use crate::request_failure::{RequestFailure, RequestOutcome};
+use crate::failover::master_pool::Channel;
+use crate::failover::request_failure::{RequestFailure, RequestOutcome};
 use crate::server::Server;
 
 /// Waits between rounds. In a round every master is tried once.

@@ -4,8 +4,8 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_rpc::v1::{Encoding, GetRequest, ListRequest, ListResponse};
 
-use crate::call::{self, RetryPolicy};
 use crate::client::{Client, invalid_response, resources};
+use crate::failover::call::{self, RetryPolicy};
 use crate::resource_name::ResourceName;
 
 /// Objects per page, so that there are few pages and each fits into a message.

@@ -12,8 +12,8 @@ use xebec_rpc::v1::object::Body;
 use xebec_rpc::v1::patch_request::Type as PatchType;
 use xebec_rpc::v1::{self, CreateRequest, DeleteRequest, Encoding, PatchRequest, UpdateRequest};
 
-use crate::call::{self, RetryPolicy};
 use crate::client::{Client, resources};
+use crate::failover::call::{self, RetryPolicy};
 use crate::resource_name::ResourceName;
 
 /// A partial update.

@@ -8,9 +8,9 @@ use xebec_api::object::Object;
 use xebec_rpc::v1::watch_event::Type;
 use xebec_rpc::v1::{Encoding, WatchEvent, WatchRequest};
 
-use crate::call::RetryPolicy;
 use crate::client::{Client, invalid_response, resources};
-use crate::request_failure::{RequestFailure, RequestOutcome};
+use crate::failover::call::RetryPolicy;
+use crate::failover::request_failure::{RequestFailure, RequestOutcome};
 use crate::resource_name::ResourceName;
 use crate::server::Server;
 
