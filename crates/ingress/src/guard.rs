@@ -11,21 +11,25 @@
 //! - `Passthrough`: passes on everything, for HTTP/2 and WebSockets.
 //! - `Ended`: passes on nothing more.
 
+mod chunk_parser;
+mod connection_state;
+pub(crate) mod head;
+
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll, Waker, ready};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, Sleep, sleep, sleep_until};
+use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::chunk_parser::{ChunkParser, InvalidChunks};
-use crate::head::{BodyFraming, HeadScanner, RequestHead, RequestRejection, ScanResult};
-use crate::transport::Transport;
-use crate::write_timeout::WriteTimeout;
+use crate::downstream::transport::Transport;
+use crate::downstream::write_timeout::WriteTimeout;
+use crate::guard::chunk_parser::{ChunkParser, InvalidChunks};
+use crate::guard::head::{BodyFraming, HeadScanner, RequestHead, RequestRejection, ScanResult};
+pub(crate) use connection_state::{ConnectionState, RunningRequest};
 
 /// How long a head may take after its first byte, and how long a new connection may wait before it.
 pub(crate) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,67 +41,6 @@ const MAX_EMPTY_LINES: u8 = 16;
 /// The size of a read while waiting for a head.
 const READ_BYTES: usize = 2048;
 const EMPTY_LINE: &[u8] = b"\r\n";
-
-/// State that the guard shares with the request handlers.
-#[derive(Debug, Default)]
-pub(crate) struct ConnectionState {
-    /// The number of running requests.
-    running: AtomicUsize,
-    /// How often a request started or ended.
-    request_events: AtomicUsize,
-    /// The state of the client's upgrade request.
-    upgrade: AtomicU8,
-    /// Woken when a request ends.
-    waker: Mutex<Option<Waker>>,
-}
-
-const UPGRADE_REQUESTED: u8 = 1;
-const UPGRADE_REFUSED: u8 = 2;
-
-impl ConnectionState {
-    /// Marks a request as running until the guard is dropped.
-    pub(crate) fn start_request(self: &Arc<Self>) -> RunningRequest {
-        self.running.fetch_add(1, Ordering::Relaxed);
-        self.request_events.fetch_add(1, Ordering::Relaxed);
-        RunningRequest(Arc::clone(self))
-    }
-
-    /// Waits until no request ran for [`IDLE_TIMEOUT`], or up to twice as long.
-    pub(crate) async fn wait_until_idle(&self) {
-        loop {
-            let request_events = self.request_events.load(Ordering::Relaxed);
-            sleep(IDLE_TIMEOUT).await;
-            let is_idle = self.running.load(Ordering::Relaxed) == 0;
-            if is_idle && self.request_events.load(Ordering::Relaxed) == request_events {
-                return;
-            }
-        }
-    }
-
-    /// Ready when no request is running.
-    fn poll_idle(&self, context: &Context<'_>) -> Poll<()> {
-        *self.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.waker().clone());
-        if self.running.load(Ordering::Acquire) == 0 { Poll::Ready(()) } else { Poll::Pending }
-    }
-
-    /// The connection continues as HTTP.
-    pub(crate) fn refuse_upgrade(&self) {
-        self.upgrade.store(UPGRADE_REFUSED, Ordering::Release);
-    }
-}
-
-/// A running request. See [`ConnectionState::start_request`].
-#[derive(Debug)]
-pub(crate) struct RunningRequest(Arc<ConnectionState>);
-
-impl Drop for RunningRequest {
-    fn drop(&mut self) {
-        self.0.request_events.fetch_add(1, Ordering::Relaxed);
-        self.0.running.fetch_sub(1, Ordering::AcqRel);
-        let waker = self.0.waker.lock().unwrap_or_else(PoisonError::into_inner).take();
-        waker.into_iter().for_each(Waker::wake);
-    }
-}
 
 /// The position in the stream.
 #[derive(Debug)]
@@ -240,7 +183,7 @@ impl RequestGuard {
         self.verified = head.len;
         self.upgrade = head.upgrade;
         if head.upgrade {
-            self.shared.upgrade.store(UPGRADE_REQUESTED, Ordering::Release);
+            self.shared.request_upgrade();
         }
         self.state = match head.body {
             BodyFraming::Length(length) => FramingState::Length(length),
@@ -258,7 +201,7 @@ impl RequestGuard {
         loop {
             ready!(self.timer.as_mut().poll(context));
             let now = Instant::now();
-            if self.shared.running.load(Ordering::Relaxed) > 0 {
+            if self.shared.has_running_requests() {
                 self.deadline = now + IDLE_TIMEOUT;
             }
             if self.deadline <= now {
@@ -380,7 +323,7 @@ impl RequestGuard {
 
     /// Waits until the upgrade is decided. Only reports the end of the stream.
     fn poll_upgrade(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.shared.upgrade.load(Ordering::Acquire) == UPGRADE_REFUSED {
+        if self.shared.is_upgrade_refused() {
             self.state = FramingState::Head(HeadScanner::default());
             return Poll::Ready(Ok(()));
         }

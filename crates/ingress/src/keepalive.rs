@@ -32,8 +32,8 @@ mod tests {
     use nix::sys::socket::getsockopt;
 
     use super::*;
-    use crate::endpoint_connections::{connect_timeout, open};
-    use crate::listen::bind;
+    use crate::downstream::listener::bind;
+    use crate::upstream::endpoint_connections::{connect_timeout, open};
 
     #[tokio::test]
     async fn keepalive_is_enabled_on_both_sides() {

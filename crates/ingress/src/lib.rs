@@ -8,27 +8,17 @@
 //! affected.
 
 mod access_log;
-mod body;
 mod certificates;
-mod chunk_parser;
 mod config;
-mod connection;
-mod connection_pool;
-mod endpoint_connections;
-mod endpoint_selection;
-mod endpoint_stream;
+mod downstream;
 mod guard;
-mod head;
-mod headers;
 mod keepalive;
-mod listen;
 mod memory_bounds;
+mod message;
 mod request_handler;
-mod response_progress;
 mod server;
 mod table_watch;
-mod transport;
-mod write_timeout;
+mod upstream;
 
 pub use config::{Config, ConfigError};
 pub use table_watch::{IngressError, run};

@@ -6,8 +6,8 @@
 
 use xebec_dataplane::ingress::MEMORY_LIMIT_GIB;
 
-use crate::endpoint_connections::MAX_RESPONSE_HEAD_BYTES as RESPONSE_HEAD;
-use crate::head::MAX_HEAD_BYTES as REQUEST_HEAD;
+use crate::guard::head::MAX_HEAD_BYTES as REQUEST_HEAD;
+use crate::upstream::endpoint_connections::MAX_RESPONSE_HEAD_BYTES as RESPONSE_HEAD;
 
 const KIB: usize = 1024;
 

@@ -16,12 +16,14 @@ use tokio::time::{Instant, timeout};
 use xebec_dataplane::ingress::{IngressBackend, IngressTable};
 
 use crate::access_log::{AccessLog, AccessRecord, RequestLine};
-use crate::body::{BodyError, RequestBody, ResponseBody, UploadProgress};
-use crate::endpoint_connections::{ConnectError, ConnectionLease, EndpointConnections, connect_timeout};
-use crate::endpoint_selection::SuspectEndpoints;
-use crate::headers::{
+use crate::message::body::{BodyError, RequestBody, ResponseBody, UploadProgress};
+use crate::message::headers::{
     has_valid_host, host, is_websocket, prepare_for_endpoint, set_websocket, strip_hop_by_hop,
 };
+use crate::upstream::endpoint_connections::{
+    ConnectError, ConnectionLease, EndpointConnections, connect_timeout,
+};
+use crate::upstream::endpoint_selection::SuspectEndpoints;
 
 /// The maximum number of endpoints to try for one request.
 const MAX_ATTEMPTS: usize = 4;

@@ -23,11 +23,11 @@ use xebec_dataplane::ingress::{IngressTable, SecretName};
 
 use crate::access_log::AccessLog;
 use crate::certificates::{CertificateCache, CertificateError, Certificates};
-use crate::connection::ConnectionContext;
-use crate::endpoint_connections::EndpointConnections;
-use crate::endpoint_selection::SuspectEndpoints;
-use crate::listen::{Listener, acceptor, bind};
+use crate::downstream::connection::ConnectionContext;
+use crate::downstream::listener::{Listener, acceptor, bind};
 use crate::request_handler::RequestHandler;
+use crate::upstream::endpoint_connections::EndpointConnections;
+use crate::upstream::endpoint_selection::SuspectEndpoints;
 
 /// How long to accept new connections after a stop request.
 const ACCEPT_AFTER_STOP: Duration = Duration::from_secs(3);

@@ -6,8 +6,8 @@ use tokio::task::JoinHandle;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{TestIngress, table};
+use crate::downstream::response_progress::STREAM_TIMEOUT;
 use crate::guard::IDLE_TIMEOUT;
-use crate::response_progress::STREAM_TIMEOUT;
 
 type Connection = (SendRequest<bytes::Bytes>, JoinHandle<Result<(), h2::Error>>);
 

@@ -7,7 +7,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 use super::test_ingress::{TestIngress, table};
-use crate::endpoint_connections::connect_timeout;
+use crate::upstream::endpoint_connections::connect_timeout;
 
 /// Well before the kernel retransmits.
 const BEFORE_RETRANSMISSION: Duration = Duration::from_millis(300);

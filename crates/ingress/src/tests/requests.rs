@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{TestIngress, table};
-use crate::head::MAX_HEAD_BYTES;
+use crate::guard::head::MAX_HEAD_BYTES;
 
 /// A port without a listener.
 async fn closed_port() -> SocketAddr {

@@ -12,9 +12,9 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 use tokio::time::{Duration, Instant, Sleep, sleep};
 
 use crate::access_log::AccessRecord;
-use crate::endpoint_connections::ConnectionLease;
+use crate::downstream::response_progress::ResponseProgress;
 use crate::guard::RunningRequest;
-use crate::response_progress::ResponseProgress;
+use crate::upstream::endpoint_connections::ConnectionLease;
 
 /// Why forwarding a body failed.
 #[derive(Debug, thiserror::Error)]

@@ -48,8 +48,8 @@ mod tests {
     use tokio::time::{advance, timeout};
 
     use super::*;
+    use crate::downstream::transport::Transport;
     use crate::guard::RequestGuard;
-    use crate::transport::Transport;
 
     #[tokio::test(start_paused = true)]
     async fn the_timeout_restarts_after_each_write() {

@@ -14,10 +14,10 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::connection::{ConnectionContext, serve};
+use crate::downstream::connection::{ConnectionContext, serve};
+use crate::downstream::transport::Transport;
 use crate::guard::HEAD_TIMEOUT;
 use crate::keepalive::enable_keepalive;
-use crate::transport::Transport;
 
 /// The accept backlog.
 const BACKLOG: u32 = 4096;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use hyper::client::conn::http1::SendRequest;
 use tokio::time::Instant;
 
-use crate::body::RequestBody;
+use crate::message::body::RequestBody;
 
 /// The sending side of a connection to an endpoint.
 pub(crate) type RequestSender = SendRequest<RequestBody>;

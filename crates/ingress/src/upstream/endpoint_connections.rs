@@ -14,10 +14,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 
-use crate::body::UploadProgress;
-use crate::connection_pool::{ConnectionPool, MAX_IDLE, RequestSender};
-use crate::endpoint_stream::EndpointStream;
 use crate::keepalive::enable_keepalive;
+use crate::message::body::UploadProgress;
+use crate::upstream::connection_pool::{ConnectionPool, MAX_IDLE, RequestSender};
+use crate::upstream::endpoint_stream::EndpointStream;
 
 /// How long to wait for a connection while other endpoints remain to be tried. The kernel
 /// retransmits a SYN after a second, so that one lost packet does not make the attempt fail.

@@ -19,13 +19,13 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::access_log::{AccessRecord, RequestLine};
-use crate::body::ResponseBody;
+use crate::downstream::response_progress::StreamExecutor;
+use crate::downstream::transport::Transport;
+use crate::guard::head::{MAX_HEAD_BYTES, RequestRejection};
 use crate::guard::{ConnectionState, RequestGuard};
-use crate::head::{MAX_HEAD_BYTES, RequestRejection};
 use crate::memory_bounds::{CLIENT_BUFFER, HTTP2_WINDOW};
+use crate::message::body::ResponseBody;
 use crate::request_handler::{ClientInfo, RequestHandler, UpgradeSlot, error_text};
-use crate::response_progress::StreamExecutor;
-use crate::transport::Transport;
 
 /// The maximum number of concurrent requests on an HTTP/2 connection.
 const MAX_STREAMS: u32 = 128;

@@ -1,0 +1,8 @@
+//! The client side of the ingress: listeners, connections, and timeouts for clients that stop
+//! reading.
+
+pub(crate) mod connection;
+pub(crate) mod listener;
+pub(crate) mod response_progress;
+pub(crate) mod transport;
+pub(crate) mod write_timeout;

@@ -1,0 +1,4 @@
+//! The parts of a forwarded HTTP message: header fields are rewritten, and bodies are streamed.
+
+pub(crate) mod body;
+pub(crate) mod headers;
