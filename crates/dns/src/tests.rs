@@ -1,7 +1,7 @@
 //! Tests at the level of DNS messages, which an independent codec (hickory) writes and reads.
 
 mod forwarding;
-mod hostile;
+mod fuzzing;
 mod messages;
 mod serving;
 

@@ -17,8 +17,8 @@ use crate::forward::Forwarder;
 use crate::host_networks;
 use crate::netlink::NetlinkError;
 use crate::nft::{self, SetElements};
+use crate::policy_routing;
 use crate::routes::Routes;
-use crate::routing;
 use crate::time_wait_reuse::{self, TimeWaitReuse};
 use crate::udp::{self, UdpWorker};
 use crate::workers::{Listeners, Workers};
@@ -80,9 +80,13 @@ impl Engine {
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
         let (listeners, udp_socket) = open_sockets().map_err(EngineError::Listener)?;
-        let settings =
-            nft::TableSettings { listener: listeners.address, services, pods, mark: routing::PACKET_MARK };
-        run_blocking(move || routing::install_routes(services)).await?;
+        let settings = nft::TableSettings {
+            listener: listeners.address,
+            services,
+            pods,
+            mark: policy_routing::PACKET_MARK,
+        };
+        run_blocking(move || policy_routing::install_routes(services)).await?;
         let forwarder = Arc::new(Forwarder::new(pods));
         let worker_forwarder = Arc::clone(&forwarder);
         let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
@@ -130,7 +134,7 @@ impl Engine {
         let Some(elements) = self.elements.take() else { return Ok(()) };
         let (new_elements, settings, services) = (elements.clone(), self.settings, self.services);
         run_blocking(move || {
-            routing::install_routes(services)?;
+            policy_routing::install_routes(services)?;
             if nft::table_exists()? {
                 return Ok(());
             }
@@ -174,7 +178,7 @@ pub fn clean_up(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
 /// # Errors
 /// The kernel refused a request.
 fn remove_kernel_state(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
-    nft::remove_table().and(routing::remove_routes(service_cidr))
+    nft::remove_table().and(policy_routing::remove_routes(service_cidr))
 }
 
 async fn run_blocking(
