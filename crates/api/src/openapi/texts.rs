@@ -196,16 +196,24 @@ const TEXTS: &[FieldDescription] = &[
     ("VolumeMount", "subPath", "A file or folder within the volume, in place of all of it."),
 ];
 
-/// Descriptions of types or fields that do not exist.
 #[cfg(test)]
-pub(super) fn unknown() -> Vec<(&'static str, &'static str)> {
-    let has = |short: &str, field: &str| {
-        let named = facts::all().iter().filter(|of| of.name.rsplit('.').next() == Some(short));
-        named.into_iter().any(|of| field.is_empty() || of.field(field).is_some())
-    };
-    TEXTS
-        .iter()
-        .filter(|(short, field, _)| !has(short, field))
-        .map(|(short, field, _)| (*short, *field))
-        .collect()
+mod tests {
+    use super::*;
+
+    #[test]
+    fn descriptions_are_sentences() {
+        for (type_name, field, text) in TEXTS.iter().chain(EVERY_KIND) {
+            assert!(text.ends_with('.'), "{type_name}.{field}");
+        }
+    }
+
+    #[test]
+    fn descriptions_refer_to_existing_fields() {
+        for (type_name, field, _) in TEXTS {
+            let mut candidates =
+                facts::all().iter().filter(|of| of.name.rsplit('.').next() == Some(type_name));
+            let exists = candidates.any(|of| field.is_empty() || of.field(field).is_some());
+            assert!(exists, "{type_name}.{field} is not in the schema table");
+        }
+    }
 }
