@@ -2,17 +2,17 @@
 
 use std::net::IpAddr;
 
-use crate::name::Rule;
+use crate::name::RuleResult;
 
 /// Any IP address.
 ///
 /// # Errors
 /// The text is not an IP address.
-pub fn any(text: &str) -> Rule {
-    parsed(text).map(|_| ())
+pub fn ip_address(text: &str) -> RuleResult {
+    parse(text).map(|_| ())
 }
 
-fn parsed(text: &str) -> Result<IpAddr, String> {
+fn parse(text: &str) -> Result<IpAddr, String> {
     text.parse().map_err(|_| "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned())
 }
 
@@ -21,8 +21,8 @@ fn parsed(text: &str) -> Result<IpAddr, String> {
 ///
 /// # Errors
 /// Why the address is not allowed.
-pub fn non_special(text: &str) -> Rule {
-    let address = parsed(text)?;
+pub fn non_special(text: &str) -> RuleResult {
+    let address = parse(text)?;
     let link_local = match address {
         IpAddr::V4(v4) => v4.is_link_local() || v4.octets()[..3] == [224, 0, 0],
         IpAddr::V6(v6) => v6.is_unicast_link_local() || v6.segments()[0] == 0xff02,

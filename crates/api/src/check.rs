@@ -6,13 +6,13 @@
 
 mod bytes;
 mod deserializer;
+mod field_path;
 mod nulls;
-mod place;
 
 use k8s_openapi::serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub use place::{Place, Step};
+pub use field_path::{FieldPath, PathSegment};
 
 use crate::error::FieldError;
 use crate::object::Object;
@@ -68,19 +68,23 @@ pub fn decode_known(row: &Resource, object: &mut Object) -> Result<Vec<FieldErro
     decode_with(row, object, true)
 }
 
-fn decode_with(row: &Resource, object: &mut Object, known_only: bool) -> Result<Vec<FieldError>, FieldError> {
+fn decode_with(
+    row: &Resource,
+    object: &mut Object,
+    prune_unknown: bool,
+) -> Result<Vec<FieldError>, FieldError> {
     let mut value = std::mem::take(object).into_value();
     nulls::resolve(row, &mut value);
     let findings = (row.inspect)(&value);
     for pointer in findings.iter().flat_map(|findings| &findings.quantities) {
-        canonical_quantity(&mut value, pointer);
+        canonicalize_quantity(&mut value, pointer);
     }
     for (pointer, text) in findings.iter().flat_map(|findings| &findings.bytes) {
         if let Some(slot) = value.pointer_mut(pointer) {
             *slot = text.as_str().into();
         }
     }
-    for pointer in findings.iter().flat_map(|findings| &findings.unknown_pointers).filter(|_| known_only) {
+    for pointer in findings.iter().flat_map(|findings| &findings.unknown_pointers).filter(|_| prune_unknown) {
         remove(&mut value, pointer);
     }
     if let Value::Object(map) = value {
@@ -99,10 +103,10 @@ fn remove(root: &mut Value, pointer: &str) {
 
 /// Errors quote the wrong value. For a Secret, this removes it from the message.
 fn without_secrets(row: &Resource, error: FieldError) -> FieldError {
-    let inside = error.field.starts_with("data[") || error.field.starts_with("stringData[");
+    let is_data_entry = error.field.starts_with("data[") || error.field.starts_with("stringData[");
     let expected = match error.field.as_str() {
         "data" | "stringData" => "a map of keys and values",
-        _ if inside => "a string; put quotes around it",
+        _ if is_data_entry => "a string; put quotes around it",
         _ => return error,
     };
     if row.kind == "Secret" && error.message.starts_with("invalid ") {
@@ -111,7 +115,7 @@ fn without_secrets(row: &Resource, error: FieldError) -> FieldError {
     error
 }
 
-fn canonical_quantity(root: &mut Value, pointer: &str) {
+fn canonicalize_quantity(root: &mut Value, pointer: &str) {
     let Some(slot) = root.pointer_mut(pointer) else { return };
     let text = slot.as_str().map_or_else(|| slot.to_string(), |text| text.trim().to_owned());
     if let Ok(quantity) = Quantity::parse(&text) {
@@ -166,9 +170,9 @@ mod tests {
         let dropped = decode_known(row, &mut pod).expect("nothing else is wrong");
         let dropped: Vec<&str> = dropped.iter().map(|error| error.field.as_str()).collect();
         assert_eq!(dropped, ["metadata.x/y~z", "spec.containers[0].imag"]);
-        let left = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
+        let expected = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
             "spec": {"containers": [{"name": "a"}]}});
-        assert_eq!(pod.into_value(), left);
+        assert_eq!(pod.into_value(), expected);
     }
 
     #[test]

@@ -15,18 +15,18 @@ pub fn parse<T: DeserializeOwned>(text: &str, lookup: &dyn Fn(&str) -> Option<St
 
 /// Describes a parse error in one line, with the line's number and text.
 fn describe_error(text: &str, error: &toml::de::Error) -> String {
-    let what = error.message().replace('\n', ", ");
+    let message = error.message().replace('\n', ", ");
     // The error of a missing key has no position.
     let before = error.span().filter(|span| span.start > 0).and_then(|span| text.get(..span.start));
-    let Some(before) = before else { return what };
+    let Some(before) = before else { return message };
     let number = before.matches('\n').count();
     match text.lines().nth(number) {
         Some(line) => {
             let hint =
                 text_file::explain_stray_character(line).map(|why| format!("; {why}")).unwrap_or_default();
-            format!("line {} ({}): {what}{hint}", number + 1, line.trim())
+            format!("line {} ({}): {message}{hint}", number + 1, line.trim())
         }
-        None => format!("line {number}: {what}"),
+        None => format!("line {number}: {message}"),
     }
 }
 

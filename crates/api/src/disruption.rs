@@ -12,7 +12,7 @@ use crate::pod::{is_ready, list};
 use crate::selector::LabelSelector;
 
 /// The kinds with `spec.replicas`, and their storage names.
-const SCALED: [(&str, &str); 4] = [
+const SCALABLE_KINDS: [(&str, &str); 4] = [
     ("Deployment", "apps/deployments"),
     ("ReplicaSet", "apps/replicasets"),
     ("ReplicationController", "replicationcontrollers"),
@@ -74,36 +74,36 @@ pub fn compute_status(
     let part = |field: &str| budget.get(&["spec", field]).filter(|value| !value.is_null());
     let healthy = pods.iter().filter(|pod| is_ready(pod) && !pod.is_terminating()).count();
     let (expected, desired) = match (part("maxUnavailable"), part("minAvailable")) {
-        (Some(most), _) => {
-            let expected = scale(pods, &find)?;
-            (expected, (expected - share(most, expected)).max(0))
+        (Some(max_unavailable), _) => {
+            let expected = total_replicas(pods, &find)?;
+            (expected, (expected - scaled_value(max_unavailable, expected)).max(0))
         }
-        (None, Some(least)) if least.is_string() => {
-            let expected = scale(pods, &find)?;
-            (expected, share(least, expected))
+        (None, Some(min_available)) if min_available.is_string() => {
+            let expected = total_replicas(pods, &find)?;
+            (expected, scaled_value(min_available, expected))
         }
-        (None, Some(least)) => (number(pods.len()), share(least, 0)),
+        (None, Some(min_available)) => (saturating_i64(pods.len()), scaled_value(min_available, 0)),
         (None, None) => (0, 0),
     };
-    Ok(DisruptionBudgetStatus { expected, desired, healthy: number(healthy) })
+    Ok(DisruptionBudgetStatus { expected, desired, healthy: saturating_i64(healthy) })
 }
 
-fn number(count: usize) -> i64 {
+fn saturating_i64(count: usize) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }
 
-/// An absolute number, or a percentage of `of`, rounded up.
-fn share(value: &Value, of: i64) -> i64 {
+/// An absolute number, or a percentage of `total`, rounded up.
+fn scaled_value(value: &Value, total: i64) -> i64 {
     if let Some(number) = value.as_i64() {
         return number;
     }
     let percent = value.as_str().and_then(|text| text.strip_suffix('%')?.parse::<u64>().ok());
-    let part = u64::try_from(of).unwrap_or_default().saturating_mul(percent.unwrap_or_default());
+    let part = u64::try_from(total).unwrap_or_default().saturating_mul(percent.unwrap_or_default());
     i64::try_from(part.div_ceil(100)).unwrap_or(i64::MAX)
 }
 
 /// The sum of the replicas of all owners.
-fn scale(pods: &[Object], find: &impl Fn(&str, &str) -> Option<Object>) -> Result<i64, String> {
+fn total_replicas(pods: &[Object], find: &impl Fn(&str, &str) -> Option<Object>) -> Result<i64, String> {
     let mut replicas_by_owner = BTreeMap::new();
     for pod in pods {
         let owner = owner(pod, find);
@@ -116,9 +116,9 @@ fn scale(pods: &[Object], find: &impl Fn(&str, &str) -> Option<Object>) -> Resul
 
 /// The workload that owns a pod: the Deployment instead of its ReplicaSets.
 fn owner(pod: &Object, find: &impl Fn(&str, &str) -> Option<Object>) -> Option<Object> {
-    let own = controller(pod, &SCALED, find)?;
-    let deployment = controller(&own, &SCALED[..1], find);
-    Some(deployment.unwrap_or(own))
+    let direct_owner = controller(pod, &SCALABLE_KINDS, find)?;
+    let deployment = controller(&direct_owner, &SCALABLE_KINDS[..1], find);
+    Some(deployment.unwrap_or(direct_owner))
 }
 
 /// The controller of an object, if it is of one of these kinds.
@@ -170,22 +170,28 @@ mod tests {
         Some(object(&found))
     }
 
-    fn counted(spec: Value, pods: &[Object]) -> String {
+    fn describe_status(spec: Value, pods: &[Object]) -> String {
         match compute_status(&budget(spec), pods, find) {
-            Ok(it) => format!("{} of {} for {}: {}", it.healthy, it.expected, it.desired, it.allowed()),
+            Ok(status) => format!(
+                "{} of {} for {}: {}",
+                status.healthy,
+                status.expected,
+                status.desired,
+                status.allowed()
+            ),
             Err(why) => why,
         }
     }
 
     #[test]
     fn percentages_refer_to_the_replicas_of_the_owners() {
-        let mut leaving = pod("d", "new", true);
-        leaving.set(&["metadata", "deletionTimestamp"], "2026-11-24T10:00:00Z");
+        let mut terminating = pod("d", "new", true);
+        terminating.set(&["metadata", "deletionTimestamp"], "2026-11-24T10:00:00Z");
         let pods = [
             pod("a", "old", true),
             pod("b", "new", true),
             pod("c", "new", true),
-            leaving,
+            terminating,
             pod("e", "alone", false),
         ];
         for (spec, expected) in [
@@ -198,14 +204,20 @@ mod tests {
             (json!({"maxUnavailable": 0}), "3 of 6 for 6: 0"),
             (json!({}), "3 of 0 for 0: 0"),
         ] {
-            assert_eq!(counted(spec.clone(), &pods), expected, "{spec}");
+            assert_eq!(describe_status(spec.clone(), &pods), expected, "{spec}");
         }
-        let stray = [pod("a", "old", true), pod("stray", "", true)];
-        assert_eq!(counted(json!({"maxUnavailable": 1}), &stray), "found no controllers for pod \"stray\"");
-        assert_eq!(counted(json!({"minAvailable": 1}), &stray), "2 of 2 for 1: 1");
-        assert_eq!(counted(json!({"minAvailable": 0}), &[]), "0 of 0 for 0: 0");
-        let namesake = [pod("a", "gone", true)];
-        assert_eq!(counted(json!({"maxUnavailable": 1}), &namesake), "found no controllers for pod \"a\"");
+        let unowned = [pod("a", "old", true), pod("stray", "", true)];
+        assert_eq!(
+            describe_status(json!({"maxUnavailable": 1}), &unowned),
+            "found no controllers for pod \"stray\""
+        );
+        assert_eq!(describe_status(json!({"minAvailable": 1}), &unowned), "2 of 2 for 1: 1");
+        assert_eq!(describe_status(json!({"minAvailable": 0}), &[]), "0 of 0 for 0: 0");
+        let orphaned = [pod("a", "gone", true)];
+        assert_eq!(
+            describe_status(json!({"maxUnavailable": 1}), &orphaned),
+            "found no controllers for pod \"a\""
+        );
     }
 
     #[test]
@@ -219,9 +231,9 @@ mod tests {
         ] {
             assert_eq!(covers(&budget(spec.clone()), &pod), expected, "{spec}");
         }
-        let mut elsewhere = budget(json!({"selector": {}}));
-        elsewhere.set(&["metadata", "namespace"], "other");
-        assert!(!covers(&elsewhere, &pod));
+        let mut other_namespace = budget(json!({"selector": {}}));
+        other_namespace.set(&["metadata", "namespace"], "other");
+        assert!(!covers(&other_namespace, &pod));
     }
 
     #[test]

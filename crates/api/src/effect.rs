@@ -19,14 +19,14 @@ use crate::object::Object;
 use crate::resource::Resource;
 
 /// The support of the fields of some types.
-struct FieldEffects {
+struct TypeSupport {
     /// Names of types in the schema table without the prefix `api.`. A map with rules for its keys is
     /// listed as `TYPE.FIELD`.
     types: &'static str,
     /// Fields that are supported, including all fields below them.
-    in_force: &'static str,
+    supported: &'static str,
     /// Fields whose types have rows of their own.
-    in_parts: &'static str,
+    partial: &'static str,
     /// Fields without effect.
     ignored: &'static [UnsupportedFields],
 }
@@ -44,7 +44,7 @@ struct UnsupportedFields {
 /// not.
 enum ReportedValues {
     /// All values except `false`, 0 and empty ones.
-    Given,
+    NonZero,
     /// All values except these and empty ones.
     AllBut(&'static str),
     /// Only these values.
@@ -52,7 +52,7 @@ enum ReportedValues {
     /// Values with this prefix.
     StartingWith(&'static str),
     /// No values.
-    Silent,
+    Never,
 }
 
 const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
@@ -62,8 +62,8 @@ const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static 
 /// The support of a field.
 #[derive(Clone, Copy)]
 enum FieldSupport {
-    InForce,
-    InParts,
+    Supported,
+    Partial,
     Unsupported(&'static UnsupportedFields),
 }
 
@@ -78,10 +78,10 @@ pub fn ignored_kind(kind: &str) -> Option<&'static str> {
 #[must_use]
 pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<String> {
     if let Some(reason) = ignored_kind(row.kind) {
-        let is_sent = old.is_none_or(|old| row.has_new_content(new, old));
-        return is_sent.then(|| format!("{} has no effect: {reason}", row.kind)).into_iter().collect();
+        let is_changed = old.is_none_or(|old| row.has_new_content(new, old));
+        return is_changed.then(|| format!("{} has no effect: {reason}", row.kind)).into_iter().collect();
     }
-    if has_word(kinds::IN_FORCE, row.kind) {
+    if has_word(kinds::SUPPORTED, row.kind) {
         return Vec::new();
     }
     let Some(root) = facts::of_kind(&row.api_version(), row.kind) else { return Vec::new() };
@@ -91,21 +91,21 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
 }
 
 /// The row of a type.
-fn row_of(type_name: &str) -> Option<&'static FieldEffects> {
+fn find_row(type_name: &str) -> Option<&'static TypeSupport> {
     let name = type_name.strip_prefix("api.").unwrap_or(type_name);
     pod_fields::ROWS.iter().chain(fields::ROWS).find(|row| has_word(row.types, name))
 }
 
-impl FieldEffects {
+impl TypeSupport {
     /// The support of a field, or `None` if the row does not list it.
-    fn effect(&self, field: &str) -> Option<FieldSupport> {
+    fn field_support(&self, field: &str) -> Option<FieldSupport> {
         if let Some(ignored) = self.ignored.iter().find(|ignored| has_word(ignored.fields, field)) {
             return Some(FieldSupport::Unsupported(ignored));
         }
-        if has_word(self.in_parts, field) {
-            return Some(FieldSupport::InParts);
+        if has_word(self.partial, field) {
+            return Some(FieldSupport::Partial);
         }
-        has_word(self.in_force, field).then_some(FieldSupport::InForce)
+        has_word(self.supported, field).then_some(FieldSupport::Supported)
     }
 }
 
@@ -113,20 +113,20 @@ impl ReportedValues {
     fn include(&self, value: &Value) -> bool {
         let text = match value {
             Value::Null | Value::Bool(false) if !matches!(self, Self::Only(_)) => return false,
-            Value::Array(items) if !matches!(self, Self::Given) => {
+            Value::Array(items) if !matches!(self, Self::NonZero) => {
                 return items.iter().any(|item| self.include(item));
             }
             Value::Array(items) => return !items.is_empty(),
-            Value::Object(map) => return !map.is_empty() && matches!(self, Self::Given),
+            Value::Object(map) => return !map.is_empty() && matches!(self, Self::NonZero),
             Value::String(text) => text.clone(),
             other => other.to_string(),
         };
         match self {
-            Self::Given => !text.is_empty() && text != "0",
+            Self::NonZero => !text.is_empty() && text != "0",
             Self::AllBut(values) => !text.is_empty() && !has_word(values, &text),
             Self::Only(values) => has_word(values, &text),
             Self::StartingWith(start) => text.starts_with(start),
-            Self::Silent => false,
+            Self::Never => false,
         }
     }
 }

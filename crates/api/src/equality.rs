@@ -18,10 +18,10 @@ pub(crate) fn is_same_selector(one: &Value, other: &Value) -> bool {
 /// A value of a schema type, such as `api.core.v1.PodSpec`, without fields that equal missing ones:
 /// empty lists and maps, and zeros of fields that are not pointers in Go.
 pub(crate) fn without_zeros(type_name: &str, value: &Value) -> Value {
-    let known = facts::get(type_name).filter(|known| known.scalar.is_none());
-    let (Some(known), Value::Object(map)) = (known, value) else { return value.clone() };
+    let schema = facts::get(type_name).filter(|schema| schema.scalar.is_none());
+    let (Some(schema), Value::Object(map)) = (schema, value) else { return value.clone() };
     let fields = map.iter().filter_map(|(name, value)| {
-        let field = known.field(name);
+        let field = schema.field(name);
         let value = field.map_or_else(|| value.clone(), |field| normalize(&field.shape, value));
         (!equals_missing(field, &value)).then(|| (name.clone(), value))
     });

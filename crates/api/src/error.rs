@@ -186,35 +186,36 @@ impl ApiError {
     /// The error `pods "web" not found`, with details.
     #[must_use]
     pub fn not_found(group: &str, plural: &str, name: &str) -> Self {
-        Self::about(Reason::NotFound, group, plural, name, "not found")
+        Self::for_object(Reason::NotFound, group, plural, name, "not found")
     }
 
     /// The error `pods "web" already exists`, with details.
     #[must_use]
     pub fn already_exists(group: &str, plural: &str, name: &str) -> Self {
-        Self::about(Reason::AlreadyExists, group, plural, name, "already exists")
+        Self::for_object(Reason::AlreadyExists, group, plural, name, "already exists")
     }
 
     /// The error for an object that has changed since it was read.
     #[must_use]
     pub fn conflict(group: &str, plural: &str, name: &str) -> Self {
         let why = "was changed by somebody else: read it again and apply your changes to that version";
-        Self::about(Reason::Conflict, group, plural, name, why)
+        Self::for_object(Reason::Conflict, group, plural, name, why)
     }
 
     /// The error `Deployment.apps "web" is invalid: …`, with all causes in one line.
     #[must_use]
     pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<FieldError>) -> Self {
         let dot = if group.is_empty() { "" } else { "." };
-        let list: Vec<String> = causes.iter().map(|c| format!("{}: {}", c.field, c.message)).collect();
+        let list: Vec<String> =
+            causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
         let message = format!("{kind}{dot}{group} {name:?} is invalid: {}", list.join("; "));
-        let mut error = Self::about(Reason::Invalid, group, kind, name, "");
+        let mut error = Self::for_object(Reason::Invalid, group, kind, name, "");
         error.message = message;
         error.causes = causes;
         error
     }
 
-    fn about(reason: Reason, group: &str, plural: &str, name: &str, why: &str) -> Self {
+    fn for_object(reason: Reason, group: &str, plural: &str, name: &str, why: &str) -> Self {
         let dot = if group.is_empty() { "" } else { "." };
         let mut error = Self::new(reason, format!("{plural}{dot}{group} {name:?} {why}"));
         for (key, value) in [("name", name), ("group", group), ("kind", plural)] {
@@ -233,7 +234,7 @@ impl ApiError {
             let causes = self
                 .causes
                 .iter()
-                .map(|c| json!({"reason": c.reason, "field": c.field, "message": c.message}));
+                .map(|cause| json!({"reason": cause.reason, "field": cause.field, "message": cause.message}));
             details.insert("causes".into(), causes.collect());
         }
         let status = json!({

@@ -142,24 +142,24 @@ pub fn all() -> &'static [Type] {
 /// A type by its name, such as `api.core.v1.Container`.
 #[must_use]
 pub fn get(name: &str) -> Option<&'static Type> {
-    let at = TABLE.binary_search_by(|of| of.name.cmp(name)).ok()?;
-    TABLE.get(at)
+    let index = TABLE.binary_search_by(|schema| schema.name.cmp(name)).ok()?;
+    TABLE.get(index)
 }
 
 /// A type by `apiVersion` and `kind`, such as `("apps/v1", "Deployment")`.
 #[must_use]
 pub fn of_kind(api_version: &str, kind: &str) -> Option<&'static Type> {
     let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
-    let named = |of: &Kind| of.kind == kind && of.group == group && of.version == version;
-    TABLE.iter().find(|of| of.kinds.iter().any(named))
+    let is_match = |gvk: &Kind| gvk.kind == kind && gvk.group == group && gvk.version == version;
+    TABLE.iter().find(|schema| schema.kinds.iter().any(is_match))
 }
 
 impl Type {
     /// A field by its name.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Field> {
-        let at = self.fields.binary_search_by(|field| field.name.cmp(name)).ok()?;
-        self.fields.get(at)
+        let index = self.fields.binary_search_by(|field| field.name.cmp(name)).ok()?;
+        self.fields.get(index)
     }
 }
 

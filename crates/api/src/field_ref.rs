@@ -5,7 +5,7 @@
 use serde_json::{Map, Value};
 
 use crate::error::FieldError;
-use crate::name::Rule;
+use crate::name::RuleResult;
 use crate::object::Object;
 
 static MISSING: Value = Value::Null;
@@ -87,19 +87,19 @@ impl<'a> FieldRef<'a> {
 
     // ---- errors ----
 
-    pub(crate) fn required(&self, why: &str) -> FieldError {
-        let colon = if why.is_empty() { "" } else { ": " };
-        FieldError::required(self.path.clone(), format!("Required value{colon}{why}"))
+    pub(crate) fn required(&self, detail: &str) -> FieldError {
+        let colon = if detail.is_empty() { "" } else { ": " };
+        FieldError::required(self.path.clone(), format!("Required value{colon}{detail}"))
     }
 
-    pub(crate) fn invalid(&self, why: &str) -> FieldError {
+    pub(crate) fn invalid(&self, detail: &str) -> FieldError {
         // Kubernetes shows a missing string as an empty one.
-        let shown = if self.is_set() { self.value.to_string() } else { "\"\"".to_owned() };
-        FieldError::invalid(self.path.clone(), format!("Invalid value: {shown}: {why}"))
+        let value = if self.is_set() { self.value.to_string() } else { "\"\"".to_owned() };
+        FieldError::invalid(self.path.clone(), format!("Invalid value: {value}: {detail}"))
     }
 
-    pub(crate) fn forbidden(&self, why: &str) -> FieldError {
-        FieldError::forbidden(self.path.clone(), format!("Forbidden: {why}"))
+    pub(crate) fn forbidden(&self, detail: &str) -> FieldError {
+        FieldError::forbidden(self.path.clone(), format!("Forbidden: {detail}"))
     }
 
     pub(crate) fn duplicate(&self) -> FieldError {
@@ -111,34 +111,34 @@ impl<'a> FieldRef<'a> {
         FieldError::not_supported(self.path.clone(), self.text(), supported)
     }
 
-    pub(crate) fn too_long(&self, most: usize) -> FieldError {
-        let message = format!("Too long: may not be more than {most} bytes");
+    pub(crate) fn too_long(&self, max_bytes: usize) -> FieldError {
+        let message = format!("Too long: may not be more than {max_bytes} bytes");
         FieldError::new("FieldValueTooLong", self.path.clone(), message)
     }
 
     // ---- rules that several kinds share ----
 
     /// Applies `rule` to a string. Skips any other value.
-    pub(crate) fn validate(&self, rule: fn(&str) -> Rule, errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
         if let Some(text) = self.value.as_str() {
-            errors.extend(rule(text).err().map(|why| self.invalid(&why)));
+            errors.extend(rule(text).err().map(|detail| self.invalid(&detail)));
         }
     }
 
     /// Applies `rule` to a string that is not empty: `""` means that the field is not set.
-    pub(crate) fn validate_unless_empty(&self, rule: fn(&str) -> Rule, errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate_unless_empty(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
         if !self.is_empty() {
             self.validate(rule, errors);
         }
     }
 
     /// Requires a string that is not empty and applies `rule` to it.
-    pub(crate) fn require(&self, rule: fn(&str) -> Rule, errors: &mut Vec<FieldError>) {
+    pub(crate) fn require(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
         if self.text().is_empty() { errors.push(self.required("")) } else { self.validate(rule, errors) }
     }
 
     /// Requires one of the `supported` strings, unless the field is empty.
-    pub(crate) fn one_of(&self, supported: &[&str], errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate_one_of(&self, supported: &[&str], errors: &mut Vec<FieldError>) {
         if !self.text().is_empty() && !supported.contains(&self.text()) {
             errors.push(self.not_supported(supported));
         }
@@ -146,41 +146,45 @@ impl<'a> FieldRef<'a> {
 
     /// Requires one of the `supported` strings.
     pub(crate) fn require_one_of(&self, supported: &[&str], errors: &mut Vec<FieldError>) {
-        if self.text().is_empty() { errors.push(self.required("")) } else { self.one_of(supported, errors) }
+        if self.text().is_empty() {
+            errors.push(self.required(""))
+        } else {
+            self.validate_one_of(supported, errors)
+        }
     }
 
     /// Rejects a negative number.
-    pub(crate) fn not_negative(&self, errors: &mut Vec<FieldError>) {
-        self.at_least(0, errors);
+    pub(crate) fn validate_not_negative(&self, errors: &mut Vec<FieldError>) {
+        self.validate_at_least(0, errors);
     }
 
-    /// Rejects a number less than `least`.
-    pub(crate) fn at_least(&self, least: i64, errors: &mut Vec<FieldError>) {
-        if self.int().is_some_and(|n| n < least) {
-            errors.push(self.invalid(&format!("must be greater than or equal to {least}")));
+    /// Rejects a number less than `min`.
+    pub(crate) fn validate_at_least(&self, min: i64, errors: &mut Vec<FieldError>) {
+        if self.int().is_some_and(|n| n < min) {
+            errors.push(self.invalid(&format!("must be greater than or equal to {min}")));
         }
     }
 
     /// Rejects a number that is not a valid port.
-    pub(crate) fn port(&self, errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate_port(&self, errors: &mut Vec<FieldError>) {
         if let Some(number) = self.int() {
-            errors.extend(crate::name::port_number(number).err().map(|why| self.invalid(&why)));
+            errors.extend(crate::name::port_number(number).err().map(|detail| self.invalid(&detail)));
         }
     }
 
     /// Requires a valid port number or port name.
-    pub(crate) fn port_or_name(&self, errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate_port_or_name(&self, errors: &mut Vec<FieldError>) {
         if self.is_empty() {
             errors.push(self.required(""));
         }
-        self.port(errors);
+        self.validate_port(errors);
         if !self.text().is_empty() {
             self.validate(crate::name::port_name, errors);
         }
     }
 
     /// Requires the same value as in the `old` version of the object.
-    pub(crate) fn immutable(&self, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate_immutable(&self, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         if self.value != old.value {
             errors.push(self.invalid("field is immutable"));
         }

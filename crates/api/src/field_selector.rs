@@ -38,7 +38,9 @@ impl FieldSelector {
     /// `BadRequest` with the first unsupported field.
     pub fn check(&self, row: &Resource) -> Result<(), ApiError> {
         let empty = Object::default();
-        self.requirements.iter().try_for_each(|r| value_of(row, &empty, &r.field).map(drop))
+        self.requirements
+            .iter()
+            .try_for_each(|requirement| field_value(row, &empty, &requirement.field).map(drop))
     }
 
     /// Whether an object matches all requirements.
@@ -47,7 +49,7 @@ impl FieldSelector {
     /// `BadRequest` if the kind does not support one of the fields.
     pub fn matches(&self, row: &Resource, object: &Object) -> Result<bool, ApiError> {
         for requirement in &self.requirements {
-            let found = value_of(row, object, &requirement.field)?;
+            let found = field_value(row, object, &requirement.field)?;
             if (found == requirement.value) != requirement.equal {
                 return Ok(false);
             }
@@ -65,7 +67,8 @@ impl FieldSelector {
     /// scanning all objects.
     #[must_use]
     pub fn required(&self, field: &str) -> Option<&str> {
-        let found = self.requirements.iter().find(|r| r.equal && r.field == field)?;
+        let found =
+            self.requirements.iter().find(|requirement| requirement.equal && requirement.field == field)?;
         Some(&found.value)
     }
 }
@@ -75,7 +78,7 @@ fn malformed(text: &str) -> ApiError {
     ApiError::new(Reason::BadRequest, message)
 }
 
-fn value_of(row: &Resource, object: &Object, field: &str) -> Result<String, ApiError> {
+fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, ApiError> {
     let value = match field {
         "metadata.name" => Some(object.name().to_owned()),
         "metadata.namespace" if row.namespaced => Some(object.namespace().to_owned()),
@@ -104,8 +107,8 @@ fn split_unescaped(text: &str) -> Vec<String> {
 }
 
 fn parse_clause(clause: &str) -> Option<FieldRequirement> {
-    let at = clause.find(['=', '!'])?;
-    let (field, rest) = clause.split_at(at);
+    let index = clause.find(['=', '!'])?;
+    let (field, rest) = clause.split_at(index);
     let (equal, value) = if let Some(value) = rest.strip_prefix("!=") {
         (false, value)
     } else {

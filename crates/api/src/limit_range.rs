@@ -12,42 +12,43 @@ use crate::pod::{list, sum_containers};
 use crate::quantity::Quantity;
 
 /// The annotation that lists the defaults that a pod received.
-const GIVEN: &str = "kubernetes.io/limit-ranger";
+const DEFAULTS_ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
 /// The container lists of a pod, with the name of a single item.
-const LISTS: [(&str, &str); 2] = [("containers", "container"), ("initContainers", "init container")];
+const CONTAINER_LISTS: [(&str, &str); 2] =
+    [("containers", "container"), ("initContainers", "init container")];
 
 type ResourceList = BTreeMap<String, Quantity>;
 
 /// Sets the default requests and limits of a new pod's containers, and lists them in an annotation.
 /// Returns whether anything was set.
 pub fn give_defaults(ranges: &[Object], pod: &mut Object) -> bool {
-    let mut given = Vec::new();
+    let mut applied = Vec::new();
     for item in ranges.iter().flat_map(|range| list(range, &["spec", "limits"])) {
-        if kind_of(item) == "Container" {
-            give(item, pod, &mut given);
+        if limit_type(item) == "Container" {
+            apply_item_defaults(item, pod, &mut applied);
         }
     }
-    if !given.is_empty() {
-        let text = format!("LimitRanger plugin set: {}", given.join("; "));
-        pod.set(&["metadata", "annotations", GIVEN], text);
+    if !applied.is_empty() {
+        let text = format!("LimitRanger plugin set: {}", applied.join("; "));
+        pod.set(&["metadata", "annotations", DEFAULTS_ANNOTATION], text);
     }
-    !given.is_empty()
+    !applied.is_empty()
 }
 
-fn give(item: &Value, pod: &mut Object, given: &mut Vec<String>) {
+fn apply_item_defaults(item: &Value, pod: &mut Object, applied: &mut Vec<String>) {
     let Some(spec) = pod.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) else { return };
-    for (field, what) in LISTS {
+    for (field, container_noun) in CONTAINER_LISTS {
         let containers = spec.get_mut(field).and_then(Value::as_array_mut);
         for container in containers.into_iter().flatten().filter_map(Value::as_object_mut) {
             let name = container.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
-            for (from, to, word) in
+            for (from, to, noun) in
                 [("defaultRequest", "requests", "request"), ("default", "limits", "limit")]
             {
                 let Some(defaults) = item.get(from).and_then(Value::as_object) else { continue };
-                let set = fill(container, to, defaults);
-                if !set.is_empty() {
-                    given.push(format!("{} {word} for {what} {name}", set.join(", ")));
+                let defaulted = fill_missing(container, to, defaults);
+                if !defaulted.is_empty() {
+                    applied.push(format!("{} {noun} for {container_noun} {name}", defaulted.join(", ")));
                 }
             }
         }
@@ -55,60 +56,60 @@ fn give(item: &Value, pod: &mut Object, given: &mut Vec<String>) {
 }
 
 /// Sets missing values and returns their names.
-fn fill<'a>(
+fn fill_missing<'a>(
     container: &mut Map<String, Value>,
     field: &str,
     defaults: &'a Map<String, Value>,
 ) -> Vec<&'a str> {
-    let own = container.get("resources").and_then(|resources| resources.get(field));
-    let is_absent = |name: &&str| own.and_then(|amounts| amounts.get(*name)).is_none();
-    let set: Vec<&str> = defaults.keys().map(String::as_str).filter(is_absent).collect();
+    let explicit = container.get("resources").and_then(|resources| resources.get(field));
+    let is_absent = |name: &&str| explicit.and_then(|amounts| amounts.get(*name)).is_none();
+    let defaulted: Vec<&str> = defaults.keys().map(String::as_str).filter(is_absent).collect();
     let resources = container.entry("resources").or_insert_with(|| Value::Object(Map::new()));
-    for name in &set {
+    for name in &defaulted {
         resources[field][*name] = defaults[*name].clone();
     }
-    set
+    defaulted
 }
 
 /// The violations of the namespace's limits by a pod.
 #[must_use]
 pub fn pod_violations(ranges: &[Object], pod: &Object) -> Vec<String> {
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     for item in ranges.iter().flat_map(|range| list(range, &["spec", "limits"])) {
-        match kind_of(item) {
+        match limit_type(item) {
             "Container" => {
-                for container in LISTS.iter().flat_map(|(field, _)| list(pod, &["spec", *field])) {
+                for container in CONTAINER_LISTS.iter().flat_map(|(field, _)| list(pod, &["spec", *field])) {
                     let requested = ResourceRequirements {
                         requests: container_resources(container, "requests"),
                         limits: container_resources(container, "limits"),
                     };
-                    requested.check(item, &mut broken);
+                    requested.check(item, &mut violations);
                 }
             }
             "Pod" => ResourceRequirements { requests: total(pod, "requests"), limits: total(pod, "limits") }
-                .check(item, &mut broken),
+                .check(item, &mut violations),
             _ => {}
         }
     }
-    broken
+    violations
 }
 
 /// The violations of the namespace's limits by a PersistentVolumeClaim.
 #[must_use]
 pub fn claim_violations(ranges: &[Object], claim: &Object) -> Vec<String> {
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     let requests = amounts(claim.get(&["spec", "resources", "requests"]));
     for item in ranges.iter().flat_map(|range| list(range, &["spec", "limits"])) {
-        if kind_of(item) == "PersistentVolumeClaim" {
+        if limit_type(item) == "PersistentVolumeClaim" {
             // A claim has no limits: its request is checked against both bounds.
             ResourceRequirements { requests: requests.clone(), limits: requests.clone() }
-                .check(item, &mut broken);
+                .check(item, &mut violations);
         }
     }
-    broken
+    violations
 }
 
-fn kind_of(item: &Value) -> &str {
+fn limit_type(item: &Value) -> &str {
     item.get("type").and_then(Value::as_str).unwrap_or_default()
 }
 
@@ -126,9 +127,9 @@ fn container_resources(container: &Value, field: &str) -> ResourceList {
 /// sum of its containers.
 pub(crate) fn total(pod: &Object, field: &str) -> ResourceList {
     let mut total = sum_containers(pod, |container| container_resources(container, field), add, raise_to);
-    let whole = amounts(pod.get(&["spec", "resources", field]));
-    let may_be_whole = |name: &str| matches!(name, "cpu" | "memory") || name.starts_with("hugepages-");
-    total.extend(whole.into_iter().filter(|(name, _)| may_be_whole(name)));
+    let pod_level = amounts(pod.get(&["spec", "resources", field]));
+    let is_pod_level = |name: &str| matches!(name, "cpu" | "memory") || name.starts_with("hugepages-");
+    total.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
     total
 }
 
@@ -138,8 +139,8 @@ pub(crate) fn add(to: &mut ResourceList, more: &ResourceList) {
     }
 }
 
-fn raise_to(to: &mut ResourceList, least: &ResourceList) {
-    for (name, amount) in least {
+fn raise_to(to: &mut ResourceList, min: &ResourceList) {
+    for (name, amount) in min {
         let slot = to.entry(name.clone()).or_insert(*amount);
         if *slot < *amount {
             *slot = *amount;
@@ -154,56 +155,59 @@ struct ResourceRequirements {
 }
 
 impl ResourceRequirements {
-    fn check(&self, item: &Value, broken: &mut Vec<String>) {
-        let kind = kind_of(item);
-        for (name, least) in amounts(item.get("min")) {
-            let why = self.below(&name, least);
-            broken.extend(why.map(|why| format!("minimum {name} usage per {kind} is {least}{why}")));
+    fn check(&self, item: &Value, violations: &mut Vec<String>) {
+        let kind = limit_type(item);
+        for (name, min) in amounts(item.get("min")) {
+            let why = self.min_violation(&name, min);
+            violations.extend(why.map(|why| format!("minimum {name} usage per {kind} is {min}{why}")));
         }
-        for (name, most) in amounts(item.get("max")) {
-            let why =
-                self.above(&name, most, if kind == "PersistentVolumeClaim" { "request" } else { "limit" });
-            broken.extend(why.map(|why| format!("maximum {name} usage per {kind} is {most}{why}")));
+        for (name, max) in amounts(item.get("max")) {
+            let why = self.max_violation(
+                &name,
+                max,
+                if kind == "PersistentVolumeClaim" { "request" } else { "limit" },
+            );
+            violations.extend(why.map(|why| format!("maximum {name} usage per {kind} is {max}{why}")));
         }
-        for (name, most) in amounts(item.get("maxLimitRequestRatio")) {
-            let why = self.steeper(&name, most);
-            broken.extend(
-                why.map(|why| format!("{name} max limit to request ratio per {kind} is {most}, but {why}")),
+        for (name, max) in amounts(item.get("maxLimitRequestRatio")) {
+            let why = self.ratio_violation(&name, max);
+            violations.extend(
+                why.map(|why| format!("{name} max limit to request ratio per {kind} is {max}, but {why}")),
             );
         }
     }
 
-    fn below(&self, name: &str, least: Quantity) -> Option<String> {
+    fn min_violation(&self, name: &str, min: Quantity) -> Option<String> {
         let (request, limit) = (self.requests.get(name), self.limits.get(name));
         match (request, limit) {
             (None, _) => Some(".  No request is specified".to_owned()),
-            (Some(request), _) if *request < least => Some(format!(", but request is {request}")),
-            (_, Some(limit)) if *limit < least => Some(format!(", but limit is {limit}")),
+            (Some(request), _) if *request < min => Some(format!(", but request is {request}")),
+            (_, Some(limit)) if *limit < min => Some(format!(", but limit is {limit}")),
             _ => None,
         }
     }
 
-    /// `word` says whether the request or the limit is compared.
-    fn above(&self, name: &str, most: Quantity, word: &str) -> Option<String> {
+    /// `noun` says whether the request or the limit is compared.
+    fn max_violation(&self, name: &str, max: Quantity, noun: &str) -> Option<String> {
         let (request, limit) = (self.requests.get(name), self.limits.get(name));
         match (limit, request) {
-            (None, _) => Some(format!(".  No {word} is specified")),
-            (Some(limit), _) if *limit > most => Some(format!(", but {word} is {limit}")),
-            (_, Some(request)) if *request > most => Some(format!(", but request is {request}")),
+            (None, _) => Some(format!(".  No {noun} is specified")),
+            (Some(limit), _) if *limit > max => Some(format!(", but {noun} is {limit}")),
+            (_, Some(request)) if *request > max => Some(format!(", but request is {request}")),
             _ => None,
         }
     }
 
-    fn steeper(&self, name: &str, most: Quantity) -> Option<String> {
-        let some = |amount: Option<&Quantity>| amount.copied().filter(|amount| !amount.is_zero());
-        let Some(request) = some(self.requests.get(name)) else {
+    fn ratio_violation(&self, name: &str, max: Quantity) -> Option<String> {
+        let non_zero = |amount: Option<&Quantity>| amount.copied().filter(|amount| !amount.is_zero());
+        let Some(request) = non_zero(self.requests.get(name)) else {
             return Some("no request is specified or request is 0".to_owned());
         };
-        let Some(limit) = some(self.limits.get(name)) else {
+        let Some(limit) = non_zero(self.limits.get(name)) else {
             return Some("no limit is specified or limit is 0".to_owned());
         };
-        let over = limit.millis() * 1000 > request.millis() * most.millis();
-        over.then(|| format!("provided ratio is {}", ratio(limit, request)))
+        let is_exceeded = limit.millis() * 1000 > request.millis() * max.millis();
+        is_exceeded.then(|| format!("provided ratio is {}", ratio(limit, request)))
     }
 }
 
@@ -242,8 +246,8 @@ mod tests {
     fn containers_without_resources_get_defaults() {
         let ranges = range(json!({"type": "Container", "default": {"cpu": "1", "memory": "1Gi"},
             "defaultRequest": {"cpu": "100m"}}));
-        let own = container("own", json!({"cpu": "2"}), json!({"cpu": "3", "memory": "1Mi"}));
-        let mut created = pod(json!([{"name": "a"}, own]), json!([{"name": "i", "resources": {}}]));
+        let explicit = container("own", json!({"cpu": "2"}), json!({"cpu": "3", "memory": "1Mi"}));
+        let mut created = pod(json!([{"name": "a"}, explicit]), json!([{"name": "i", "resources": {}}]));
         assert!(give_defaults(&ranges, &mut created));
         expect![[r#"
             {"initContainers":[{"name":"i","resources":{"limits":{"cpu":"1","memory":"1Gi"},"requests":{"cpu":"100m"}}}],"containers":[{"name":"a","resources":{"limits":{"cpu":"1","memory":"1Gi"},"requests":{"cpu":"100m"}}},{"name":"own","resources":{"limits":{"cpu":"3","memory":"1Mi"},"requests":{"cpu":"2"}}}]}
@@ -253,7 +257,7 @@ mod tests {
             "{{\"initContainers\":{},\"containers\":{}}}\n{}\n",
             created.get(&["spec", "initContainers"]).expect("a list"),
             created.get(&["spec", "containers"]).expect("a list"),
-            created.annotation(GIVEN).expect("it is said")
+            created.annotation(DEFAULTS_ANNOTATION).expect("it is said")
         ));
         let before = created.clone();
         assert!(!give_defaults(&ranges, &mut created));
@@ -277,12 +281,12 @@ mod tests {
             cpu max limit to request ratio per Container is 3, but no request is specified or request is 0
         "#]]
         .assert_eq(&output(item, &pod(containers, json!([]))));
-        let whole = pod(json!([cpu("1", "1"), cpu("500m", "1")]), json!([cpu("3", "3")]));
+        let pod_level = pod(json!([cpu("1", "1"), cpu("500m", "1")]), json!([cpu("3", "3")]));
         expect![[r#"
             maximum cpu usage per Pod is 2500m, but limit is 3
         "#]]
-        .assert_eq(&output(json!({"type": "Pod", "min": {"cpu": "1"}, "max": {"cpu": "2500m"}}), &whole));
-        assert_eq!(output(json!({"type": "PersistentVolumeClaim", "max": {"cpu": "1"}}), &whole), "\n");
+        .assert_eq(&output(json!({"type": "Pod", "min": {"cpu": "1"}, "max": {"cpu": "2500m"}}), &pod_level));
+        assert_eq!(output(json!({"type": "PersistentVolumeClaim", "max": {"cpu": "1"}}), &pod_level), "\n");
     }
 
     #[test]

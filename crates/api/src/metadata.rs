@@ -20,9 +20,9 @@ const STANDARD_FINALIZERS: [&str; 3] = ["orphan", "foregroundDeletion", "kuberne
 pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let metadata = FieldRef::field(object, "metadata");
-    check_name(row, &metadata, &mut errors);
-    check_namespace(row, &metadata, &mut errors);
-    check_contents(&metadata, &FieldRef::missing(), &mut errors);
+    validate_name(row, &metadata, &mut errors);
+    validate_namespace(row, &metadata, &mut errors);
+    validate_mutable_fields(&metadata, &FieldRef::missing(), &mut errors);
     errors
 }
 
@@ -36,52 +36,56 @@ pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
         let (new, old) = (new_meta.key(field), old_meta.key(field));
         // The server restores missing fields.
         if new.is_set() {
-            new.immutable(&old, &mut errors);
+            new.validate_immutable(&old, &mut errors);
         }
     }
     if old.is_terminating() {
-        no_new_finalizers(&new_meta, &old_meta, &mut errors);
+        reject_new_finalizers(&new_meta, &old_meta, &mut errors);
     }
-    check_contents(&new_meta, &old_meta, &mut errors);
+    validate_mutable_fields(&new_meta, &old_meta, &mut errors);
     errors
 }
 
 /// Validates fields that can always be changed, except for values that `stored` also has.
-fn check_contents(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    new_labels(&metadata.key("labels"), &stored.key("labels"), errors);
-    new_annotations(&metadata.key("annotations"), &stored.key("annotations"), errors);
-    owner_references(metadata, stored, errors);
-    finalizers(metadata, stored, errors);
+fn validate_mutable_fields(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_changed_labels(&metadata.key("labels"), &stored.key("labels"), errors);
+    validate_changed_annotations(&metadata.key("annotations"), &stored.key("annotations"), errors);
+    validate_owner_references(metadata, stored, errors);
+    validate_finalizers(metadata, stored, errors);
 }
 
 /// Validates a map of labels, in any part of an object.
-pub(crate) fn labels(labels: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    new_labels(labels, &FieldRef::missing(), errors);
+pub(crate) fn validate_labels(labels: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_changed_labels(labels, &FieldRef::missing(), errors);
 }
 
-fn new_labels(labels: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_changed_labels(labels: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for (key, value) in labels.entries() {
         let before = stored.key(key);
         if !before.is_set() {
-            errors.extend(name::qualified(key).err().map(|why| about_key(labels, key, &why)));
+            errors.extend(name::qualified(key).err().map(|why| invalid_entry(labels, key, &why)));
         }
         if let Err(why) = name::label_value(value.text())
             && before.value != value.value
         {
-            errors.push(about_key(labels, value.text(), &why));
+            errors.push(invalid_entry(labels, value.text(), &why));
         }
     }
 }
 
-pub(crate) fn annotations(annotations: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    new_annotations(annotations, &FieldRef::missing(), errors);
+pub(crate) fn validate_annotations(annotations: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_changed_annotations(annotations, &FieldRef::missing(), errors);
 }
 
-fn new_annotations(annotations: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_changed_annotations(
+    annotations: &FieldRef<'_>,
+    stored: &FieldRef<'_>,
+    errors: &mut Vec<FieldError>,
+) {
     for (key, _) in annotations.entries().into_iter().filter(|(key, _)| !stored.key(key).is_set()) {
         // Unlike label keys, annotation keys may have upper-case prefixes.
         let rule = name::qualified(&key.to_lowercase());
-        errors.extend(rule.err().map(|why| about_key(annotations, key, &why)));
+        errors.extend(rule.err().map(|why| invalid_entry(annotations, key, &why)));
     }
     let bytes = |map: &FieldRef<'_>| -> usize {
         map.entries().iter().map(|(key, value)| key.len() + value.text().len()).sum()
@@ -91,11 +95,11 @@ fn new_annotations(annotations: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &m
     }
 }
 
-fn about_key(map: &FieldRef<'_>, key: &str, why: &str) -> FieldError {
+fn invalid_entry(map: &FieldRef<'_>, key: &str, why: &str) -> FieldError {
     FieldRef { path: map.path.clone(), value: &json!(key) }.invalid(why)
 }
 
-fn check_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (name, base) = (metadata.key("name"), metadata.key("generateName"));
     if !base.text().is_empty() {
         let example = name::generated(base.text(), "aaaaa");
@@ -108,7 +112,7 @@ fn check_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldErr
     }
 }
 
-fn check_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let namespace = metadata.key("namespace");
     if row.namespaced {
         namespace.require(name::dns_label, errors);
@@ -117,15 +121,15 @@ fn check_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<Fie
     }
 }
 
-fn owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let stored = stored.items("ownerReferences");
     let is_stored = |owner: &FieldRef<'_>| stored.iter().any(|other| other.value == owner.value);
     let owners = metadata.items("ownerReferences");
     for owner in owners.iter().filter(|owner| !is_stored(owner)) {
         for field in ["apiVersion", "kind", "name", "uid"] {
             if owner.text_of(field).is_empty() {
-                let what = if field == "apiVersion" { "version" } else { field };
-                errors.push(owner.key(field).invalid(&format!("{what} must not be empty")));
+                let noun = if field == "apiVersion" { "version" } else { field };
+                errors.push(owner.key(field).invalid(&format!("{noun} must not be empty")));
             }
         }
         if (owner.text_of("apiVersion"), owner.text_of("kind")) == ("v1", "Event") {
@@ -147,7 +151,7 @@ fn owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut
     }
 }
 
-fn finalizers(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_finalizers(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let stored = stored.items("finalizers");
     let is_stored = |text: &str| stored.iter().any(|other| other.text() == text);
     let finalizers = metadata.items("finalizers");
@@ -160,15 +164,15 @@ fn finalizers(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<F
             errors.push(finalizer.invalid(why));
         }
     }
-    let both = ["orphan", "foregroundDeletion"];
+    let exclusive = ["orphan", "foregroundDeletion"];
     let has = |name: &&str| finalizers.iter().any(|finalizer| finalizer.text() == *name);
-    if both.iter().all(has) && !both.into_iter().all(is_stored) {
+    if exclusive.iter().all(has) && !exclusive.into_iter().all(is_stored) {
         let why = "finalizer orphan and foregroundDeletion cannot be both set";
         errors.push(metadata.key("finalizers").invalid(why));
     }
 }
 
-fn no_new_finalizers(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn reject_new_finalizers(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let known: BTreeSet<&str> = old.items("finalizers").iter().map(FieldRef::text).collect();
     let added: Vec<Value> = new
         .items("finalizers")
@@ -196,13 +200,13 @@ mod tests {
         object
     }
 
-    fn shown(errors: &[FieldError]) -> String {
+    fn format_errors(errors: &[FieldError]) -> String {
         errors.iter().map(|e| format!("{}: {}\n", e.field, e.message)).collect()
     }
 
     fn check(plural: &str, metadata: Value, expected: Expect) {
         let row = resource_table::find("", plural).expect("a row");
-        expected.assert_eq(&shown(&validate(row, &object(metadata))));
+        expected.assert_eq(&format_errors(&validate(row, &object(metadata))));
     }
 
     #[test]
@@ -248,7 +252,7 @@ mod tests {
 
     /// Checks the result of an update from `old` to `new`.
     fn check_update(old: &Value, new: &Value, expected: Expect) {
-        expected.assert_eq(&shown(&validate_update(&object(new.clone()), &object(old.clone()))));
+        expected.assert_eq(&format_errors(&validate_update(&object(new.clone()), &object(old.clone()))));
     }
 
     #[test]

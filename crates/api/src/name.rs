@@ -13,31 +13,31 @@ const ENV_NAME: &str =
     "a valid environment variable name must consist only of printable ASCII characters other than '='";
 
 /// The result of a rule. `Err` describes what is valid.
-pub type Rule = Result<(), String>;
+pub type RuleResult = Result<(), String>;
 
 /// A lowercase RFC 1123 label of at most 63 bytes: namespaces, containers.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn dns_label(text: &str) -> Rule {
-    at_most(text, 63)?;
-    when(is_label(text), LABEL)
+pub fn dns_label(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 63)?;
+    ensure(is_label(text), LABEL)
 }
 
 /// A lowercase RFC 1123 subdomain of at most 253 bytes: most objects.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn dns_subdomain(text: &str) -> Rule {
-    at_most(text, 253)?;
-    when(text.split('.').all(is_label), SUBDOMAIN)
+pub fn dns_subdomain(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 253)?;
+    ensure(text.split('.').all(is_label), SUBDOMAIN)
 }
 
 /// Like [`dns_subdomain`], but may end with a dot.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn absolute_dns_subdomain(text: &str) -> Rule {
+pub fn absolute_dns_subdomain(text: &str) -> RuleResult {
     dns_subdomain(text.strip_suffix('.').unwrap_or(text))
 }
 
@@ -45,41 +45,41 @@ pub fn absolute_dns_subdomain(text: &str) -> Rule {
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn dns_subdomain_with_underscore(text: &str) -> Rule {
-    at_most(text, 253)?;
-    let is_fine = |label: &str| {
+pub fn dns_subdomain_with_underscore(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 253)?;
+    let is_valid = |label: &str| {
         let bytes = label.strip_prefix('_').unwrap_or(label).as_bytes();
-        let edge = |b: Option<&u8>| b.is_some_and(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-        let inner = |b: &u8| edge(Some(b)) || matches!(b, b'-' | b'_');
-        edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(inner)
+        let is_valid_edge = |b: Option<&u8>| b.is_some_and(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
+        let is_valid_inside = |b: &u8| is_valid_edge(Some(b)) || matches!(b, b'-' | b'_');
+        is_valid_edge(bytes.first()) && is_valid_edge(bytes.last()) && bytes.iter().all(is_valid_inside)
     };
-    when(text.split('.').all(is_fine), SUBDOMAIN_WITH_UNDERSCORE)
+    ensure(text.split('.').all(is_valid), SUBDOMAIN_WITH_UNDERSCORE)
 }
 
 /// `*.` followed by a subdomain: hosts of Ingresses.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn wildcard_dns_subdomain(text: &str) -> Rule {
-    at_most(text, 253)?;
-    when(text.strip_prefix("*.").is_some_and(|rest| rest.split('.').all(is_label)), WILDCARD)
+pub fn wildcard_dns_subdomain(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 253)?;
+    ensure(text.strip_prefix("*.").is_some_and(|rest| rest.split('.').all(is_label)), WILDCARD)
 }
 
 /// A lowercase RFC 1035 label of at most 63 bytes: Services.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn dns1035_label(text: &str) -> Rule {
-    at_most(text, 63)?;
-    when(is_label(text) && !text.starts_with(|c: char| c.is_ascii_digit()), LABEL_1035)
+pub fn dns1035_label(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 63)?;
+    ensure(is_label(text) && !text.starts_with(|c: char| c.is_ascii_digit()), LABEL_1035)
 }
 
 /// A string that is valid as a single path segment: RBAC objects.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn path_segment(text: &str) -> Rule {
-    when(!text.is_empty(), "must not be empty")?;
+pub fn path_segment(text: &str) -> RuleResult {
+    ensure(!text.is_empty(), "must not be empty")?;
     if matches!(text, "." | "..") {
         return Err(format!("may not be '{text}'"));
     }
@@ -93,7 +93,7 @@ pub fn path_segment(text: &str) -> Rule {
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn qualified(text: &str) -> Rule {
+pub fn qualified(text: &str) -> RuleResult {
     let name = match text.split_once('/') {
         Some(("", _)) => return Err("prefix part must be non-empty".into()),
         Some((prefix, name)) => {
@@ -105,28 +105,28 @@ pub fn qualified(text: &str) -> Rule {
     if name.contains('/') {
         return Err(format!("a qualified name {QUALIFIED} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')").replace("name part ", ""));
     }
-    when(!name.is_empty(), "name part must be non-empty")?;
-    at_most(name, 63).map_err(|why| format!("name part {why}"))?;
-    when(is_word(name), QUALIFIED)
+    ensure(!name.is_empty(), "name part must be non-empty")?;
+    ensure_max_bytes(name, 63).map_err(|why| format!("name part {why}"))?;
+    ensure(is_name_part(name), QUALIFIED)
 }
 
 /// A label value: empty, or at most 63 bytes.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn label_value(text: &str) -> Rule {
-    at_most(text, 63)?;
-    when(text.is_empty() || is_word(text), LABEL_VALUE)
+pub fn label_value(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 63)?;
+    ensure(text.is_empty() || is_name_part(text), LABEL_VALUE)
 }
 
 /// A key of a ConfigMap or a Secret.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn config_key(text: &str) -> Rule {
-    at_most(text, 253)?;
-    let known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-    when(!text.is_empty() && text.bytes().all(known), CONFIG_KEY)?;
+pub fn config_key(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 253)?;
+    let is_allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
+    ensure(!text.is_empty() && text.bytes().all(is_allowed), CONFIG_KEY)?;
     match text {
         "." => Err("must not be '.'".into()),
         ".." => Err("must not be '..'".into()),
@@ -139,29 +139,32 @@ pub fn config_key(text: &str) -> Rule {
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn env_name(text: &str) -> Rule {
-    when(!text.is_empty() && text.bytes().all(|b| (b' '..=b'~').contains(&b) && b != b'='), ENV_NAME)
+pub fn env_name(text: &str) -> RuleResult {
+    ensure(!text.is_empty() && text.bytes().all(|b| (b' '..=b'~').contains(&b) && b != b'='), ENV_NAME)
 }
 
 /// An IANA service name of at most 15 bytes: names of container ports.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn port_name(text: &str) -> Rule {
-    at_most(text, 15)?;
-    let known = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    when(text.bytes().all(known), "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")?;
-    when(text.bytes().any(|b| b.is_ascii_lowercase()), "must contain at least one letter (a-z)")?;
-    when(!text.contains("--"), "must not contain consecutive hyphens")?;
-    when(!text.starts_with('-') && !text.ends_with('-'), "must not begin or end with hyphens")
+pub fn port_name(text: &str) -> RuleResult {
+    ensure_max_bytes(text, 15)?;
+    let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+    ensure(
+        text.bytes().all(is_allowed),
+        "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)",
+    )?;
+    ensure(text.bytes().any(|b| b.is_ascii_lowercase()), "must contain at least one letter (a-z)")?;
+    ensure(!text.contains("--"), "must not contain consecutive hyphens")?;
+    ensure(!text.starts_with('-') && !text.ends_with('-'), "must not begin or end with hyphens")
 }
 
 /// A port number.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn port_number(number: i64) -> Rule {
-    when((1..=65535).contains(&number), "must be between 1 and 65535, inclusive")
+pub fn port_number(number: i64) -> RuleResult {
+    ensure((1..=65535).contains(&number), "must be between 1 and 65535, inclusive")
 }
 
 /// The generated name of an object with `generateName`: at most 63 bytes, including the whole `suffix`.
@@ -176,24 +179,24 @@ pub fn generated(base: &str, suffix: &str) -> String {
 
 fn is_label(text: &str) -> bool {
     let bytes = text.as_bytes();
-    let inner = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-';
-    let edge = |b: Option<&u8>| b.is_some_and(|b| *b != b'-');
-    edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(inner)
+    let is_valid_inside = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-';
+    let is_valid_edge = |b: Option<&u8>| b.is_some_and(|b| *b != b'-');
+    is_valid_edge(bytes.first()) && is_valid_edge(bytes.last()) && bytes.iter().all(is_valid_inside)
 }
 
-fn is_word(text: &str) -> bool {
+fn is_name_part(text: &str) -> bool {
     let bytes = text.as_bytes();
-    let inner = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-    let edge = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
-    edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(inner)
+    let is_valid_inside = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
+    let is_valid_edge = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
+    is_valid_edge(bytes.first()) && is_valid_edge(bytes.last()) && bytes.iter().all(is_valid_inside)
 }
 
-fn at_most(text: &str, bytes: usize) -> Rule {
+fn ensure_max_bytes(text: &str, bytes: usize) -> RuleResult {
     if text.len() > bytes { Err(format!("must be no more than {bytes} bytes")) } else { Ok(()) }
 }
 
-fn when(holds: bool, why: &str) -> Rule {
-    if holds { Ok(()) } else { Err(why.to_owned()) }
+fn ensure(condition: bool, why: &str) -> RuleResult {
+    if condition { Ok(()) } else { Err(why.to_owned()) }
 }
 
 #[cfg(test)]
@@ -203,7 +206,7 @@ mod tests {
     #[test]
     fn rules_match_kubernetes() {
         let long = "a".repeat(64);
-        type Case<'a> = (&'a str, fn(&str) -> Rule, &'a [&'a str], &'a [&'a str]);
+        type Case<'a> = (&'a str, fn(&str) -> RuleResult, &'a [&'a str], &'a [&'a str]);
         let cases: [Case<'_>; 10] = [
             ("label", dns_label, &["a", "web-1", "0a"], &["", "A", "-a", "a-", "a.b", "a_b", &long]),
             ("subdomain", dns_subdomain, &["a.b", &long, "0.1"], &["", "a..b", ".a", "a/b", "A"]),

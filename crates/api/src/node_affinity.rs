@@ -37,10 +37,11 @@ impl NodeAffinity {
     /// Parses the fields of a pod.
     #[must_use]
     pub fn from_pod(pod: &Object) -> Self {
-        let wishes = ["spec", "affinity", "nodeAffinity", "preferredDuringSchedulingIgnoredDuringExecution"];
-        let wishes = pod.get(&wishes).and_then(Value::as_array).into_iter().flatten();
-        let wish = |wish: &Value| {
-            Some((wish.get("weight")?.as_i64()?, NodeSelectorTerm::from_json(wish.get("preference")?)))
+        let preferences =
+            ["spec", "affinity", "nodeAffinity", "preferredDuringSchedulingIgnoredDuringExecution"];
+        let preferences = pod.get(&preferences).and_then(Value::as_array).into_iter().flatten();
+        let parse_preference = |term: &Value| {
+            Some((term.get("weight")?.as_i64()?, NodeSelectorTerm::from_json(term.get("preference")?)))
         };
         let path = [
             "spec",
@@ -54,24 +55,24 @@ impl NodeAffinity {
         Self {
             selector: selector.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             terms: terms.map(|terms| terms.iter().map(NodeSelectorTerm::from_json).collect()),
-            preferred: wishes.filter_map(wish).collect(),
+            preferred: preferences.filter_map(parse_preference).collect(),
         }
     }
 
     /// The node names that the terms require. `None` if a term does not restrict the name.
     #[must_use]
     pub fn names(&self) -> Option<BTreeSet<&str>> {
-        let each: Option<Vec<BTreeSet<&str>>> =
+        let per_term: Option<Vec<BTreeSet<&str>>> =
             self.terms.as_ref()?.iter().map(NodeSelectorTerm::names).collect();
-        Some(each?.into_iter().flatten().collect())
+        Some(per_term?.into_iter().flatten().collect())
     }
 
     /// The preference for a node with this name and these labels: the sum of the weights of the
     /// preferred terms that match.
     #[must_use]
     pub fn preference(&self, name: &str, labels: &BTreeMap<String, String>) -> i64 {
-        let held = self.preferred.iter().filter(|(_, term)| term.matches(name, labels));
-        held.map(|(weight, _)| weight).sum()
+        let matching = self.preferred.iter().filter(|(_, term)| term.matches(name, labels));
+        matching.map(|(weight, _)| weight).sum()
     }
 
     /// Whether a node with this name and these labels matches.
@@ -108,10 +109,10 @@ impl NodeSelectorTerm {
     fn matches(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
         let empty = self.expressions.is_empty() && self.fields.is_empty();
         let fields = |requirement: &NodeSelectorRequirement| {
-            requirement.key == "metadata.name" && requirement.holds(Some(name))
+            requirement.key == "metadata.name" && requirement.matches(Some(name))
         };
         let expressions = |requirement: &NodeSelectorRequirement| {
-            requirement.holds(labels.get(&requirement.key).map(String::as_str))
+            requirement.matches(labels.get(&requirement.key).map(String::as_str))
         };
         !empty && self.expressions.iter().all(expressions) && self.fields.iter().all(fields)
     }
@@ -125,7 +126,7 @@ impl NodeSelectorRequirement {
         Self { key: text("key"), operator: text("operator"), values }
     }
 
-    fn holds(&self, found: Option<&str>) -> bool {
+    fn matches(&self, found: Option<&str>) -> bool {
         let listed = || found.is_some_and(|found| self.values.iter().any(|value| value == found));
         match self.operator.as_str() {
             "In" => listed(),
@@ -187,7 +188,7 @@ mod tests {
         let field = |name: &str| {
             term(json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]}))
         };
-        let yes = [
+        let matching = [
             json!({}),
             json!({"nodeSelector": {"disk": "ssd"}}),
             expression("disk", "In", &["hdd", "ssd"]),
@@ -197,7 +198,7 @@ mod tests {
             expression("cores", "Gt", &["4"]),
             field("n1"),
         ];
-        let no = [
+        let not_matching = [
             json!({"nodeSelector": {"disk": "hdd"}}),
             expression("disk", "NotIn", &["ssd"]),
             expression("cores", "Lt", &["4"]),
@@ -205,6 +206,6 @@ mod tests {
             field("n2"),
             term(json!({})),
         ];
-        assert_eq!((yes.map(matches), no.map(matches)), ([true; 8], [false; 6]));
+        assert_eq!((matching.map(matches), not_matching.map(matches)), ([true; 8], [false; 6]));
     }
 }

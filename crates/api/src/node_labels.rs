@@ -4,7 +4,7 @@
 //! The list is that of `k8s.io/kubelet/pkg/apis/well_known_labels.go`, which the admission plugin
 //! NodeRestriction uses.
 
-const LABELS: [&str; 11] = [
+const ALLOWED_LABELS: [&str; 11] = [
     "kubernetes.io/hostname",
     "kubernetes.io/os",
     "kubernetes.io/arch",
@@ -17,18 +17,20 @@ const LABELS: [&str; 11] = [
     "node.kubernetes.io/instance-type",
     "beta.kubernetes.io/instance-type",
 ];
-const DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
+const ALLOWED_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 /// The label domains that are reserved for Kubernetes.
-const RESERVED: [&str; 2] = ["kubernetes.io", "k8s.io"];
+const RESERVED_DOMAINS: [&str; 2] = ["kubernetes.io", "k8s.io"];
 
 /// Whether an agent may change this label of its own Node.
 #[must_use]
 pub fn is_set_by_agents(key: &str) -> bool {
     let Some((domain, _)) = key.split_once('/') else { return true };
-    let lies_in = |parent: &&str| {
+    let is_within = |parent: &&str| {
         domain.strip_suffix(*parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
     };
-    !RESERVED.iter().any(lies_in) || LABELS.contains(&key) || DOMAINS.iter().any(lies_in)
+    !RESERVED_DOMAINS.iter().any(is_within)
+        || ALLOWED_LABELS.contains(&key)
+        || ALLOWED_DOMAINS.iter().any(is_within)
 }
 
 #[cfg(test)]
@@ -37,10 +39,13 @@ mod tests {
 
     #[test]
     fn agents_may_set_the_labels_of_kubelets() {
-        let own = ["tier", "example.com/tier", "notkubernetes.io/a", "kubelet.kubernetes.io/a"];
-        let own = own.into_iter().chain(["node.kubernetes.io/a", "a.node.kubernetes.io/b"]).chain(LABELS);
-        assert_eq!(own.filter(|key| !is_set_by_agents(key)).collect::<Vec<_>>(), [""; 0]);
-        let others = [
+        let allowed = ["tier", "example.com/tier", "notkubernetes.io/a", "kubelet.kubernetes.io/a"];
+        let allowed = allowed
+            .into_iter()
+            .chain(["node.kubernetes.io/a", "a.node.kubernetes.io/b"])
+            .chain(ALLOWED_LABELS);
+        assert_eq!(allowed.filter(|key| !is_set_by_agents(key)).collect::<Vec<_>>(), [""; 0]);
+        let forbidden = [
             "node-restriction.kubernetes.io/a",
             "a.node-restriction.kubernetes.io/b",
             "node-role.kubernetes.io/control-plane",
@@ -49,6 +54,6 @@ mod tests {
             "k8s.io/a",
             "a.k8s.io/b",
         ];
-        assert_eq!(others.into_iter().filter(|key| is_set_by_agents(key)).collect::<Vec<_>>(), [""; 0]);
+        assert_eq!(forbidden.into_iter().filter(|key| is_set_by_agents(key)).collect::<Vec<_>>(), [""; 0]);
     }
 }

@@ -3,10 +3,10 @@
 //!
 //! This module is pure and returns values. The server encodes, hashes and caches them.
 
+mod descriptions;
 mod operations;
 mod paths;
 mod schemas;
-mod texts;
 
 use serde_json::{Map, Value, json};
 
@@ -47,9 +47,10 @@ pub fn group_versions() -> Vec<GroupVersion> {
 
 /// The OpenAPI 3 document of a group and version. `release` is the version of the API.
 #[must_use]
-pub fn v3(of: GroupVersion, release: &str) -> Value {
-    let rows: Vec<&Resource> =
-        resource_table::all_versions().filter(|row| GroupVersion::from_resource(row) == of).collect();
+pub fn v3(group_version: GroupVersion, release: &str) -> Value {
+    let rows: Vec<&Resource> = resource_table::all_versions()
+        .filter(|row| GroupVersion::from_resource(row) == group_version)
+        .collect();
     let mut paths = Map::new();
     for row in &rows {
         paths::add(&mut paths, row);
@@ -72,8 +73,11 @@ mod tests {
     use super::*;
 
     fn document(path: &str) -> Value {
-        let of = group_versions().into_iter().find(|of| of.path() == path).expect("a group and version");
-        v3(of, "v1.35.4")
+        let group_version = group_versions()
+            .into_iter()
+            .find(|group_version| group_version.path() == path)
+            .expect("a group and version");
+        v3(group_version, "v1.35.4")
     }
 
     #[test]
@@ -85,42 +89,48 @@ mod tests {
         );
         for row in resource_table::all() {
             let document = document(&GroupVersion::from_resource(row).path());
-            let within = if row.namespaced { "/namespaces/{namespace}" } else { "" };
-            let path =
-                format!("/{}{within}/{}/{{name}}", GroupVersion::from_resource(row).path(), row.plural);
+            let namespace_segment = if row.namespaced { "/namespaces/{namespace}" } else { "" };
+            let path = format!(
+                "/{}{namespace_segment}/{}/{{name}}",
+                GroupVersion::from_resource(row).path(),
+                row.plural
+            );
             let patch = &document["paths"][&path]["patch"];
             let kind = json!({"group": row.group, "version": row.versions[0], "kind": row.kind});
             assert_eq!(patch["x-kubernetes-group-version-kind"], kind, "{path}");
             let schemas = document["components"]["schemas"].as_object().expect("schemas");
-            let of_kind = schemas.values().filter(|schema| {
+            let matching = schemas.values().filter(|schema| {
                 schema["x-kubernetes-group-version-kind"]
                     .as_array()
                     .is_some_and(|kinds| kinds.contains(&kind))
             });
-            assert_eq!(of_kind.count(), 1, "{path}");
+            assert_eq!(matching.count(), 1, "{path}");
         }
     }
 
     #[test]
     fn every_reference_resolves() {
-        fn gather<'a>(value: &'a Value, found: &mut BTreeSet<&'a str>) {
+        fn collect_references<'a>(value: &'a Value, found: &mut BTreeSet<&'a str>) {
             match value {
                 Value::Object(map) => {
                     found.extend(map.get("$ref").and_then(Value::as_str));
-                    map.values().for_each(|value| gather(value, found));
+                    map.values().for_each(|value| collect_references(value, found));
                 }
-                Value::Array(items) => items.iter().for_each(|value| gather(value, found)),
+                Value::Array(items) => items.iter().for_each(|value| collect_references(value, found)),
                 _ => {}
             }
         }
-        for of in group_versions() {
-            let document = v3(of, "");
+        for group_version in group_versions() {
+            let document = v3(group_version, "");
             let mut found = BTreeSet::new();
-            gather(&document, &mut found);
-            assert!(found.len() > 5, "{of:?}");
+            collect_references(&document, &mut found);
+            assert!(found.len() > 5, "{group_version:?}");
             for reference in found {
                 let name = reference.strip_prefix("#/components/schemas/").expect("a schema");
-                assert!(document["components"]["schemas"][name].is_object(), "{of:?}: {reference}");
+                assert!(
+                    document["components"]["schemas"][name].is_object(),
+                    "{group_version:?}: {reference}"
+                );
             }
         }
     }

@@ -44,17 +44,17 @@ impl Resources {
         self.merge(more, |a, b| a + b);
     }
 
-    /// Raises each amount to at least that of `least`.
-    pub fn raise_to(&mut self, least: &Self) {
-        self.merge(least, i128::max);
+    /// Raises each amount to at least that of `minimum`.
+    pub fn raise_to(&mut self, minimum: &Self) {
+        self.merge(minimum, i128::max);
     }
 
-    fn merge(&mut self, with: &Self, by: fn(i128, i128) -> i128) {
-        self.cpu_millis = by(self.cpu_millis, with.cpu_millis);
-        self.memory_bytes = by(self.memory_bytes, with.memory_bytes);
-        for (name, amount) in &with.other {
+    fn merge(&mut self, operand: &Self, combine: fn(i128, i128) -> i128) {
+        self.cpu_millis = combine(self.cpu_millis, operand.cpu_millis);
+        self.memory_bytes = combine(self.memory_bytes, operand.memory_bytes);
+        for (name, amount) in &operand.other {
             let slot = self.other.entry(name.clone()).or_default();
-            *slot = by(*slot, *amount);
+            *slot = combine(*slot, *amount);
         }
     }
 }
@@ -103,23 +103,27 @@ fn requests_without_overhead(pod: &Object) -> Resources {
 /// only if the pod or all of its containers have one.
 #[must_use]
 pub fn limits(pod: &Object) -> Resources {
-    let own = |container: &Value| {
-        Resources::from_quantities(container.get("resources").and_then(|it| it.get("limits")))
+    let container_limits = |container: &Value| {
+        Resources::from_quantities(container.get("resources").and_then(|resources| resources.get("limits")))
     };
-    let total = sum_containers(pod, own, Resources::add, Resources::raise_to);
-    let (whole, overhead) = (
+    let total = sum_containers(pod, container_limits, Resources::add, Resources::raise_to);
+    let (pod_level, overhead) = (
         Resources::from_quantities(pod.get(&["spec", "resources", "limits"])),
         Resources::from_quantities(pod.get(&["spec", "overhead"])),
     );
     let limit = |amount: fn(&Resources) -> i128| {
         let mut containers = list(pod, &["spec", "initContainers"]).chain(list(pod, &["spec", "containers"]));
-        let together = if containers.all(|it| amount(&own(it)) > 0) { amount(&total) } else { 0 };
-        let limit = if amount(&whole) > 0 { amount(&whole) } else { together };
+        let container_sum = if containers.all(|container| amount(&container_limits(container)) > 0) {
+            amount(&total)
+        } else {
+            0
+        };
+        let limit = if amount(&pod_level) > 0 { amount(&pod_level) } else { container_sum };
         if limit > 0 { limit + amount(&overhead) } else { 0 }
     };
     Resources {
-        cpu_millis: limit(|it| it.cpu_millis),
-        memory_bytes: limit(|it| it.memory_bytes),
+        cpu_millis: limit(|resources| resources.cpu_millis),
+        memory_bytes: limit(|resources| resources.memory_bytes),
         ..Resources::default()
     }
 }
@@ -130,12 +134,12 @@ fn apply_pod_resources(pod: &Object, total: &mut Resources) {
     let part = |key: &str| pod.get(&["spec", "resources", key]);
     let (limits, requested) =
         (Resources::from_quantities(part("limits")), Resources::from_quantities(part("requests")));
-    let says = |name: &str| part("requests").and_then(|requests| requests.get(name)).is_some();
+    let is_requested = |name: &str| part("requests").and_then(|requests| requests.get(name)).is_some();
     for (name, slot, limit, requested) in [
         ("cpu", &mut total.cpu_millis, limits.cpu_millis, requested.cpu_millis),
         ("memory", &mut total.memory_bytes, limits.memory_bytes, requested.memory_bytes),
     ] {
-        if says(name) {
+        if is_requested(name) {
             *slot = requested;
         } else if *slot == 0 {
             *slot = limit;
@@ -161,23 +165,25 @@ pub fn container_requests(container: &Value) -> Resources {
 /// pod or else of its containers.
 #[must_use]
 pub fn qos_class(pod: &Object) -> &'static str {
-    let is_some = |of: &Resources| of.cpu_millis > 0 || of.memory_bytes > 0;
-    let whole = |field: &str| Resources::from_quantities(pod.get(&["spec", "resources", field]));
-    let has_whole = is_some(&whole("requests")) || is_some(&whole("limits"));
-    let parts: Vec<(Resources, Resources)> = if has_whole {
-        vec![(requests_without_overhead(pod), whole("limits"))]
+    let is_non_zero = |resources: &Resources| resources.cpu_millis > 0 || resources.memory_bytes > 0;
+    let pod_level = |field: &str| Resources::from_quantities(pod.get(&["spec", "resources", field]));
+    let has_pod_level = is_non_zero(&pod_level("requests")) || is_non_zero(&pod_level("limits"));
+    let parts: Vec<(Resources, Resources)> = if has_pod_level {
+        vec![(requests_without_overhead(pod), pod_level("limits"))]
     } else {
         let containers = list(pod, &["spec", "containers"]).chain(list(pod, &["spec", "initContainers"]));
-        let limits = |of: &Value| {
-            Resources::from_quantities(of.get("resources").and_then(|resources| resources.get("limits")))
+        let limits = |container: &Value| {
+            Resources::from_quantities(
+                container.get("resources").and_then(|resources| resources.get("limits")),
+            )
         };
         containers.map(|container| (container_requests(container), limits(container))).collect()
     };
     let is_guaranteed = |(requests, limits): &(Resources, Resources)| {
-        let amounts = |of: &Resources| (of.cpu_millis, of.memory_bytes);
+        let amounts = |resources: &Resources| (resources.cpu_millis, resources.memory_bytes);
         limits.cpu_millis > 0 && limits.memory_bytes > 0 && amounts(limits) == amounts(requests)
     };
-    if !parts.iter().any(|(requests, _)| is_some(requests)) {
+    if !parts.iter().any(|(requests, _)| is_non_zero(requests)) {
         "BestEffort"
     } else if parts.iter().all(is_guaranteed) {
         "Guaranteed"
@@ -309,12 +315,12 @@ mod tests {
         let mut sidecar = container(json!({}), json!({"cpu": "100m", "memory": "256Mi"}));
         sidecar["restartPolicy"] = json!("Always");
         let init = container(json!({}), json!({"cpu": "4", "memory": "1Mi"}));
-        let free = container(json!({"cpu": "1"}), json!({"memory": "1Mi"}));
+        let unlimited = container(json!({"cpu": "1"}), json!({"memory": "1Mi"}));
         let mib = |count: i128| count << 20;
         assert_eq!(limited(json!({"containers": [main], "initContainers": [sidecar]})), (600, mib(512)));
         let both = json!([sidecar, init]);
         assert_eq!(limited(json!({"containers": [main], "initContainers": both})), (4100, mib(512)));
-        let mut spec = json!({"containers": [main, free], "overhead": {"cpu": "1m", "memory": "1Mi"}});
+        let mut spec = json!({"containers": [main, unlimited], "overhead": {"cpu": "1m", "memory": "1Mi"}});
         assert_eq!(limited(spec.clone()), (0, mib(258)), "one without a limit leaves the pod without");
         spec["resources"] = json!({"limits": {"cpu": "2", "memory": "1Mi"}});
         assert_eq!(limited(spec), (2001, mib(2)));
@@ -332,14 +338,14 @@ mod tests {
         for (container, class) in cases {
             assert_eq!(qos_class(&pod(json!({"containers": [container]}))), class);
         }
-        let whole = |resources: Value| {
+        let pod_level = |resources: Value| {
             let containers = [container(json!({}), json!({})), container(json!({"cpu": "1"}), json!({}))];
             qos_class(&pod(json!({"containers": containers, "resources": resources})))
         };
-        assert_eq!(whole(json!({})), "Burstable");
-        assert_eq!(whole(json!({"limits": {"cpu": "1", "memory": "1Gi"}})), "Guaranteed");
-        assert_eq!(whole(json!({"limits": {"cpu": "2", "memory": "1Gi"}})), "Burstable");
-        assert_eq!(whole(json!({"requests": {"memory": "1Gi"}})), "Burstable");
+        assert_eq!(pod_level(json!({})), "Burstable");
+        assert_eq!(pod_level(json!({"limits": {"cpu": "1", "memory": "1Gi"}})), "Guaranteed");
+        assert_eq!(pod_level(json!({"limits": {"cpu": "2", "memory": "1Gi"}})), "Burstable");
+        assert_eq!(pod_level(json!({"requests": {"memory": "1Gi"}})), "Burstable");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::object::Object;
 
 /// The prefix of the namespace labels. The mode follows, such as `enforce`.
-const LABEL: &str = "pod-security.kubernetes.io/";
+const LABEL_PREFIX: &str = "pod-security.kubernetes.io/";
 
 /// The levels of the Pod Security Standards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,17 +47,17 @@ impl Level {
 /// The namespace label with the level of a mode: `enforce`, `audit` or `warn`.
 #[must_use]
 pub fn label(mode: &str) -> String {
-    format!("{LABEL}{mode}")
+    format!("{LABEL_PREFIX}{mode}")
 }
 
 /// The violations of a pod spec at the level of a namespace for a mode, as `violates PodSecurity
 /// "restricted:latest": …`; `None` if there are none.
 #[must_use]
 pub fn violation(namespace: &Object, mode: &str, spec: &Value) -> Option<String> {
-    let said = |label: &str| namespace.text(&["metadata", "labels", label]).to_owned();
-    let level = Level::parse(&said(&label(mode)))?;
+    let label_value = |label: &str| namespace.text(&["metadata", "labels", label]).to_owned();
+    let level = Level::parse(&label_value(&label(mode)))?;
     let found = violations(level, spec);
-    let version = said(&label(&format!("{mode}-version")));
+    let version = label_value(&label(&format!("{mode}-version")));
     let version = if version.is_empty() { "latest" } else { &version };
     (!found.is_empty()).then(|| format!("PodSecurity \"{}:{version}\": {}", level.as_str(), found.join(", ")))
 }
@@ -65,7 +65,7 @@ pub fn violation(namespace: &Object, mode: &str, spec: &Value) -> Option<String>
 /// All violations, such as `host namespaces (hostNetwork=true)`.
 #[must_use]
 pub fn violations(level: Level, spec: &Value) -> Vec<String> {
-    let pod = Pod { spec };
+    let pod = PodSpec { spec };
     let found = match level {
         Level::Privileged => Vec::new(),
         Level::Baseline => baseline::check(&pod, false),
@@ -78,11 +78,11 @@ pub fn violations(level: Level, spec: &Value) -> Vec<String> {
 type Violation = (&'static str, String);
 
 /// A pod spec.
-struct Pod<'a> {
+struct PodSpec<'a> {
     spec: &'a Value,
 }
 
-impl<'a> Pod<'a> {
+impl<'a> PodSpec<'a> {
     fn items(&self, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
         self.spec.get(field).and_then(Value::as_array).into_iter().flatten()
     }
@@ -93,35 +93,37 @@ impl<'a> Pod<'a> {
     }
 
     /// The containers that match a condition, as the subject of a sentence.
-    fn containers_where(&self, is_meant: impl Fn(&Value) -> bool) -> Option<String> {
-        let meant = self.containers().filter(|container| is_meant(container));
-        named("container", &meant.map(name).collect::<Vec<_>>())
+    fn containers_where(&self, predicate: impl Fn(&Value) -> bool) -> Option<String> {
+        let matching = self.containers().filter(|container| predicate(container));
+        quoted_with_noun("container", &matching.map(name).collect::<Vec<_>>())
     }
 
     /// The pod and the containers whose security context matches a condition.
-    fn contexts_where(&self, is_wrong: impl Fn(&Value) -> bool) -> Option<String> {
-        let pod = is_wrong(context(self.spec)).then(|| "pod".to_owned());
-        let contexts: Vec<String> =
-            pod.into_iter().chain(self.containers_where(|container| is_wrong(context(container)))).collect();
+    fn contexts_where(&self, is_violating: impl Fn(&Value) -> bool) -> Option<String> {
+        let pod = is_violating(context(self.spec)).then(|| "pod".to_owned());
+        let contexts: Vec<String> = pod
+            .into_iter()
+            .chain(self.containers_where(|container| is_violating(context(container))))
+            .collect();
         (!contexts.is_empty()).then(|| contexts.join(" and "))
     }
 }
 
-static NOTHING: Value = Value::Null;
+static NULL: Value = Value::Null;
 
 /// The security context of a pod or a container.
-fn context(of: &Value) -> &Value {
-    of.get("securityContext").unwrap_or(&NOTHING)
+fn context(value: &Value) -> &Value {
+    value.get("securityContext").unwrap_or(&NULL)
 }
 
-fn name(of: &Value) -> &str {
-    of.get("name").and_then(Value::as_str).unwrap_or_default()
+fn name(value: &Value) -> &str {
+    value.get("name").and_then(Value::as_str).unwrap_or_default()
 }
 
 /// `container "a"` or `containers "a", "b"`; `None` for an empty list.
-fn named(what: &str, names: &[&str]) -> Option<String> {
+fn quoted_with_noun(noun: &str, names: &[&str]) -> Option<String> {
     let plural = if names.len() == 1 { "" } else { "s" };
-    (!names.is_empty()).then(|| format!("{what}{plural} {}", quoted(names)))
+    (!names.is_empty()).then(|| format!("{noun}{plural} {}", quoted(names)))
 }
 
 fn quoted(names: &[&str]) -> String {
@@ -129,8 +131,8 @@ fn quoted(names: &[&str]) -> String {
 }
 
 /// The strings of a list, such as the added capabilities.
-fn texts<'a>(of: &'a Value, pointer: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    of.pointer(pointer).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+fn strings_at<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    value.pointer(pointer).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
 }
 
 #[cfg(test)]
@@ -140,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    fn told(level: Level, spec: &Value) -> String {
+    fn violation_text(level: Level, spec: &Value) -> String {
         violations(level, spec).join("\n") + "\n"
     }
 
@@ -148,29 +150,32 @@ mod tests {
     fn simple_pods_violate_only_restricted() {
         let plain =
             json!({"containers": [{"name": "a"}, {"name": "b"}], "volumes": [{"name": "v", "emptyDir": {}}]});
-        assert_eq!([told(Level::Privileged, &plain), told(Level::Baseline, &plain)], ["\n", "\n"]);
+        assert_eq!(
+            [violation_text(Level::Privileged, &plain), violation_text(Level::Baseline, &plain)],
+            ["\n", "\n"]
+        );
         expect![[r#"
             allowPrivilegeEscalation != false (containers "a", "b" must set securityContext.allowPrivilegeEscalation=false)
             unrestricted capabilities (containers "a", "b" must set securityContext.capabilities.drop=["ALL"])
             runAsNonRoot != true (pod or containers "a", "b" must set securityContext.runAsNonRoot=true)
             seccompProfile (pod or containers "a", "b" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")
         "#]]
-        .assert_eq(&told(Level::Restricted, &plain));
-        let own = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"], "add": ["NET_BIND_SERVICE"]}});
-        let mut careful = json!({"securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
-            "containers": [{"name": "a", "securityContext": own}], "volumes": [{"name": "v", "configMap": {}}]});
-        assert_eq!(told(Level::Restricted, &careful), "\n");
-        careful["containers"][0]["securityContext"]["runAsNonRoot"] = false.into();
-        careful["containers"][0]["securityContext"]["runAsUser"] = 0.into();
-        careful["securityContext"]["seccompProfile"]["type"] = "Unconfined".into();
-        careful["volumes"] = json!([{"name": "v", "nfs": {}}, {"name": "w", "hostPath": {}}]);
+        .assert_eq(&violation_text(Level::Restricted, &plain));
+        let container_context = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"], "add": ["NET_BIND_SERVICE"]}});
+        let mut hardened = json!({"securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
+            "containers": [{"name": "a", "securityContext": container_context}], "volumes": [{"name": "v", "configMap": {}}]});
+        assert_eq!(violation_text(Level::Restricted, &hardened), "\n");
+        hardened["containers"][0]["securityContext"]["runAsNonRoot"] = false.into();
+        hardened["containers"][0]["securityContext"]["runAsUser"] = 0.into();
+        hardened["securityContext"]["seccompProfile"]["type"] = "Unconfined".into();
+        hardened["volumes"] = json!([{"name": "v", "nfs": {}}, {"name": "w", "hostPath": {}}]);
         expect![[r#"
             restricted volume types (volumes "v", "w" use restricted volume types "nfs", "hostPath")
             runAsNonRoot != true (container "a" must not set securityContext.runAsNonRoot=false)
             runAsUser=0 (container "a" must not set runAsUser=0)
             seccompProfile (pod must not set securityContext.seccompProfile.type to "Unconfined")
         "#]]
-        .assert_eq(&told(Level::Restricted, &careful));
+        .assert_eq(&violation_text(Level::Restricted, &hardened));
     }
 
     #[test]
@@ -197,7 +202,7 @@ mod tests {
             seccompProfile (container "a" must not set securityContext.seccompProfile.type to "Unconfined")
             forbidden sysctls (kernel.msgmax)
         "#]]
-        .assert_eq(&told(Level::Baseline, &dangerous));
+        .assert_eq(&violation_text(Level::Baseline, &dangerous));
     }
 
     #[test]

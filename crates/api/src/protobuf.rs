@@ -41,7 +41,7 @@ impl ProtobufError {
         Self { path: String::new(), message: message.into() }
     }
 
-    fn under(mut self, field: &str) -> Self {
+    fn with_parent(mut self, field: &str) -> Self {
         let dot = if self.path.is_empty() { "" } else { "." };
         self.path = format!("{field}{dot}{}", self.path);
         self
@@ -59,15 +59,15 @@ fn prefix(path: &str) -> String {
 pub fn decode(body: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
     let unknown = body.strip_prefix(MAGIC).ok_or_else(|| ProtobufError::new("does not begin with k8s\\0"))?;
     let RuntimeUnknown { api_version, kind, raw } = RuntimeUnknown::read(unknown)?;
-    let of = match kind {
+    let schema = match kind {
         // One type for the `DeleteOptions` of all groups.
         "DeleteOptions" => facts::get(DELETE_OPTIONS),
         _ => facts::of_kind(api_version, kind),
     };
-    let of = of.ok_or_else(|| {
+    let schema = schema.ok_or_else(|| {
         ProtobufError::new(format!("no kind {kind:?} is registered for version {api_version:?}"))
     })?;
-    let mut object = message::decode(of, raw)?;
+    let mut object = message::decode(schema, raw)?;
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
     Ok(object)

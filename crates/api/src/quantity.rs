@@ -19,11 +19,11 @@ const MAX_DIGITS: usize = 30;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quantity {
     nanos: i128,
-    format: Format,
+    format: SuffixFormat,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Format {
+enum SuffixFormat {
     Decimal,
     Binary,
     Exponent,
@@ -65,19 +65,19 @@ impl Quantity {
     /// A whole number, printed with a decimal suffix.
     #[must_use]
     pub fn from_value(value: i64) -> Self {
-        Self { nanos: i128::from(value) * NANOS, format: Format::Decimal }
+        Self { nanos: i128::from(value) * NANOS, format: SuffixFormat::Decimal }
     }
 
     /// A number of bytes, printed with a binary suffix.
     #[must_use]
     pub fn from_bytes(bytes: i64) -> Self {
-        Self { nanos: i128::from(bytes) * NANOS, format: Format::Binary }
+        Self { nanos: i128::from(bytes) * NANOS, format: SuffixFormat::Binary }
     }
 
     /// A number of thousandths.
     #[must_use]
     pub fn from_millis(millis: i64) -> Self {
-        Self { nanos: i128::from(millis) * (NANOS / 1000), format: Format::Decimal }
+        Self { nanos: i128::from(millis) * (NANOS / 1000), format: SuffixFormat::Decimal }
     }
 
     /// The amount in thousandths, rounded up.
@@ -109,9 +109,9 @@ impl std::ops::Add for Quantity {
     type Output = Self;
 
     /// The sum. It has the suffix format of the first operand that is not zero.
-    fn add(self, more: Self) -> Self {
-        let format = if self.is_zero() { more.format } else { self.format };
-        Self { nanos: self.nanos + more.nanos, format }
+    fn add(self, other: Self) -> Self {
+        let format = if self.is_zero() { other.format } else { self.format };
+        Self { nanos: self.nanos + other.nanos, format }
     }
 }
 
@@ -119,8 +119,8 @@ impl std::ops::Sub for Quantity {
     type Output = Self;
 
     /// The difference. It has the suffix format of the first operand.
-    fn sub(self, less: Self) -> Self {
-        Self { nanos: self.nanos - less.nanos, format: self.format }
+    fn sub(self, other: Self) -> Self {
+        Self { nanos: self.nanos - other.nanos, format: self.format }
     }
 }
 
@@ -130,8 +130,8 @@ impl PartialOrd for Quantity {
     }
 }
 
-fn div_up(value: i128, by: i128) -> i128 {
-    value.div_euclid(by) + i128::from(value.rem_euclid(by) != 0)
+fn div_up(value: i128, divisor: i128) -> i128 {
+    value.div_euclid(divisor) + i128::from(value.rem_euclid(divisor) != 0)
 }
 
 fn parse_parts(text: &str) -> Option<Quantity> {
@@ -159,16 +159,16 @@ fn to_nanos(whole: &str, fraction: &str, multiplier: i128, divisor: i128) -> Opt
         return None;
     }
     let mantissa: i128 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
-    let below = 10_i128.pow(u32::try_from(fraction.len()).ok()?).checked_mul(divisor)?;
+    let denominator = 10_i128.pow(u32::try_from(fraction.len()).ok()?).checked_mul(divisor)?;
     let scaled = mantissa.checked_mul(multiplier)?;
     // The whole part comes first, so that large binary suffixes fit into 128 bits.
-    let whole_nanos = (scaled / below).checked_mul(NANOS)?;
-    whole_nanos.checked_add(div_up((scaled % below).checked_mul(NANOS)?, below))
+    let whole_nanos = (scaled / denominator).checked_mul(NANOS)?;
+    whole_nanos.checked_add(div_up((scaled % denominator).checked_mul(NANOS)?, denominator))
 }
 
 /// The format, multiplier and divisor of a suffix.
-fn scale(suffix: &str) -> Option<(Format, i128, i128)> {
-    let decimal = |multiplier, divisor| Some((Format::Decimal, multiplier, divisor));
+fn scale(suffix: &str) -> Option<(SuffixFormat, i128, i128)> {
+    let decimal = |multiplier, divisor| Some((SuffixFormat::Decimal, multiplier, divisor));
     match suffix {
         "" => decimal(1, 1),
         "n" => decimal(1, NANOS),
@@ -184,16 +184,16 @@ fn scale(suffix: &str) -> Option<(Format, i128, i128)> {
     }
 }
 
-fn binary(suffix: &str) -> Option<(Format, i128, i128)> {
+fn binary(suffix: &str) -> Option<(SuffixFormat, i128, i128)> {
     let power = BINARY.iter().position(|known| *known == suffix)?;
-    Some((Format::Binary, 1 << (10 * (power + 1)), 1))
+    Some((SuffixFormat::Binary, 1 << (10 * (power + 1)), 1))
 }
 
-fn exponent(suffix: &str) -> Option<(Format, i128, i128)> {
+fn exponent(suffix: &str) -> Option<(SuffixFormat, i128, i128)> {
     let digits = suffix.strip_prefix(['e', 'E'])?;
     let power: i32 = digits.parse().ok()?;
     let size = 10_i128.checked_pow(power.unsigned_abs()).filter(|_| power.abs() <= 18)?;
-    Some(if power < 0 { (Format::Exponent, 1, size) } else { (Format::Exponent, size, 1) })
+    Some(if power < 0 { (SuffixFormat::Exponent, 1, size) } else { (SuffixFormat::Exponent, size, 1) })
 }
 
 const BINARY: [&str; 6] = ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
@@ -207,23 +207,23 @@ impl fmt::Display for Quantity {
         }
         // Binary quantities with a fraction or below one kibibyte are printed in decimal.
         let whole = self.nanos % NANOS == 0;
-        if self.format == Format::Binary && whole && (self.nanos / NANOS).abs() >= 1024 {
+        if self.format == SuffixFormat::Binary && whole && (self.nanos / NANOS).abs() >= 1024 {
             let (value, power) = reduce(self.nanos / NANOS, 1024, BINARY.len());
             return write!(f, "{value}{}", if power == 0 { "" } else { BINARY[power - 1] });
         }
         let (value, power) = reduce(self.nanos, 1000, DECIMAL.len() - 1);
         match (self.format, i32::try_from(power).unwrap_or_default() * 3 - 9) {
-            (Format::Exponent, 0) => write!(f, "{value}"),
-            (Format::Exponent, exponent) => write!(f, "{value}e{exponent}"),
+            (SuffixFormat::Exponent, 0) => write!(f, "{value}"),
+            (SuffixFormat::Exponent, exponent) => write!(f, "{value}e{exponent}"),
             _ => write!(f, "{value}{}", DECIMAL[power]),
         }
     }
 }
 
 /// Divides by `base` as long as the result is exact.
-fn reduce(mut value: i128, base: i128, most: usize) -> (i128, usize) {
+fn reduce(mut value: i128, base: i128, max_power: usize) -> (i128, usize) {
     let mut power = 0;
-    while power < most && value % base == 0 {
+    while power < max_power && value % base == 0 {
         value /= base;
         power += 1;
     }

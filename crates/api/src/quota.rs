@@ -17,7 +17,7 @@ use crate::resource_table;
 pub type ResourceList = BTreeMap<String, Quantity>;
 
 /// The resources that each container must specify if a quota limits them.
-const TO_BE_SAID: [(&str, &str, &str); 6] = [
+const REQUIRED_RESOURCES: [(&str, &str, &str); 6] = [
     ("cpu", "requests", "cpu"),
     ("limits.cpu", "limits", "cpu"),
     ("limits.memory", "limits", "memory"),
@@ -39,9 +39,10 @@ pub fn hard(quota: &Object) -> ResourceList {
 pub fn count_usage(quota: &Object, list: impl Fn(&str) -> Vec<Object>) -> ResourceList {
     let hard = hard(quota);
     let mut used: ResourceList = hard.keys().map(|name| (name.clone(), Quantity::from_value(0))).collect();
-    for row in resource_table::all().iter().filter(|row| counts(&hard, row)) {
+    for row in resource_table::all().iter().filter(|row| limits_kind(&hard, row)) {
         let objects = list(&row.storage_name());
-        for (name, amount) in objects.iter().filter(|it| covers(quota, row, it)).flat_map(|it| usage(row, it))
+        for (name, amount) in
+            objects.iter().filter(|item| covers(quota, row, item)).flat_map(|item| usage(row, item))
         {
             // Resources without a limit are not counted.
             if let Some(sum) = used.get_mut(&name) {
@@ -55,23 +56,24 @@ pub fn count_usage(quota: &Object, list: impl Fn(&str) -> Vec<Object>) -> Resour
 /// Whether a quota counts objects of a kind.
 #[must_use]
 pub fn counts_kind(quota: &Object, row: &Resource) -> bool {
-    counts(&hard(quota), row)
+    limits_kind(&hard(quota), row)
 }
 
-fn counts(hard: &ResourceList, row: &Resource) -> bool {
-    let of_pods = |name: &str| {
-        let computed = ["cpu", "memory", "ephemeral-storage", "pods"].contains(&name);
+fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
+    let is_pod_resource = |name: &str| {
+        let is_standard = ["cpu", "memory", "ephemeral-storage", "pods"].contains(&name);
         let prefixed = ["requests.", "limits.", "hugepages-"].iter().any(|prefix| name.starts_with(prefix));
-        computed || prefixed && name != "requests.storage"
+        is_standard || prefixed && name != "requests.storage"
     };
-    let of_claims = |name: &str| name == "requests.storage" || name.contains(".storageclass.storage.k8s.io/");
+    let is_claim_resource =
+        |name: &str| name == "requests.storage" || name.contains(".storageclass.storage.k8s.io/");
     row.namespaced
         && hard.keys().any(|name| {
             *name == count_name(row)
                 || match row.storage_name().as_str() {
-                    "pods" => of_pods(name),
+                    "pods" => is_pod_resource(name),
                     "services" => name == "services" || name.starts_with("services."),
-                    "persistentvolumeclaims" => name == row.plural || of_claims(name),
+                    "persistentvolumeclaims" => name == row.plural || is_claim_resource(name),
                     "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
                         name == row.plural
                     }
@@ -98,13 +100,13 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
         "pods" if is_terminal(object) => {}
         "pods" => {
             usage.insert("pods".to_owned(), one);
-            of_pod(object, &mut usage);
+            add_pod_usage(object, &mut usage);
         }
         "services" => {
             usage.insert("services".to_owned(), one);
-            of_service(object, &mut usage);
+            add_service_usage(object, &mut usage);
         }
-        "persistentvolumeclaims" => of_claim(object, &mut usage),
+        "persistentvolumeclaims" => add_claim_usage(object, &mut usage),
         "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
             usage.insert(row.plural.to_owned(), one);
         }
@@ -113,13 +115,13 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
     usage
 }
 
-fn of_pod(pod: &Object, usage: &mut ResourceList) {
+fn add_pod_usage(pod: &Object, usage: &mut ResourceList) {
     let overhead = amounts(pod.get(&["spec", "overhead"]));
     let (mut requests, mut limits) = (total(pod, "requests"), total(pod, "limits"));
     add(&mut requests, &overhead);
     for (name, limit) in &mut limits {
         // The overhead does not create a limit where there is none.
-        *limit = overhead.get(name).map_or(*limit, |more| *limit + *more);
+        *limit = overhead.get(name).map_or(*limit, |added| *limit + *added);
     }
     for (name, amount) in requests {
         // Extended resources are counted only with the prefix `requests.`.
@@ -133,17 +135,19 @@ fn of_pod(pod: &Object, usage: &mut ResourceList) {
     }
 }
 
-fn of_service(service: &Object, usage: &mut ResourceList) {
-    let balanced = service.text(&["spec", "type"]) == "LoadBalancer";
-    let without = service.get(&["spec", "allocateLoadBalancerNodePorts"]) == Some(&Value::Bool(false));
-    let exposed = balanced && !without || service.text(&["spec", "type"]) == "NodePort";
-    let ports = if exposed { list(service, &["spec", "ports"]).count() } else { 0 };
+fn add_service_usage(service: &Object, usage: &mut ResourceList) {
+    let is_load_balancer = service.text(&["spec", "type"]) == "LoadBalancer";
+    let skips_node_ports =
+        service.get(&["spec", "allocateLoadBalancerNodePorts"]) == Some(&Value::Bool(false));
+    let has_node_ports =
+        is_load_balancer && !skips_node_ports || service.text(&["spec", "type"]) == "NodePort";
+    let ports = if has_node_ports { list(service, &["spec", "ports"]).count() } else { 0 };
     let ports = i64::try_from(ports).unwrap_or(i64::MAX);
-    usage.insert("services.loadbalancers".to_owned(), Quantity::from_value(i64::from(balanced)));
+    usage.insert("services.loadbalancers".to_owned(), Quantity::from_value(i64::from(is_load_balancer)));
     usage.insert("services.nodeports".to_owned(), Quantity::from_value(ports));
 }
 
-fn of_claim(claim: &Object, usage: &mut ResourceList) {
+fn add_claim_usage(claim: &Object, usage: &mut ResourceList) {
     let storage = claim.text(&["spec", "resources", "requests", "storage"]);
     let mut used = vec![("persistentvolumeclaims", Quantity::from_value(1))];
     used.extend(Quantity::parse(storage).ok().map(|storage| ("requests.storage", storage)));
@@ -168,7 +172,7 @@ pub fn covers(quota: &Object, row: &Resource, object: &Object) -> bool {
     });
     let kind = row.storage_name();
     named.chain(selected).all(|(scope, operator, values)| match kind.as_str() {
-        "pods" => is_pod_in(object, scope, operator, &values),
+        "pods" => pod_matches_scope(object, scope, operator, &values),
         "persistentvolumeclaims" => {
             scope == "VolumeAttributesClass" && selects(operator, &values, &attributes_classes(object))
         }
@@ -176,14 +180,14 @@ pub fn covers(quota: &Object, row: &Resource, object: &Object) -> bool {
     })
 }
 
-fn is_pod_in(pod: &Object, scope: &str, operator: &str, values: &[&str]) -> bool {
-    let ends = pod.get(&["spec", "activeDeadlineSeconds"]).is_some();
+fn pod_matches_scope(pod: &Object, scope: &str, operator: &str, values: &[&str]) -> bool {
+    let has_deadline = pod.get(&["spec", "activeDeadlineSeconds"]).is_some();
     match scope {
-        "Terminating" => ends,
-        "NotTerminating" => !ends,
+        "Terminating" => has_deadline,
+        "NotTerminating" => !has_deadline,
         "BestEffort" => qos_class(pod) == "BestEffort",
         "NotBestEffort" => qos_class(pod) != "BestEffort",
-        "CrossNamespacePodAffinity" => looks_beyond_its_namespace(pod),
+        "CrossNamespacePodAffinity" => has_cross_namespace_affinity(pod),
         "PriorityClass" => selects(operator, values, &[pod.text(&["spec", "priorityClassName"])]),
         _ => false,
     }
@@ -213,7 +217,7 @@ fn attributes_classes(claim: &Object) -> [&str; 3] {
 }
 
 /// Whether a pod's affinity refers to pods in other namespaces.
-fn looks_beyond_its_namespace(pod: &Object) -> bool {
+fn has_cross_namespace_affinity(pod: &Object) -> bool {
     let mut terms = ["podAffinity", "podAntiAffinity"].into_iter().flat_map(|kind| {
         let terms = |field| list(pod, &["spec", "affinity", kind, field]);
         let preferred = terms("preferredDuringSchedulingIgnoredDuringExecution");
@@ -231,18 +235,19 @@ fn looks_beyond_its_namespace(pod: &Object) -> bool {
 #[must_use]
 pub fn missing_resources(quota: &Object, pod: &Object) -> Option<String> {
     let hard = hard(quota);
-    let mut unsaid = Vec::new();
-    for (name, field, resource) in TO_BE_SAID.iter().filter(|(name, ..)| hard.contains_key(*name)) {
+    let mut missing = Vec::new();
+    for (name, field, resource) in REQUIRED_RESOURCES.iter().filter(|(name, ..)| hard.contains_key(*name)) {
         let containers = list(pod, &["spec", "containers"]).chain(list(pod, &["spec", "initContainers"]));
-        let silent = containers.filter(|container| {
-            container.get("resources").and_then(|it| it.get(*field)?.get(*resource)).is_none()
+        let incomplete = containers.filter(|container| {
+            container.get("resources").and_then(|item| item.get(*field)?.get(*resource)).is_none()
         });
-        let names: BTreeSet<&str> = silent.filter_map(|container| container.get("name")?.as_str()).collect();
+        let names: BTreeSet<&str> =
+            incomplete.filter_map(|container| container.get("name")?.as_str()).collect();
         if !names.is_empty() {
-            unsaid.push(format!("{name} for: {}", names.into_iter().collect::<Vec<_>>().join(",")));
+            missing.push(format!("{name} for: {}", names.into_iter().collect::<Vec<_>>().join(",")));
         }
     }
-    (!unsaid.is_empty()).then(|| format!("must specify {}", unsaid.join("; ")))
+    (!missing.is_empty()).then(|| format!("must specify {}", missing.join("; ")))
 }
 
 /// The usage after replacing `before` by `after`.
@@ -256,33 +261,33 @@ pub fn charge(
     after: &ResourceList,
 ) -> Result<ResourceList, String> {
     let hard = hard(quota);
-    let mut over: [Vec<String>; 3] = Default::default();
-    for (name, most) in &hard {
+    let mut exceeded: [Vec<String>; 3] = Default::default();
+    for (name, limit) in &hard {
         let zero = Quantity::from_value(0);
         let (old, new) =
             (before.get(name).copied().unwrap_or(zero), after.get(name).copied().unwrap_or(zero));
         if new <= old {
             continue;
         }
-        let (more, now) = (new - old, used.get(name).copied().unwrap_or(zero));
-        if now + more > *most {
-            for (reported, amount) in over.iter_mut().zip([more, now, *most]) {
+        let (added, current) = (new - old, used.get(name).copied().unwrap_or(zero));
+        if current + added > *limit {
+            for (reported, amount) in exceeded.iter_mut().zip([added, current, *limit]) {
                 reported.push(format!("{name}={amount}"));
             }
         }
-        used.insert(name.clone(), now + more);
+        used.insert(name.clone(), current + added);
     }
-    if over[0].is_empty() {
+    if exceeded[0].is_empty() {
         return Ok(used);
     }
-    let [requested, used, limited] = over.map(|reported| reported.join(","));
+    let [requested, used, limited] = exceeded.map(|reported| reported.join(","));
     Err(format!("requested: {requested}, used: {used}, limited: {limited}"))
 }
 
 /// Writes the usage to the quota's status.
 pub fn set_used(quota: &mut Object, used: &ResourceList) {
     let used: Map<String, Value> =
-        used.iter().map(|(name, it)| (name.clone(), json!(it.to_string()))).collect();
+        used.iter().map(|(name, item)| (name.clone(), json!(item.to_string()))).collect();
     let hard = quota.get(&["spec", "hard"]).cloned().unwrap_or_else(|| json!({}));
     quota.set(&["status", "hard"], hard);
     quota.set(&["status", "used"], used);

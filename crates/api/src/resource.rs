@@ -172,7 +172,7 @@ pub struct Column {
 impl Column {
     /// A column that is always shown.
     #[must_use]
-    pub const fn shown(name: &'static str) -> Self {
+    pub const fn new(name: &'static str) -> Self {
         Self { name, wide: false }
     }
 

@@ -219,7 +219,7 @@ static REVIEWS: &[Resource] = &[
 ];
 
 /// The kinds that are created through a subresource, by the subresource's name.
-static BODIES: &[(&str, Resource)] = &[
+static SUBRESOURCE_KINDS: &[(&str, Resource)] = &[
     ("binding", row!(core::v1::Binding, "binding", [], NAMESPACED, [])),
     ("eviction", row!(policy::v1::Eviction, "eviction", [], NAMESPACED, [])),
     ("token", row!(authentication::v1::TokenRequest, "tokenrequest", [], NAMESPACED, [])),
@@ -228,7 +228,7 @@ static BODIES: &[(&str, Resource)] = &[
 /// The kind that is created through a subresource, if it is not the object's own kind.
 #[must_use]
 pub fn body_of(subresource: &str) -> Option<&'static Resource> {
-    BODIES.iter().find(|(name, _)| *name == subresource).map(|(_, row)| row)
+    SUBRESOURCE_KINDS.iter().find(|(name, _)| *name == subresource).map(|(_, row)| row)
 }
 
 macro_rules! measured {
@@ -253,19 +253,19 @@ macro_rules! measured {
 }
 
 /// Metrics kinds, which are measured on request and never stored.
-static MEASURED: &[Resource] =
+static METRICS: &[Resource] =
     &[measured!("NodeMetrics", "nodes", CLUSTER), measured!("PodMetrics", "pods", NAMESPACED)];
 
 /// All metrics kinds. They are read-only.
 #[must_use]
 pub fn measured() -> &'static [Resource] {
-    MEASURED
+    METRICS
 }
 
 /// Whether a kind is one of [`measured`].
 #[must_use]
 pub fn is_measured(row: &Resource) -> bool {
-    MEASURED.iter().any(|known| known.group == row.group)
+    METRICS.iter().any(|known| known.group == row.group)
 }
 
 /// All review kinds, which are never stored.

@@ -18,15 +18,15 @@ pub struct LabelSelector {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct LabelRequirement {
     key: String,
-    test: Test,
+    operator: LabelOperator,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Test {
+enum LabelOperator {
     In(Vec<String>),
     NotIn(Vec<String>),
     Exists,
-    Absent,
+    DoesNotExist,
 }
 
 /// The error for an invalid selector.
@@ -58,7 +58,8 @@ impl LabelSelector {
         let mut requirements = Vec::new();
         for (key, value) in selector.get("matchLabels").and_then(Value::as_object).into_iter().flatten() {
             let value = value.as_str().unwrap_or_default().to_owned();
-            requirements.push(LabelRequirement { key: key.clone(), test: Test::In(vec![value]) });
+            requirements
+                .push(LabelRequirement { key: key.clone(), operator: LabelOperator::In(vec![value]) });
         }
         for expression in selector.get("matchExpressions").and_then(Value::as_array).into_iter().flatten() {
             requirements.push(from_expression(expression));
@@ -70,7 +71,10 @@ impl LabelSelector {
     pub fn from_pairs<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let requirements = pairs
             .into_iter()
-            .map(|(key, value)| LabelRequirement { key: key.into(), test: Test::In(vec![value.into()]) })
+            .map(|(key, value)| LabelRequirement {
+                key: key.into(),
+                operator: LabelOperator::In(vec![value.into()]),
+            })
             .collect();
         Self { requirements }
     }
@@ -86,19 +90,23 @@ impl LabelSelector {
         let labels: BTreeMap<&str, &str> = labels.collect();
         self.requirements.iter().all(|requirement| {
             let found = labels.get(requirement.key.as_str());
-            match &requirement.test {
-                Test::In(values) => found.is_some_and(|found| values.iter().any(|value| value == found)),
-                Test::NotIn(values) => found.is_none_or(|found| values.iter().all(|value| value != found)),
-                Test::Exists => found.is_some(),
-                Test::Absent => found.is_none(),
+            match &requirement.operator {
+                LabelOperator::In(values) => {
+                    found.is_some_and(|found| values.iter().any(|value| value == found))
+                }
+                LabelOperator::NotIn(values) => {
+                    found.is_none_or(|found| values.iter().all(|value| value != found))
+                }
+                LabelOperator::Exists => found.is_some(),
+                LabelOperator::DoesNotExist => found.is_none(),
             }
         })
     }
 
     /// The labels for which the selector allows exactly one value.
     pub fn exact(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.requirements.iter().filter_map(|LabelRequirement { key, test }| match test {
-            Test::In(values) if values.len() == 1 => Some((key.as_str(), values[0].as_str())),
+        self.requirements.iter().filter_map(|LabelRequirement { key, operator }| match operator {
+            LabelOperator::In(values) if values.len() == 1 => Some((key.as_str(), values[0].as_str())),
             _ => None,
         })
     }
@@ -112,17 +120,17 @@ impl LabelSelector {
 
 impl fmt::Display for LabelSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, LabelRequirement { key, test }) in self.requirements.iter().enumerate() {
+        for (index, LabelRequirement { key, operator }) in self.requirements.iter().enumerate() {
             if index > 0 {
                 f.write_str(",")?;
             }
-            match test {
-                Test::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0])?,
-                Test::In(values) => write!(f, "{key} in ({})", values.join(","))?,
-                Test::NotIn(values) if values.len() == 1 => write!(f, "{key}!={}", values[0])?,
-                Test::NotIn(values) => write!(f, "{key} notin ({})", values.join(","))?,
-                Test::Exists => f.write_str(key)?,
-                Test::Absent => write!(f, "!{key}")?,
+            match operator {
+                LabelOperator::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0])?,
+                LabelOperator::In(values) => write!(f, "{key} in ({})", values.join(","))?,
+                LabelOperator::NotIn(values) if values.len() == 1 => write!(f, "{key}!={}", values[0])?,
+                LabelOperator::NotIn(values) => write!(f, "{key} notin ({})", values.join(","))?,
+                LabelOperator::Exists => f.write_str(key)?,
+                LabelOperator::DoesNotExist => write!(f, "!{key}")?,
             }
         }
         Ok(())
@@ -133,15 +141,15 @@ fn from_expression(expression: &Value) -> LabelRequirement {
     let text = |key: &str| expression.get(key).and_then(Value::as_str).unwrap_or_default();
     let values = expression.get("values").and_then(Value::as_array);
     let values = values.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
-    let test = match text("operator") {
-        "In" => Test::In(values),
-        "NotIn" => Test::NotIn(values),
-        "Exists" => Test::Exists,
-        "DoesNotExist" => Test::Absent,
+    let operator = match text("operator") {
+        "In" => LabelOperator::In(values),
+        "NotIn" => LabelOperator::NotIn(values),
+        "Exists" => LabelOperator::Exists,
+        "DoesNotExist" => LabelOperator::DoesNotExist,
         // Validation rejects other operators. An unknown one matches nothing.
-        _ => Test::In(Vec::new()),
+        _ => LabelOperator::In(Vec::new()),
     };
-    LabelRequirement { key: text("key").to_owned(), test }
+    LabelRequirement { key: text("key").to_owned(), operator }
 }
 
 fn split_outside_parentheses(text: &str) -> Vec<&str> {
@@ -154,37 +162,37 @@ fn split_outside_parentheses(text: &str) -> Vec<&str> {
 }
 
 fn parse_clause(clause: &str) -> Result<LabelRequirement, String> {
-    let (key, test) = if let Some(key) = clause.strip_prefix('!') {
-        (key, Test::Absent)
+    let (key, operator) = if let Some(key) = clause.strip_prefix('!') {
+        (key, LabelOperator::DoesNotExist)
     } else if let Some((key, value)) = clause.split_once("!=") {
-        (key, Test::NotIn(vec![one(value)?]))
+        (key, LabelOperator::NotIn(vec![parse_value(value)?]))
     } else if let Some((key, value)) = clause.split_once("==").or_else(|| clause.split_once('=')) {
-        (key, Test::In(vec![one(value)?]))
+        (key, LabelOperator::In(vec![parse_value(value)?]))
     } else if let Some((key, values)) = clause.split_once(" notin ") {
-        (key, Test::NotIn(set(values)?))
+        (key, LabelOperator::NotIn(parse_values(values)?))
     } else if let Some((key, values)) = clause.split_once(" in ") {
-        (key, Test::In(set(values)?))
+        (key, LabelOperator::In(parse_values(values)?))
     } else {
-        (clause, Test::Exists)
+        (clause, LabelOperator::Exists)
     };
     let key = key.trim();
     if key.is_empty() || key.contains(|c: char| c.is_whitespace() || "()=!,".contains(c)) {
         return Err(format!("{clause:?} has no label key; write key=value, key in (a,b), key or !key"));
     }
     name::qualified(key).map_err(|why| format!("key {key:?}: {why}"))?;
-    Ok(LabelRequirement { key: key.to_owned(), test })
+    Ok(LabelRequirement { key: key.to_owned(), operator })
 }
 
-fn one(value: &str) -> Result<String, String> {
+fn parse_value(value: &str) -> Result<String, String> {
     let value = value.trim();
     name::label_value(value).map_err(|why| format!("value {value:?}: {why}"))?;
     Ok(value.to_owned())
 }
 
-fn set(values: &str) -> Result<Vec<String>, String> {
+fn parse_values(values: &str) -> Result<Vec<String>, String> {
     let inner = values.trim().strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     let inner = inner.ok_or_else(|| format!("{values:?}: put the values in parentheses"))?;
-    inner.split(',').map(one).collect()
+    inner.split(',').map(parse_value).collect()
 }
 
 #[cfg(test)]

@@ -14,12 +14,12 @@
 //! patch; decoding rejects it later.
 
 mod directives;
-mod items;
+mod item_identity;
 mod lists;
 mod manifest;
 mod maps;
+mod merge_schema;
 mod order;
-mod schema;
 mod shared_keys;
 #[cfg(test)]
 mod tests;
@@ -44,7 +44,7 @@ impl PatchError {
     }
 
     /// The same error with `step` in front of its path: `name` or `[3]`.
-    fn under(mut self, step: &str) -> Self {
+    fn with_parent(mut self, step: &str) -> Self {
         let dot = if self.path.is_empty() || self.path.starts_with('[') { "" } else { "." };
         self.path = format!("{step}{dot}{}", self.path);
         self
@@ -56,10 +56,10 @@ impl PatchError {
 /// # Errors
 /// The invalid part of the patch.
 pub fn apply(
-    of: &'static Type,
+    object_type: &'static Type,
     object: Map<String, Value>,
     patch: &Map<String, Value>,
 ) -> Result<Map<String, Value>, PatchError> {
     let manifests = manifest::AppliedManifests::read(&object, patch);
-    maps::merge(object, patch, schema::Schema::Struct(of), manifests.root())
+    maps::merge(object, patch, merge_schema::MergeSchema::Struct(object_type), manifests.root())
 }

@@ -12,11 +12,11 @@ pub fn headers(row: &Resource, wide: bool, with_namespace: bool) -> Vec<&'static
         headers.push("NAMESPACE");
     }
     let columns = row.strategy.columns();
-    if !is_whole_table(columns) {
+    if !defines_all_columns(columns) {
         headers.push("NAME");
     }
     headers.extend(columns.iter().filter(|column| !column.wide).map(|column| column.name));
-    if !is_whole_table(columns) {
+    if !defines_all_columns(columns) {
         headers.push("AGE");
     }
     headers.extend(columns.iter().filter(|column| wide && column.wide).map(|column| column.name));
@@ -31,14 +31,15 @@ pub fn cells(row: &Resource, object: &Object, wide: bool, with_namespace: bool, 
         cells.push(object.namespace().to_owned());
     }
     let columns = row.strategy.columns();
-    if !is_whole_table(columns) {
+    if !defines_all_columns(columns) {
         cells.push(object.name().to_owned());
     }
-    let own = row.strategy.cells(object, now);
-    assert_eq!(own.len(), columns.len(), "{}: one cell for each column", row.kind);
-    let (wide_cells, narrow): (Vec<_>, Vec<_>) = columns.iter().zip(own).partition(|(column, _)| column.wide);
+    let kind_cells = row.strategy.cells(object, now);
+    assert_eq!(kind_cells.len(), columns.len(), "{}: one cell for each column", row.kind);
+    let (wide_cells, narrow): (Vec<_>, Vec<_>) =
+        columns.iter().zip(kind_cells).partition(|(column, _)| column.wide);
     cells.extend(narrow.into_iter().map(|(_, cell)| cell));
-    if !is_whole_table(columns) {
+    if !defines_all_columns(columns) {
         cells.push(age(object, now));
     }
     cells.extend(wide_cells.into_iter().filter(|_| wide).map(|(_, cell)| cell));
@@ -51,6 +52,6 @@ pub(crate) fn age(object: &Object, now: i64) -> String {
 }
 
 /// Whether a kind defines its complete table. Otherwise its columns are between NAME and AGE.
-fn is_whole_table(columns: &[Column]) -> bool {
+fn defines_all_columns(columns: &[Column]) -> bool {
     columns.iter().any(|column| matches!(column.name, "NAME" | "AGE"))
 }

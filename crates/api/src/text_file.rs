@@ -84,10 +84,11 @@ fn invalid(error: TextFileError) -> io::Error {
 /// instead.
 #[must_use]
 pub fn explain_stray_character(line: &str) -> Option<String> {
-    let (stray, name, instead) =
-        line.chars().find_map(|letter| stray_character(letter).map(|(a, b)| (letter, a, b)))?;
-    let shown: Cow<'_, str> = if instead == "a space" { "".into() } else { format!("{stray} ").into() };
-    Some(format!("it has a {name} {shown}(U+{:04X}): write {instead}", u32::from(stray)))
+    let (stray, name, replacement) = line
+        .chars()
+        .find_map(|letter| stray_character(letter).map(|(name, replacement)| (letter, name, replacement)))?;
+    let glyph: Cow<'_, str> = if replacement == "a space" { "".into() } else { format!("{stray} ").into() };
+    Some(format!("it has a {name} {glyph}(U+{:04X}): write {replacement}", u32::from(stray)))
 }
 
 /// The description of a typographic character, and its replacement.
@@ -107,7 +108,9 @@ fn stray_character(letter: char) -> Option<(&'static str, &'static str)> {
 #[must_use]
 pub fn has_stray_space(text: &str) -> bool {
     !text.is_ascii()
-        && text.chars().any(|letter| stray_character(letter).is_some_and(|(_, it)| it == "a space"))
+        && text
+            .chars()
+            .any(|letter| stray_character(letter).is_some_and(|(_, replacement)| replacement == "a space"))
 }
 
 #[cfg(test)]

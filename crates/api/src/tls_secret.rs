@@ -77,7 +77,7 @@ mod tests {
         format!("-----BEGIN {label}-----\nMAA=\n-----END {label}-----\n")
     }
 
-    fn told(certificate: &str, key: &str) -> String {
+    fn read_error(certificate: &str, key: &str) -> String {
         let value =
             json!({"data": {"tls.crt": STANDARD.encode(certificate), "tls.key": STANDARD.encode(key)}});
         let secret = Object::from_json(value.to_string().as_bytes()).expect("a map");
@@ -87,18 +87,18 @@ mod tests {
     #[test]
     fn errors_name_the_field() {
         let (certificate, key) = (block("CERTIFICATE"), block("PRIVATE KEY"));
-        assert_eq!(told(&certificate, &key), "");
-        assert_eq!(told("", &key), "tls.crt is missing or empty");
-        assert_eq!(told("text", &key), "tls.crt has no PEM block \"CERTIFICATE\"");
-        assert_eq!(told(&key, &certificate), "tls.crt has no PEM block \"CERTIFICATE\"");
-        assert_eq!(told(&certificate, &certificate), "tls.key has no PEM block \"PRIVATE KEY\"");
-        let locked = block("ENCRYPTED PRIVATE KEY");
-        assert_eq!(told(&certificate, &locked), "tls.key is encrypted: take its password away");
-        let cut = certificate.replace("-----END", "");
-        assert_eq!(told(&cut, &key), "a PEM block in tls.crt has no end");
-        let odd = key.replace("MAA", "!!!");
-        assert_eq!(told(&certificate, &odd), "a PEM block in tls.key is damaged");
-        let half = [certificate.as_str(), &cut].concat();
-        assert_eq!(told(&half, &key), "a PEM block in tls.crt has no end", "of a chain, all is read");
+        assert_eq!(read_error(&certificate, &key), "");
+        assert_eq!(read_error("", &key), "tls.crt is missing or empty");
+        assert_eq!(read_error("text", &key), "tls.crt has no PEM block \"CERTIFICATE\"");
+        assert_eq!(read_error(&key, &certificate), "tls.crt has no PEM block \"CERTIFICATE\"");
+        assert_eq!(read_error(&certificate, &certificate), "tls.key has no PEM block \"PRIVATE KEY\"");
+        let encrypted = block("ENCRYPTED PRIVATE KEY");
+        assert_eq!(read_error(&certificate, &encrypted), "tls.key is encrypted: take its password away");
+        let truncated = certificate.replace("-----END", "");
+        assert_eq!(read_error(&truncated, &key), "a PEM block in tls.crt has no end");
+        let corrupt = key.replace("MAA", "!!!");
+        assert_eq!(read_error(&certificate, &corrupt), "a PEM block in tls.key is damaged");
+        let half = [certificate.as_str(), &truncated].concat();
+        assert_eq!(read_error(&half, &key), "a PEM block in tls.crt has no end", "of a chain, all is read");
     }
 }

@@ -38,18 +38,18 @@ pub fn deprecated_version(row: &Resource) -> Option<&'static str> {
 /// All warnings about a valid, defaulted object. Some only apply to new objects.
 #[must_use]
 pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut warnings = Vec::new();
     if is_new {
-        pod_name(row.kind, object, &mut found);
+        check_pod_name(row.kind, object, &mut warnings);
     }
     if let Some(pod) = pod_parts(row.kind, object) {
-        pod_warnings::check(&pod, &mut found);
+        pod_warnings::check(&pod, &mut warnings);
     }
     match row.kind {
-        "Service" => service_warnings::check(object, &mut found),
-        kind => other_kinds::check(kind, object, is_new, &mut found),
+        "Service" => service_warnings::check(object, &mut warnings),
+        kind => other_kinds::check(kind, object, is_new, &mut warnings),
     }
-    found
+    warnings
 }
 
 fn pod_parts<'a>(kind: &str, object: &'a Object) -> Option<PodParts<'a>> {
@@ -67,12 +67,12 @@ fn pod_parts<'a>(kind: &str, object: &'a Object) -> Option<PodParts<'a>> {
 }
 
 /// The host name of a pod is derived from these names and cannot contain dots.
-fn pod_name(kind: &str, object: &Object, found: &mut Vec<String>) {
+fn check_pod_name(kind: &str, object: &Object, warnings: &mut Vec<String>) {
     let names_pods =
         matches!(kind, "CronJob" | "Deployment" | "Job" | "Pod" | "ReplicaSet" | "ReplicationController");
     if names_pods && let Err(why) = name::dns_label(object.name()) {
         let name = object.name();
-        found.push(format!(
+        warnings.push(format!(
             "metadata.name: pods get {name:?} as their host name, which should be a DNS label: {why}"
         ));
     }

@@ -8,30 +8,30 @@ use serde::de::{DeserializeSeed, IntoDeserializer, MapAccess, SeqAccess, Visitor
 use serde::{Deserializer, de, forward_to_deserialize_any};
 use serde_json::{Map, Value};
 
-use super::{DecodeFindings, Place, Step, bytes};
+use super::{DecodeFindings, FieldPath, PathSegment, bytes};
 use crate::error::FieldError;
 use crate::quantity::Quantity;
 
 /// The maximum number of reported unknown fields, as in Kubernetes. A body can have very many.
-const MAX_UNKNOWN: usize = 100;
+const MAX_UNKNOWN_FIELDS: usize = 100;
 /// The maximum length of a field name. A longer key is not a typing error.
-const LONGEST_FIELD: usize = 64;
+const MAX_FIELD_NAME_BYTES: usize = 64;
 
 /// Decodes `value` as `T` and returns the findings.
 pub(super) fn walk<T: de::DeserializeOwned>(value: &Value) -> Result<DecodeFindings, FieldError> {
     let findings = RefCell::new(DecodeFindings::default());
-    let root = RecordingDeserializer { value, place: Place::ROOT, findings: &findings };
+    let root = RecordingDeserializer { value, path: FieldPath::ROOT, findings: &findings };
     match T::deserialize(root) {
         Ok(_) => Ok(findings.into_inner()),
         Err(error) => {
             let field = error.field.unwrap_or_default();
-            Err(FieldError::new("FieldValueTypeInvalid", field, explained(error.message)))
+            Err(FieldError::new("FieldValueTypeInvalid", field, explain_base64_error(error.message)))
         }
     }
 }
 
 /// Replaces the message of the base64 decoder, which does not help users who wrote plain text.
-fn explained(message: String) -> String {
+fn explain_base64_error(message: String) -> String {
     let base64 = [
         "Invalid symbol ",
         "Invalid byte ",
@@ -69,48 +69,48 @@ impl de::Error for TypeMismatch {
 
 struct RecordingDeserializer<'a, 'p> {
     value: &'a Value,
-    place: Place<'p>,
+    path: FieldPath<'p>,
     findings: &'p RefCell<DecodeFindings>,
 }
 
 impl<'a> RecordingDeserializer<'a, '_> {
     /// Reports the innermost position of an error.
-    fn located<T>(place: Place<'_>, outcome: Result<T, TypeMismatch>) -> Result<T, TypeMismatch> {
+    fn with_path<T>(path: FieldPath<'_>, outcome: Result<T, TypeMismatch>) -> Result<T, TypeMismatch> {
         outcome.map_err(|mut error| {
-            error.field.get_or_insert_with(|| place.path());
+            error.field.get_or_insert_with(|| path.to_text());
             error
         })
     }
 
-    fn note_unknown(&self, map: &Map<String, Value>, fields: &'static [&'static str]) {
+    fn record_unknown_fields(&self, map: &Map<String, Value>, fields: &'static [&'static str]) {
         for key in map.keys().filter(|key| !fields.contains(&key.as_str())) {
-            let place = self.place.below(Step::Field(key));
+            let path = self.path.child(PathSegment::Field(key));
             let mut findings = self.findings.borrow_mut();
-            findings.unknown_pointers.push(place.pointer());
-            if findings.unknown.len() == MAX_UNKNOWN {
+            findings.unknown_pointers.push(path.pointer());
+            if findings.unknown.len() == MAX_UNKNOWN_FIELDS {
                 continue;
             }
-            let message = match closest(key, fields) {
+            let message = match closest_field(key, fields) {
                 Some(guess) => format!("unknown field (did you mean {guess:?}?)"),
                 None => "unknown field".to_owned(),
             };
-            findings.unknown.push(FieldError::invalid(place.path(), message));
+            findings.unknown.push(FieldError::invalid(path.to_text(), message));
         }
     }
 
-    fn visit<V: Visitor<'a>>(self, visitor: V, structured: bool) -> Result<V::Value, TypeMismatch> {
-        let place = self.place;
+    fn visit<V: Visitor<'a>>(self, visitor: V, is_struct: bool) -> Result<V::Value, TypeMismatch> {
+        let path = self.path;
         let outcome = match self.value {
             Value::Null => visitor.visit_unit(),
             Value::Bool(value) => visitor.visit_bool(*value),
             Value::Number(number) => number.deserialize_any(visitor).map_err(de::Error::custom),
             Value::String(text) => visitor.visit_borrowed_str(text),
-            Value::Array(items) => visitor.visit_seq(ListItems { items, next: 0, of: &self }),
+            Value::Array(items) => visitor.visit_seq(ListItems { items, next: 0, parent: &self }),
             Value::Object(map) => {
-                visitor.visit_map(MapEntries { entries: map.iter(), value: None, structured, of: &self })
+                visitor.visit_map(MapEntries { entries: map.iter(), value: None, is_struct, parent: &self })
             }
         };
-        Self::located(place, outcome)
+        Self::with_path(path, outcome)
     }
 
     fn quantity<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
@@ -120,9 +120,9 @@ impl<'a> RecordingDeserializer<'a, '_> {
             Value::Number(number) => number.to_string(),
             _ => return self.visit(visitor, false),
         };
-        self.findings.borrow_mut().quantities.push(self.place.pointer());
+        self.findings.borrow_mut().quantities.push(self.path.pointer());
         if let Err(error) = Quantity::parse(&text) {
-            return Self::located(self.place, Err(de::Error::custom(error)));
+            return Self::with_path(self.path, Err(de::Error::custom(error)));
         }
         let inner: StringDeserializer<TypeMismatch> = text.into_deserializer();
         visitor.visit_newtype_struct(inner)
@@ -142,15 +142,15 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
         let Some(text) = self.value.as_str().and_then(bytes::canonical) else {
             return self.visit(visitor, false);
         };
-        let place = self.place;
-        self.findings.borrow_mut().bytes.push((place.pointer(), text.clone()));
-        Self::located(place, visitor.visit_string(text))
+        let path = self.path;
+        self.findings.borrow_mut().bytes.push((path.pointer(), text.clone()));
+        Self::with_path(path, visitor.visit_string(text))
     }
 
     fn deserialize_option<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
-        let place = self.place;
+        let path = self.path;
         let outcome = if self.value.is_null() { visitor.visit_none() } else { visitor.visit_some(self) };
-        Self::located(place, outcome)
+        Self::with_path(path, outcome)
     }
 
     fn deserialize_newtype_struct<V: Visitor<'a>>(
@@ -158,10 +158,10 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, TypeMismatch> {
-        let place = self.place;
+        let path = self.path;
         let outcome =
             if name == "Quantity" { self.quantity(visitor) } else { visitor.visit_newtype_struct(self) };
-        Self::located(place, outcome)
+        Self::with_path(path, outcome)
     }
 
     fn deserialize_struct<V: Visitor<'a>>(
@@ -171,7 +171,7 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
         visitor: V,
     ) -> Result<V::Value, TypeMismatch> {
         if let Value::Object(map) = self.value {
-            self.note_unknown(map, fields);
+            self.record_unknown_fields(map, fields);
         }
         self.visit(visitor, true)
     }
@@ -186,7 +186,7 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
 struct ListItems<'a, 'w> {
     items: &'a [Value],
     next: usize,
-    of: &'w RecordingDeserializer<'a, 'w>,
+    parent: &'w RecordingDeserializer<'a, 'w>,
 }
 
 impl<'a> SeqAccess<'a> for ListItems<'a, '_> {
@@ -197,17 +197,17 @@ impl<'a> SeqAccess<'a> for ListItems<'a, '_> {
         seed: T,
     ) -> Result<Option<T::Value>, TypeMismatch> {
         let Some(value) = self.items.get(self.next) else { return Ok(None) };
-        let place = self.of.place.below(Step::Index(self.next));
+        let path = self.parent.path.child(PathSegment::Index(self.next));
         self.next += 1;
-        descend(seed, value, place, self.of.findings).map(Some)
+        descend(seed, value, path, self.parent.findings).map(Some)
     }
 }
 
 struct MapEntries<'a, 'w> {
     entries: serde_json::map::Iter<'a>,
     value: Option<(&'a str, &'a Value)>,
-    structured: bool,
-    of: &'w RecordingDeserializer<'a, 'w>,
+    is_struct: bool,
+    parent: &'w RecordingDeserializer<'a, 'w>,
 }
 
 impl<'a> MapAccess<'a> for MapEntries<'a, '_> {
@@ -221,24 +221,24 @@ impl<'a> MapAccess<'a> for MapEntries<'a, '_> {
 
     fn next_value_seed<V: DeserializeSeed<'a>>(&mut self, seed: V) -> Result<V::Value, TypeMismatch> {
         let (key, value) = self.value.take().ok_or_else(|| de::Error::custom("a value without a key"))?;
-        let step = if self.structured { Step::Field(key) } else { Step::Key(key) };
-        let place = self.of.place.below(step);
-        descend(seed, value, place, self.of.findings)
+        let segment = if self.is_struct { PathSegment::Field(key) } else { PathSegment::Key(key) };
+        let path = self.parent.path.child(segment);
+        descend(seed, value, path, self.parent.findings)
     }
 }
 
 fn descend<'a, S: DeserializeSeed<'a>>(
     seed: S,
     value: &'a Value,
-    place: Place<'_>,
+    path: FieldPath<'_>,
     findings: &RefCell<DecodeFindings>,
 ) -> Result<S::Value, TypeMismatch> {
-    seed.deserialize(RecordingDeserializer { value, place, findings })
+    seed.deserialize(RecordingDeserializer { value, path, findings })
 }
 
 /// The known field that is most similar to `key`, if it is similar enough.
-fn closest(key: &str, fields: &'static [&'static str]) -> Option<&'static str> {
-    if key.len() > LONGEST_FIELD {
+fn closest_field(key: &str, fields: &'static [&'static str]) -> Option<&'static str> {
+    if key.len() > MAX_FIELD_NAME_BYTES {
         return None;
     }
     let lower = key.to_lowercase();

@@ -13,8 +13,8 @@ pub(super) fn resolve(row: &Resource, value: &mut Value) {
     if !has_null(value) {
         return;
     }
-    if let (Some(known), Value::Object(map)) = (facts::of_kind(&row.api_version(), row.kind), &mut *value) {
-        fill_fields(known, map);
+    if let (Some(schema), Value::Object(map)) = (facts::of_kind(&row.api_version(), row.kind), &mut *value) {
+        fill_fields(schema, map);
     }
     drop_nulls(value);
 }
@@ -28,9 +28,9 @@ fn has_null(value: &Value) -> bool {
     }
 }
 
-fn fill_fields(known: &facts::Type, map: &mut Map<String, Value>) {
+fn fill_fields(schema: &facts::Type, map: &mut Map<String, Value>) {
     for (name, value) in map {
-        if let Some(field) = known.field(name) {
+        if let Some(field) = schema.field(name) {
             fill(&field.shape, value);
         }
     }
@@ -39,8 +39,8 @@ fn fill_fields(known: &facts::Type, map: &mut Map<String, Value>) {
 fn fill(shape: &Shape, value: &mut Value) {
     match (shape, value) {
         (Shape::Type(name), Value::Object(map)) => {
-            if let Some(known) = facts::get(name) {
-                fill_fields(known, map);
+            if let Some(schema) = facts::get(name) {
+                fill_fields(schema, map);
             }
         }
         (Shape::List(inner), Value::Array(items)) => items.iter_mut().for_each(|item| fill_item(inner, item)),

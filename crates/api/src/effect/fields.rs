@@ -1,85 +1,85 @@
 //! The fields of partly supported kinds, except pods.
 
-use super::ReportedValues::{AllBut, Given, Only, Silent, StartingWith};
-use super::{FieldEffects, ignored};
+use super::ReportedValues::{AllBut, Never, NonZero, Only, StartingWith};
+use super::{TypeSupport, ignored};
 
-pub(super) const ROWS: &[FieldEffects] = &[
-    FieldEffects {
+pub(super) const ROWS: &[TypeSupport] = &[
+    TypeSupport {
         types: "\
             core.v1.Node core.v1.Pod core.v1.ReplicationController core.v1.Service \
             apps.v1.DaemonSet apps.v1.Deployment apps.v1.ReplicaSet certificates.v1.CertificateSigningRequest",
-        in_force: "",
-        in_parts: "spec",
+        supported: "",
+        partial: "spec",
         ignored: &[],
     },
-    FieldEffects { types: "core.v1.PodTemplate", in_force: "", in_parts: "template", ignored: &[] },
-    FieldEffects {
+    TypeSupport { types: "core.v1.PodTemplate", supported: "", partial: "template", ignored: &[] },
+    TypeSupport {
         types: "apps.v1.DaemonSetSpec",
-        in_force: "minReadySeconds revisionHistoryLimit selector updateStrategy",
-        in_parts: "template",
+        supported: "minReadySeconds revisionHistoryLimit selector updateStrategy",
+        partial: "template",
         ignored: &[],
     },
-    FieldEffects {
+    TypeSupport {
         types: "apps.v1.DeploymentSpec",
-        in_force: "\
+        supported: "\
             minReadySeconds paused progressDeadlineSeconds replicas revisionHistoryLimit selector strategy",
-        in_parts: "template",
+        partial: "template",
         ignored: &[],
     },
-    FieldEffects {
+    TypeSupport {
         types: "apps.v1.ReplicaSetSpec core.v1.ReplicationControllerSpec",
-        in_force: "minReadySeconds replicas selector",
-        in_parts: "template",
+        supported: "minReadySeconds replicas selector",
+        partial: "template",
         ignored: &[],
     },
     // As in Kubernetes, a separate load balancer controller uses these fields.
-    FieldEffects {
+    TypeSupport {
         types: "core.v1.ServiceSpec",
-        in_force: "\
+        supported: "\
             clusterIP clusterIPs externalIPs externalName externalTrafficPolicy internalTrafficPolicy \
             loadBalancerClass loadBalancerIP loadBalancerSourceRanges publishNotReadyAddresses selector \
             sessionAffinity sessionAffinityConfig type",
-        in_parts: "ports",
+        partial: "ports",
         ignored: &[
             ignored(
                 "allocateLoadBalancerNodePorts",
                 Only("false"),
                 "the Service gets node ports all the same",
             ),
-            ignored("healthCheckNodePort", Given, "the node does not answer there"),
+            ignored("healthCheckNodePort", NonZero, "the node does not answer there"),
             ignored("ipFamilies", AllBut("IPv4"), "Services have IPv4 addresses only"),
             ignored("ipFamilyPolicy", Only("RequireDualStack"), "Services have IPv4 addresses only"),
-            ignored("trafficDistribution", Given, "all endpoints get the same share"),
+            ignored("trafficDistribution", NonZero, "all endpoints get the same share"),
         ],
     },
-    FieldEffects {
+    TypeSupport {
         types: "core.v1.ServicePort",
-        in_force: "appProtocol name nodePort port targetPort",
-        in_parts: "",
+        supported: "appProtocol name nodePort port targetPort",
+        partial: "",
         ignored: &[ignored("protocol", AllBut("TCP UDP"), "Services forward TCP and UDP only")],
     },
-    FieldEffects {
+    TypeSupport {
         types: "core.v1.ServiceAccount",
-        in_force: "automountServiceAccountToken secrets",
-        in_parts: "",
-        ignored: &[ignored("imagePullSecrets", Given, "images are not pulled from registries")],
+        supported: "automountServiceAccountToken secrets",
+        partial: "",
+        ignored: &[ignored("imagePullSecrets", NonZero, "images are not pulled from registries")],
     },
-    FieldEffects {
+    TypeSupport {
         types: "core.v1.NodeSpec",
-        in_force: "podCIDR podCIDRs providerID taints unschedulable",
-        in_parts: "",
-        ignored: &[ignored("configSource externalID", Given, "Kubernetes does not use it any more")],
+        supported: "podCIDR podCIDRs providerID taints unschedulable",
+        partial: "",
+        ignored: &[ignored("configSource externalID", NonZero, "Kubernetes does not use it any more")],
     },
-    FieldEffects {
+    TypeSupport {
         types: "scheduling.v1.PriorityClass",
-        in_force: "description globalDefault value",
-        in_parts: "",
-        ignored: &[ignored("preemptionPolicy", Silent, "no pod gives way to another")],
+        supported: "description globalDefault value",
+        partial: "",
+        ignored: &[ignored("preemptionPolicy", Never, "no pod gives way to another")],
     },
-    FieldEffects {
+    TypeSupport {
         types: "certificates.v1.CertificateSigningRequestSpec",
-        in_force: "expirationSeconds extra groups request uid usages username",
-        in_parts: "",
+        supported: "expirationSeconds extra groups request uid usages username",
+        partial: "",
         ignored: &[ignored(
             "signerName",
             StartingWith("kubernetes.io/"),

@@ -2,7 +2,7 @@
 //! list the fields of the others.
 
 /// Kinds with full support. PodTemplates, Leases and Events only need to be stored.
-pub(super) const IN_FORCE: &str = "\
+pub(super) const SUPPORTED: &str = "\
     ConfigMap Endpoints Event LimitRange Namespace ResourceQuota Secret \
     ControllerRevision \
     Ingress IngressClass EndpointSlice PodDisruptionBudget \

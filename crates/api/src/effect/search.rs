@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde_json::{Map, Value};
 
-use super::{FieldSupport, row_of};
+use super::{FieldSupport, find_row};
 use crate::facts::{self, Shape, Type};
 
 /// Collects a warning for each field without effect, in the order of the object.
@@ -12,41 +12,41 @@ use crate::facts::{self, Shape, Type};
 pub(super) struct UnsupportedFieldSearch {
     /// The pod uses the host network, so a container port is a port of the node.
     host_network: bool,
-    found: Vec<String>,
+    warnings: Vec<String>,
 }
 
 impl UnsupportedFieldSearch {
     pub(super) fn into_warnings(self) -> Vec<String> {
-        self.found
+        self.warnings
     }
 
     /// Visits the fields of a value. Fields with the same value in `old` are skipped.
     pub(super) fn visit_fields(
         &mut self,
-        of: &Type,
+        schema: &Type,
         new: &Map<String, Value>,
         old: Option<&Map<String, Value>>,
         path: &str,
     ) {
-        let Some(row) = row_of(of.name) else { return };
-        if of.name == "api.core.v1.PodSpec" {
+        let Some(row) = find_row(schema.name) else { return };
+        if schema.name == "api.core.v1.PodSpec" {
             self.host_network = new.get("hostNetwork") == Some(&Value::Bool(true));
         }
         for (name, value) in new {
             let before = old.and_then(|old| old.get(name));
-            let is_node_port = self.host_network && name == "hostPort";
-            if before == Some(value) || is_node_port {
+            let is_host_port = self.host_network && name == "hostPort";
+            if before == Some(value) || is_host_port {
                 continue;
             }
             let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-            match row.effect(name) {
+            match row.field_support(name) {
                 Some(FieldSupport::Unsupported(ignored)) if ignored.values.include(value) => {
                     self.add(&path, ignored.reason);
                 }
-                Some(FieldSupport::InParts) => {
-                    let Some(field) = of.field(name) else { continue };
+                Some(FieldSupport::Partial) => {
+                    let Some(field) = schema.field(name) else { continue };
                     if let Shape::Map(_) = field.shape {
-                        self.visit_keys(&format!("{}.{name}", of.name), value, before, &path);
+                        self.visit_keys(&format!("{}.{name}", schema.name), value, before, &path);
                     } else {
                         self.visit(&field.shape, value, before, &path);
                     }
@@ -59,15 +59,15 @@ impl UnsupportedFieldSearch {
     fn visit(&mut self, shape: &Shape, new: &Value, old: Option<&Value>, path: &str) {
         match (shape, new) {
             (Shape::Type(name), Value::Object(new)) => {
-                if let Some(of) = facts::get(name) {
-                    self.visit_fields(of, new, old.and_then(Value::as_object), path);
+                if let Some(schema) = facts::get(name) {
+                    self.visit_fields(schema, new, old.and_then(Value::as_object), path);
                 }
             }
             (Shape::List(inner), Value::Array(items)) => {
                 let old = old.and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
                 // Items that only moved are skipped.
-                let known: HashSet<&Value> = old.iter().collect();
-                for (index, item) in items.iter().enumerate().filter(|(_, item)| !known.contains(item)) {
+                let old_items: HashSet<&Value> = old.iter().collect();
+                for (index, item) in items.iter().enumerate().filter(|(_, item)| !old_items.contains(item)) {
                     self.visit(inner, item, old.get(index), &format!("{path}[{index}]"));
                 }
             }
@@ -77,10 +77,10 @@ impl UnsupportedFieldSearch {
 
     /// Visits a map whose keys have a row.
     fn visit_keys(&mut self, row_name: &str, new: &Value, old: Option<&Value>, path: &str) {
-        let Some(row) = row_of(row_name) else { return };
+        let Some(row) = find_row(row_name) else { return };
         for (key, value) in new.as_object().into_iter().flatten() {
             let is_new = old.and_then(|old| old.get(key)) != Some(value);
-            if let Some(FieldSupport::Unsupported(ignored)) = row.effect(key)
+            if let Some(FieldSupport::Unsupported(ignored)) = row.field_support(key)
                 && is_new
                 && ignored.values.include(value)
             {
@@ -90,6 +90,6 @@ impl UnsupportedFieldSearch {
     }
 
     fn add(&mut self, path: &str, reason: &str) {
-        self.found.push(format!("{path} has no effect: {reason}"));
+        self.warnings.push(format!("{path} has no effect: {reason}"));
     }
 }

@@ -11,45 +11,47 @@ use crate::facts::{Shape, Type};
 use crate::resource_table;
 
 /// Fields of all objects, which the server itself uses.
-const OF_EVERY_OBJECT: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
+const COMMON_FIELDS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
 
 /// The types in the table, and the fields that it lists never or more than once.
 #[derive(Default)]
 struct SchemaWalk {
     visited: BTreeSet<String>,
-    wrong: Vec<String>,
+    problems: Vec<String>,
 }
 
 impl SchemaWalk {
-    fn visit(&mut self, of: &Type) {
-        let name = of.name.strip_prefix("api.").unwrap_or(of.name).to_owned();
+    fn visit(&mut self, schema: &Type) {
+        let name = schema.name.strip_prefix("api.").unwrap_or(schema.name).to_owned();
         if !self.visited.insert(name.clone()) {
             return;
         }
-        let Some(row) = row_of(of.name) else { return self.wrong.push(format!("{name} has no row")) };
-        for field in &of.fields {
-            if !of.kinds.is_empty() && OF_EVERY_OBJECT.contains(&field.name) {
+        let Some(row) = find_row(schema.name) else {
+            return self.problems.push(format!("{name} has no row"));
+        };
+        for field in &schema.fields {
+            if !schema.kinds.is_empty() && COMMON_FIELDS.contains(&field.name) {
                 continue;
             }
-            let places = words(row).filter(|word| *word == field.name).count();
-            if places != 1 {
-                self.wrong.push(format!("{name}.{} stands at {places} places", field.name));
+            let listings = listed_fields(row).filter(|word| *word == field.name).count();
+            if listings != 1 {
+                self.problems.push(format!("{name}.{} stands at {listings} places", field.name));
             }
-            if !has_word(row.in_parts, field.name) {
+            if !has_word(row.partial, field.name) {
                 continue;
             }
             match (&field.shape, field.shape.reference().and_then(facts::get)) {
                 (Shape::Map(_), _) => drop(self.visited.insert(format!("{name}.{}", field.name))),
-                (_, Some(of)) => self.visit(of),
-                (_, None) => self.wrong.push(format!("{name}.{} has no parts", field.name)),
+                (_, Some(schema)) => self.visit(schema),
+                (_, None) => self.problems.push(format!("{name}.{} has no parts", field.name)),
             }
         }
     }
 }
 
-fn words(row: &FieldEffects) -> impl Iterator<Item = &'static str> {
+fn listed_fields(row: &TypeSupport) -> impl Iterator<Item = &'static str> {
     let ignored = row.ignored.iter().map(|ignored| ignored.fields);
-    [row.in_force, row.in_parts].into_iter().chain(ignored).flat_map(str::split_ascii_whitespace)
+    [row.supported, row.partial].into_iter().chain(ignored).flat_map(str::split_ascii_whitespace)
 }
 
 #[test]
@@ -57,26 +59,26 @@ fn every_field_is_listed_once() {
     let mut walk = SchemaWalk::default();
     let bodies = ["binding", "eviction", "token"].into_iter().filter_map(resource_table::body_of);
     for row in resource_table::all().iter().chain(resource_table::reviews()).chain(bodies) {
-        let of = facts::of_kind(&row.api_version(), row.kind).expect("every row has its facts");
-        let places = [
-            has_word(kinds::IN_FORCE, row.kind),
+        let schema = facts::of_kind(&row.api_version(), row.kind).expect("every row has its facts");
+        let listings = [
+            has_word(kinds::SUPPORTED, row.kind),
             ignored_kind(row.kind).is_some(),
-            row_of(of.name).is_some(),
+            find_row(schema.name).is_some(),
         ];
-        let count = places.into_iter().filter(|place| *place).count();
+        let count = listings.into_iter().filter(|is_listed| *is_listed).count();
         assert_eq!(count, 1, "{} {} must stand at one place", row.api_version(), row.kind);
-        if places[2] {
-            walk.visit(of);
+        if listings[2] {
+            walk.visit(schema);
         }
     }
-    assert_eq!(walk.wrong, [""; 0]);
+    assert_eq!(walk.problems, [""; 0]);
 
     for row in pod_fields::ROWS.iter().chain(fields::ROWS) {
         for name in row.types.split_ascii_whitespace() {
             assert!(walk.visited.contains(name), "{name}: no kind leads there");
-            let Some(of) = facts::get(&format!("api.{name}")) else { continue };
-            for word in words(row) {
-                assert!(of.field(word).is_some(), "{name} has no field {word}");
+            let Some(schema) = facts::get(&format!("api.{name}")) else { continue };
+            for word in listed_fields(row) {
+                assert!(schema.field(word).is_some(), "{name} has no field {word}");
             }
         }
     }
@@ -86,13 +88,13 @@ fn object(value: Value) -> Object {
     Object::from_json(value.to_string().as_bytes()).expect("an object")
 }
 
-fn found(plural: &str, new: &Value, old: Option<&Value>) -> String {
+fn warning_text(plural: &str, new: &Value, old: Option<&Value>) -> String {
     let row = resource_table::resolve(plural).expect("a kind");
     warnings(row, &object(new.clone()), old.cloned().map(object).as_ref()).join("\n")
 }
 
 fn check(plural: &str, new: Value, expected: &Expect) {
-    expected.assert_eq(&found(plural, &new, None));
+    expected.assert_eq(&warning_text(plural, &new, None));
 }
 
 /// A pod with many fields without effect.
@@ -160,22 +162,22 @@ fn pod_templates_are_searched() {
     for kind in ["deployments", "daemonsets", "replicasets", "replicationcontrollers"] {
         let expected = "spec.template.spec.hostnameOverride has no effect: the pod's host name is its hostname, or \
                       else its own name";
-        assert_eq!(found(kind, &json!({"spec": spec}), None), expected, "{kind}");
+        assert_eq!(warning_text(kind, &json!({"spec": spec}), None), expected, "{kind}");
     }
     let expected = "template.spec.hostnameOverride has no effect";
-    assert!(found("podtemplates", &json!({"template": template}), None).starts_with(expected));
+    assert!(warning_text("podtemplates", &json!({"template": template}), None).starts_with(expected));
 }
 
 #[test]
 fn unsupported_kinds_cause_warnings_when_their_content_changes() {
     let policy = json!({"metadata": {"name": "a"}, "spec": {"podSelector": {}}});
     let expected = "NetworkPolicy has no effect: all traffic passes, whatever it says";
-    assert_eq!(found("networkpolicies", &policy, None), expected);
+    assert_eq!(warning_text("networkpolicies", &policy, None), expected);
     let mut labelled = policy.clone();
     labelled["metadata"]["labels"] = json!({"a": "b"});
-    assert_eq!(found("networkpolicies", &labelled, Some(&policy)), "");
+    assert_eq!(warning_text("networkpolicies", &labelled, Some(&policy)), "");
     labelled["spec"]["policyTypes"] = json!(["Egress"]);
-    assert_eq!(found("networkpolicies", &labelled, Some(&policy)), expected);
+    assert_eq!(warning_text("networkpolicies", &labelled, Some(&policy)), expected);
     let mut silent = Vec::new();
     for row in resource_table::all().iter().filter(|row| ignored_kind(row.kind).is_some()) {
         if !warnings(row, &Object::default(), None)[0].starts_with(&format!("{} has no effect: ", row.kind)) {
@@ -230,14 +232,14 @@ fn defaults_cause_no_warnings() {
 #[test]
 fn updates_cause_warnings_only_for_changes() {
     let old = pod();
-    assert_eq!(found("pods", &old, Some(&old)), "");
+    assert_eq!(warning_text("pods", &old, Some(&old)), "");
     let mut new = old.clone();
     new["spec"]["containers"][0]["image"] = "b".into();
     new["spec"]["containers"][0]["ports"][1]["hostPort"] = 82.into();
     new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
     let expected = "spec.containers[0].ports[1].hostPort has no effect: the node does not listen there; use a Service \
                   of type NodePort";
-    assert_eq!(found("pods", &new, Some(&old)), expected);
+    assert_eq!(warning_text("pods", &new, Some(&old)), expected);
 }
 
 #[test]
@@ -261,8 +263,9 @@ fn unsupported_fields_of_other_kinds_cause_warnings() {
         json!({"imagePullSecrets": [{"name": "a"}]}),
         &expect!["imagePullSecrets has no effect: images are not pulled from registries"],
     );
-    for (signer, is_named) in [("kubernetes.io/kube-apiserver-client", true), ("example.com/signer", false)] {
-        let output = found("certificatesigningrequests", &json!({"spec": {"signerName": signer}}), None);
-        assert_eq!(output.starts_with("spec.signerName has no effect"), is_named, "{signer}");
+    for (signer, warns) in [("kubernetes.io/kube-apiserver-client", true), ("example.com/signer", false)] {
+        let output =
+            warning_text("certificatesigningrequests", &json!({"spec": {"signerName": signer}}), None);
+        assert_eq!(output.starts_with("spec.signerName has no effect"), warns, "{signer}");
     }
 }

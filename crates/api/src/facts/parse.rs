@@ -12,29 +12,29 @@ use super::{Field, Kind, List, Scalar, Shape, Type};
 pub(super) fn table(text: &'static str) -> Result<Vec<Type>, String> {
     let mut types: Vec<Type> = Vec::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
-        let wrong = || format!("no line of the table of facts: {line}");
+        let invalid_line = || format!("no line of the table of facts: {line}");
         if let Some(line) = line.strip_prefix(' ') {
-            let field = field(line).ok_or_else(wrong)?;
-            types.last_mut().ok_or_else(wrong)?.fields.push(field);
+            let field = field_line(line).ok_or_else(invalid_line)?;
+            types.last_mut().ok_or_else(invalid_line)?.fields.push(field);
         } else {
-            types.push(head(line).ok_or_else(wrong)?);
+            types.push(type_line(line).ok_or_else(invalid_line)?);
         }
     }
     Ok(types)
 }
 
-fn head(line: &'static str) -> Option<Type> {
+fn type_line(line: &'static str) -> Option<Type> {
     let mut words = line.split(' ');
     let name = words.next()?;
-    let mut found = Type { name, kinds: Vec::new(), scalar: None, atomic: false, fields: Vec::new() };
+    let mut schema = Type { name, kinds: Vec::new(), scalar: None, atomic: false, fields: Vec::new() };
     while let Some(word) = words.next() {
         match word {
-            "=" => found.scalar = Some(shape(words.next()?)?),
-            "atomic" => found.atomic = true,
-            _ => found.kinds.push(kind(word)?),
+            "=" => schema.scalar = Some(shape(words.next()?)?),
+            "atomic" => schema.atomic = true,
+            _ => schema.kinds.push(kind(word)?),
         }
     }
-    Some(found)
+    Some(schema)
 }
 
 fn kind(word: &'static str) -> Option<Kind> {
@@ -42,13 +42,13 @@ fn kind(word: &'static str) -> Option<Kind> {
     Some(Kind { group: parts.next()?, version: parts.next()?, kind: parts.next()? })
 }
 
-fn field(line: &'static str) -> Option<Field> {
+fn field_line(line: &'static str) -> Option<Field> {
     let mut words = line.split(' ');
-    let (name, numbers, of) = (words.next()?, words.next()?, words.next()?);
+    let (name, numbers, shape_text) = (words.next()?, words.next()?, words.next()?);
     let mut field = Field {
         name,
-        numbers: path(numbers)?,
-        shape: shape(of)?,
+        numbers: number_path(numbers)?,
+        shape: shape(shape_text)?,
         required: false,
         default: None,
         patch_strategy: "",
@@ -76,7 +76,7 @@ fn field(line: &'static str) -> Option<Field> {
     Some(field)
 }
 
-fn path(numbers: &str) -> Option<Vec<u32>> {
+fn number_path(numbers: &str) -> Option<Vec<u32>> {
     if numbers == "-" {
         return Some(Vec::new());
     }
@@ -93,11 +93,11 @@ fn list(name: &str) -> Option<List> {
 }
 
 fn shape(word: &'static str) -> Option<Shape> {
-    let within = |open, close| word.strip_prefix(open)?.strip_suffix(close);
-    if let Some(inner) = within('[', ']') {
+    let enclosed = |open, close| word.strip_prefix(open)?.strip_suffix(close);
+    if let Some(inner) = enclosed('[', ']') {
         return Some(Shape::List(Box::new(shape(inner)?)));
     }
-    if let Some(inner) = within('{', '}') {
+    if let Some(inner) = enclosed('{', '}') {
         return Some(Shape::Map(Box::new(shape(inner)?)));
     }
     let scalar = match word {

@@ -7,7 +7,7 @@ use crate::facts::Kind;
 
 /// The object in a request or response body.
 #[derive(Clone, Copy)]
-pub(super) struct Body {
+pub(super) struct BodyType {
     /// The name of its type in the schema table.
     pub(super) name: &'static str,
     /// Its kind.
@@ -19,7 +19,7 @@ pub(super) struct Body {
 pub(super) struct Operation {
     /// The action: `get`, `list`, `post`, `put`, `patch`, `delete` or `deletecollection`.
     pub(super) action: &'static str,
-    pub(super) body: Body,
+    pub(super) body: BodyType,
 }
 
 /// The media types of responses and of complete objects in requests.
@@ -31,7 +31,7 @@ const PATCH_TYPES: &[&str] = &[
     "application/strategic-merge-patch+json",
 ];
 
-const SELECTING: &[(&str, &str)] = &[
+const LIST_PARAMETERS: &[(&str, &str)] = &[
     ("allowWatchBookmarks", "boolean"),
     ("continue", "string"),
     ("fieldSelector", "string"),
@@ -43,46 +43,46 @@ const SELECTING: &[(&str, &str)] = &[
     ("timeoutSeconds", "integer"),
     ("watch", "boolean"),
 ];
-const WRITING: &[(&str, &str)] =
+const WRITE_PARAMETERS: &[(&str, &str)] =
     &[("dryRun", "string"), ("fieldManager", "string"), ("fieldValidation", "string")];
-const DELETING: &[(&str, &str)] =
+const DELETE_PARAMETERS: &[(&str, &str)] =
     &[("dryRun", "string"), ("gracePeriodSeconds", "integer"), ("propagationPolicy", "string")];
 
 impl Operation {
     pub(super) fn describe(self) -> Value {
         let queries = match self.action {
-            "list" => SELECTING,
-            "post" | "put" | "patch" => WRITING,
-            "delete" | "deletecollection" => DELETING,
+            "list" => LIST_PARAMETERS,
+            "post" | "put" | "patch" => WRITE_PARAMETERS,
+            "delete" | "deletecollection" => DELETE_PARAMETERS,
             _ => &[],
         };
         let parameters: Vec<Value> = queries
             .iter()
-            .map(|(name, of)| json!({"name": name, "in": "query", "schema": {"type": of, "uniqueItems": true}}))
+            .map(|(name, value_type)| json!({"name": name, "in": "query", "schema": {"type": value_type, "uniqueItems": true}}))
             .collect();
-        let mut described = json!({
+        let mut operation = json!({
             "responses": self.responses(),
             "x-kubernetes-action": self.action,
             "x-kubernetes-group-version-kind": kind(self.body.kind),
         });
         if !parameters.is_empty() {
-            described["parameters"] = parameters.into();
+            operation["parameters"] = parameters.into();
         }
-        let own = reference(self.body.name);
+        let object_schema = reference(self.body.name);
         let body = match self.action {
-            "post" | "put" => Some(content(OBJECT_TYPES, &own)),
+            "post" | "put" => Some(content(OBJECT_TYPES, &object_schema)),
             "patch" => Some(content(PATCH_TYPES, &reference(PATCH))),
             "delete" | "deletecollection" => Some(content(OBJECT_TYPES, &reference(schemas::DELETE_OPTIONS))),
             _ => None,
         };
         if let Some(content) = body {
-            described["requestBody"] = json!({"content": content});
+            operation["requestBody"] = json!({"content": content});
         }
-        described
+        operation
     }
 
     fn responses(self) -> Value {
-        let answer = match self.action {
+        let schema = match self.action {
             "list" => {
                 json!({"$ref": format!("#/components/schemas/{PREFIX}{}List", self.body.name)})
             }
@@ -91,13 +91,13 @@ impl Operation {
         };
         let code = if self.action == "post" { "201" } else { "200" };
         json!({
-            code: {"description": "OK", "content": content(OBJECT_TYPES, &answer)},
+            code: {"description": "OK", "content": content(OBJECT_TYPES, &schema)},
             "401": {"description": "Unauthorized"},
         })
     }
 }
 
 fn content(types: &[&str], schema: &Value) -> Value {
-    let each = types.iter().map(|of| ((*of).to_owned(), json!({"schema": schema})));
-    Value::Object(each.collect::<Map<String, Value>>())
+    let entries = types.iter().map(|media_type| ((*media_type).to_owned(), json!({"schema": schema})));
+    Value::Object(entries.collect::<Map<String, Value>>())
 }

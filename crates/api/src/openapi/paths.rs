@@ -3,51 +3,53 @@
 use serde_json::{Map, Value, json};
 
 use super::GroupVersion;
-use super::operations::{Body, Operation};
+use super::operations::{BodyType, Operation};
 use crate::facts::{self, Kind};
 use crate::resource::Resource;
 
 /// Adds the paths of a resource.
 pub(super) fn add(paths: &mut Map<String, Value>, row: &'static Resource) {
     let base = format!("/{}", GroupVersion::from_resource(row).path());
-    let body = Body::for_kind(&row.api_version(), row.kind);
+    let body = BodyType::for_kind(&row.api_version(), row.kind);
     let list = Operation { action: "list", body };
-    let within = if row.namespaced { "/namespaces/{namespace}" } else { "" };
-    let collection = format!("{base}{within}/{}", row.plural);
+    let namespace_segment = if row.namespaced { "/namespaces/{namespace}" } else { "" };
+    let collection = format!("{base}{namespace_segment}/{}", row.plural);
     if row.namespaced {
-        let everywhere = item(&[], &[("get", list)]);
-        paths.insert(format!("{base}/{}", row.plural), everywhere);
+        let all_namespaces = path_item(&[], &[("get", list)]);
+        paths.insert(format!("{base}/{}", row.plural), all_namespaces);
     }
     let namespace: &[&str] = if row.namespaced { &["namespace"] } else { &[] };
-    let on_all = [
+    let collection_operations = [
         ("get", list),
         ("post", Operation { action: "post", body }),
         ("delete", Operation { action: "deletecollection", body }),
     ];
-    let on_all = if row.has_deletecollection() { &on_all[..] } else { &on_all[..2] };
-    paths.insert(collection.clone(), item(namespace, on_all));
+    let collection_operations =
+        if row.has_deletecollection() { &collection_operations[..] } else { &collection_operations[..2] };
+    paths.insert(collection.clone(), path_item(namespace, collection_operations));
     let names = [namespace, &["name"]].concat();
     let object = format!("{collection}/{{name}}");
-    let on_one = ["get", "put", "patch", "delete"].map(|verb| (verb, Operation { action: verb, body }));
-    paths.insert(object.clone(), item(&names, &on_one));
+    let object_operations =
+        ["get", "put", "patch", "delete"].map(|verb| (verb, Operation { action: verb, body }));
+    paths.insert(object.clone(), path_item(&names, &object_operations));
     for subresource in row.subresources {
-        let (verbs, body) = part(subresource, body);
+        let (verbs, body) = subresource_operations(subresource, body);
         let operations: Vec<(&str, Operation)> =
             verbs.iter().map(|verb| (*verb, Operation { action: verb, body })).collect();
-        paths.insert(format!("{object}/{subresource}"), item(&names, &operations));
+        paths.insert(format!("{object}/{subresource}"), path_item(&names, &operations));
     }
 }
 
 /// The actions and the body of a subresource.
-fn part(name: &str, own: Body) -> (&'static [&'static str], Body) {
-    let body = |(version, kind)| Body::for_kind(version, kind);
+fn subresource_operations(name: &str, object_body: BodyType) -> (&'static [&'static str], BodyType) {
+    let body = |(version, kind)| BodyType::for_kind(version, kind);
     match (name, other_body(name)) {
         ("scale", Some(other)) => (&["get", "put", "patch"], body(other)),
         (_, Some(other)) => (&["post"], body(other)),
-        ("status" | "approval" | "ephemeralcontainers", None) => (&["get", "put", "patch"], own),
-        ("finalize", None) => (&["put"], own),
-        ("log", None) => (&["get"], own),
-        (_, None) => (&["get", "post"], own),
+        ("status" | "approval" | "ephemeralcontainers", None) => (&["get", "put", "patch"], object_body),
+        ("finalize", None) => (&["put"], object_body),
+        ("log", None) => (&["get"], object_body),
+        (_, None) => (&["get", "post"], object_body),
     }
 }
 
@@ -67,7 +69,7 @@ pub(super) fn bodies(row: &Resource) -> impl Iterator<Item = (&'static str, &'st
     row.subresources.iter().filter_map(|name| other_body(name))
 }
 
-fn item(names: &[&str], operations: &[(&str, Operation)]) -> Value {
+fn path_item(names: &[&str], operations: &[(&str, Operation)]) -> Value {
     let parameter =
         |name: &&str| json!({"name": name, "in": "path", "required": true, "schema": {"type": "string"}});
     let mut item = Map::new();
@@ -78,11 +80,11 @@ fn item(names: &[&str], operations: &[(&str, Operation)]) -> Value {
     Value::Object(item)
 }
 
-impl Body {
+impl BodyType {
     fn for_kind(api_version: &str, kind: &str) -> Self {
-        let of = facts::of_kind(api_version, kind).expect("a test looks for the facts of every row");
-        let is_kind = |own: &&Kind| own.kind == kind;
-        let kind = of.kinds.iter().find(is_kind).copied().expect("it was found by its kind");
-        Self { name: of.name, kind }
+        let schema = facts::of_kind(api_version, kind).expect("a test looks for the facts of every row");
+        let is_kind = |gvk: &&Kind| gvk.kind == kind;
+        let kind = schema.kinds.iter().find(is_kind).copied().expect("it was found by its kind");
+        Self { name: schema.name, kind }
     }
 }

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::{Pod, Violation, name, named, quoted, texts};
+use super::{PodSpec, Violation, name, quoted, quoted_with_noun, strings_at};
 
-const CAPABILITIES: [&str; 13] = [
+const ALLOWED_CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
     "CHOWN",
     "DAC_OVERRIDE",
@@ -21,7 +21,7 @@ const CAPABILITIES: [&str; 13] = [
 ];
 const SE_LINUX_TYPES: [&str; 5] =
     ["", "container_engine_t", "container_init_t", "container_kvm_t", "container_t"];
-const SYSCTLS: [&str; 12] = [
+const SAFE_SYSCTLS: [&str; 12] = [
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",
     "net.ipv4.ip_local_reserved_ports",
@@ -36,31 +36,31 @@ const SYSCTLS: [&str; 12] = [
     "net.ipv4.tcp_wmem",
 ];
 
-/// All violations. `is_stricter` skips the rules that the level `restricted` replaces.
-pub(super) fn check(pod: &Pod<'_>, is_stricter: bool) -> Vec<Violation> {
-    let own = |broken: Option<Violation>| broken.filter(|_| !is_stricter);
+/// All violations. `for_restricted` skips the rules that the level `restricted` replaces.
+pub(super) fn check(pod: &PodSpec<'_>, for_restricted: bool) -> Vec<Violation> {
+    let baseline_only = |violation: Option<Violation>| violation.filter(|_| !for_restricted);
     let found = [
         app_armor(pod),
-        own(capabilities(pod)),
+        baseline_only(capabilities(pod)),
         host_namespaces(pod),
-        own(host_paths(pod)),
+        baseline_only(host_paths(pod)),
         host_ports(pod),
         probe_hosts(pod),
         privileged(pod),
         proc_mount(pod),
         se_linux(pod),
-        own(seccomp(pod)),
+        baseline_only(seccomp(pod)),
         sysctls(pod),
         host_process(pod),
     ];
     found.into_iter().flatten().collect()
 }
 
-fn text<'a>(of: &'a Value, pointer: &str) -> &'a str {
-    of.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
+    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
-fn app_armor(pod: &Pod<'_>) -> Option<Violation> {
+fn app_armor(pod: &PodSpec<'_>) -> Option<Violation> {
     let contexts = pod.contexts_where(|context| text(context, "/appArmorProfile/type") == "Unconfined")?;
     Some((
         "forbidden AppArmor profile",
@@ -68,38 +68,38 @@ fn app_armor(pod: &Pod<'_>) -> Option<Violation> {
     ))
 }
 
-fn capabilities(pod: &Pod<'_>) -> Option<Violation> {
-    added(pod, &CAPABILITIES).map(|detail| ("non-default capabilities", detail))
+fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
+    forbidden_capabilities(pod, &ALLOWED_CAPABILITIES).map(|detail| ("non-default capabilities", detail))
 }
 
 /// The containers that add capabilities other than the allowed ones, with these capabilities.
-pub(super) fn added(pod: &Pod<'_>, allowed: &[&str]) -> Option<String> {
-    let more = |container: &'_ Value| -> Vec<String> {
-        let added = texts(container, "/securityContext/capabilities/add");
-        added.filter(|it| !allowed.contains(it)).map(str::to_owned).collect()
+pub(super) fn forbidden_capabilities(pod: &PodSpec<'_>, allowed: &[&str]) -> Option<String> {
+    let forbidden = |container: &'_ Value| -> Vec<String> {
+        let added = strings_at(container, "/securityContext/capabilities/add");
+        added.filter(|capability| !allowed.contains(capability)).map(str::to_owned).collect()
     };
-    let containers = pod.containers_where(|container| !more(container).is_empty())?;
-    let mut all: Vec<String> = pod.containers().flat_map(more).collect();
+    let containers = pod.containers_where(|container| !forbidden(container).is_empty())?;
+    let mut all: Vec<String> = pod.containers().flat_map(forbidden).collect();
     all.sort_unstable();
     all.dedup();
     let all: Vec<&str> = all.iter().map(String::as_str).collect();
     Some(format!("{containers} must not include {} in securityContext.capabilities.add", quoted(&all)))
 }
 
-fn host_namespaces(pod: &Pod<'_>) -> Option<Violation> {
+fn host_namespaces(pod: &PodSpec<'_>) -> Option<Violation> {
     let fields = ["hostNetwork", "hostPID", "hostIPC"];
     let shared = fields.iter().filter(|field| pod.spec.get(**field) == Some(&Value::Bool(true)));
     let shared: Vec<String> = shared.map(|field| format!("{field}=true")).collect();
     (!shared.is_empty()).then(|| ("host namespaces", shared.join(", ")))
 }
 
-fn host_paths(pod: &Pod<'_>) -> Option<Violation> {
+fn host_paths(pod: &PodSpec<'_>) -> Option<Violation> {
     let volumes: Vec<&str> =
         pod.items("volumes").filter(|volume| volume.get("hostPath").is_some()).map(name).collect();
-    named("volume", &volumes).map(|detail| ("hostPath volumes", detail))
+    quoted_with_noun("volume", &volumes).map(|detail| ("hostPath volumes", detail))
 }
 
-fn host_ports(pod: &Pod<'_>) -> Option<Violation> {
+fn host_ports(pod: &PodSpec<'_>) -> Option<Violation> {
     let ports = |container: &Value| -> Vec<u64> {
         let ports = container.get("ports").and_then(Value::as_array).into_iter().flatten();
         ports.filter_map(|port| port.get("hostPort")?.as_u64()).filter(|port| *port != 0).collect()
@@ -116,14 +116,14 @@ fn host_ports(pod: &Pod<'_>) -> Option<Violation> {
 
 /// With a custom host, a probe or lifecycle hook would make the node connect to hosts that the pod
 /// cannot reach.
-fn probe_hosts(pod: &Pod<'_>) -> Option<Violation> {
-    const PLACES: [&str; 5] =
+fn probe_hosts(pod: &PodSpec<'_>) -> Option<Violation> {
+    const HANDLERS: [&str; 5] =
         ["/livenessProbe", "/readinessProbe", "/startupProbe", "/lifecycle/postStart", "/lifecycle/preStop"];
     let hosts = |container: &Value| -> Vec<String> {
-        let places = PLACES
+        let pointers = HANDLERS
             .iter()
-            .flat_map(|place| ["httpGet", "tcpSocket"].map(|kind| format!("{place}/{kind}/host")));
-        places.map(|place| text(container, &place).to_owned()).filter(|host| !host.is_empty()).collect()
+            .flat_map(|pointer| ["httpGet", "tcpSocket"].map(|kind| format!("{pointer}/{kind}/host")));
+        pointers.map(|pointer| text(container, &pointer).to_owned()).filter(|host| !host.is_empty()).collect()
     };
     let containers = pod.containers_where(|container| !hosts(container).is_empty())?;
     let mut all: Vec<String> = pod.containers().flat_map(hosts).collect();
@@ -134,20 +134,20 @@ fn probe_hosts(pod: &Pod<'_>) -> Option<Violation> {
     Some(("probe or lifecycle host", format!("{containers} {verb} probe or lifecycle host {}", quoted(&all))))
 }
 
-fn privileged(pod: &Pod<'_>) -> Option<Violation> {
+fn privileged(pod: &PodSpec<'_>) -> Option<Violation> {
     let is_privileged =
         |container: &Value| container.pointer("/securityContext/privileged") == Some(&Value::Bool(true));
     let containers = pod.containers_where(is_privileged)?;
     Some(("privileged", format!("{containers} must not set securityContext.privileged=true")))
 }
 
-fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
-    let is_open = |container: &Value| text(container, "/securityContext/procMount") == "Unmasked";
-    let containers = pod.containers_where(is_open)?;
+fn proc_mount(pod: &PodSpec<'_>) -> Option<Violation> {
+    let is_unmasked = |container: &Value| text(container, "/securityContext/procMount") == "Unmasked";
+    let containers = pod.containers_where(is_unmasked)?;
     Some(("procMount", format!("{containers} must not set securityContext.procMount to \"Unmasked\"")))
 }
 
-fn se_linux(pod: &Pod<'_>) -> Option<Violation> {
+fn se_linux(pod: &PodSpec<'_>) -> Option<Violation> {
     let contexts = pod.contexts_where(|context| {
         let part = |field: &str| text(context, &format!("/seLinuxOptions/{field}"));
         !SE_LINUX_TYPES.contains(&part("type")) || !part("user").is_empty() || !part("role").is_empty()
@@ -155,7 +155,7 @@ fn se_linux(pod: &Pod<'_>) -> Option<Violation> {
     Some(("seLinuxOptions", format!("{contexts} set forbidden securityContext.seLinuxOptions")))
 }
 
-fn seccomp(pod: &Pod<'_>) -> Option<Violation> {
+fn seccomp(pod: &PodSpec<'_>) -> Option<Violation> {
     let contexts = pod.contexts_where(|context| text(context, "/seccompProfile/type") == "Unconfined")?;
     Some((
         "seccompProfile",
@@ -163,13 +163,13 @@ fn seccomp(pod: &Pod<'_>) -> Option<Violation> {
     ))
 }
 
-fn sysctls(pod: &Pod<'_>) -> Option<Violation> {
+fn sysctls(pod: &PodSpec<'_>) -> Option<Violation> {
     let set = pod.spec.pointer("/securityContext/sysctls").and_then(Value::as_array).into_iter().flatten();
-    let forbidden: Vec<&str> = set.map(name).filter(|name| !SYSCTLS.contains(name)).collect();
+    let forbidden: Vec<&str> = set.map(name).filter(|name| !SAFE_SYSCTLS.contains(name)).collect();
     (!forbidden.is_empty()).then(|| ("forbidden sysctls", forbidden.join(", ")))
 }
 
-fn host_process(pod: &Pod<'_>) -> Option<Violation> {
+fn host_process(pod: &PodSpec<'_>) -> Option<Violation> {
     let is_set = |context: &Value| context.pointer("/windowsOptions/hostProcess") == Some(&Value::Bool(true));
     let contexts = pod.contexts_where(is_set)?;
     Some(("hostProcess", format!("{contexts} must not set securityContext.windowsOptions.hostProcess=true")))

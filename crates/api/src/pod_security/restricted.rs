@@ -3,9 +3,9 @@
 
 use serde_json::Value;
 
-use super::{Pod, Violation, baseline, context, name, quoted, texts};
+use super::{PodSpec, Violation, baseline, context, name, quoted, strings_at};
 
-const VOLUMES: [&str; 9] = [
+const ALLOWED_VOLUME_TYPES: [&str; 9] = [
     "configMap",
     "csi",
     "downwardAPI",
@@ -18,12 +18,12 @@ const VOLUMES: [&str; 9] = [
 ];
 
 /// The violations of the rules that `baseline` does not have.
-pub(super) fn check(pod: &Pod<'_>) -> Vec<Violation> {
+pub(super) fn check(pod: &PodSpec<'_>) -> Vec<Violation> {
     let found = [escalation(pod), capabilities(pod), volumes(pod), non_root(pod), user(pod), seccomp(pod)];
     found.into_iter().flatten().collect()
 }
 
-fn escalation(pod: &Pod<'_>) -> Option<Violation> {
+fn escalation(pod: &PodSpec<'_>) -> Option<Violation> {
     let may_escalate =
         |container: &Value| context(container).get("allowPrivilegeEscalation") != Some(&Value::Bool(false));
     let containers = pod.containers_where(may_escalate)?;
@@ -31,69 +31,76 @@ fn escalation(pod: &Pod<'_>) -> Option<Violation> {
     Some(("allowPrivilegeEscalation != false", detail))
 }
 
-fn capabilities(pod: &Pod<'_>) -> Option<Violation> {
-    let keeps = |container: &Value| !texts(context(container), "/capabilities/drop").any(|it| it == "ALL");
-    let kept = pod.containers_where(keeps);
-    let kept =
-        kept.map(|containers| format!("{containers} must set securityContext.capabilities.drop=[\"ALL\"]"));
-    let details: Vec<String> = kept.into_iter().chain(baseline::added(pod, &["NET_BIND_SERVICE"])).collect();
+fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
+    let keeps_capabilities = |container: &Value| {
+        !strings_at(context(container), "/capabilities/drop").any(|capability| capability == "ALL")
+    };
+    let missing_drop = pod.containers_where(keeps_capabilities);
+    let missing_drop = missing_drop
+        .map(|containers| format!("{containers} must set securityContext.capabilities.drop=[\"ALL\"]"));
+    let details: Vec<String> = missing_drop
+        .into_iter()
+        .chain(baseline::forbidden_capabilities(pod, &["NET_BIND_SERVICE"]))
+        .collect();
     (!details.is_empty()).then(|| ("unrestricted capabilities", details.join("; ")))
 }
 
-fn volumes(pod: &Pod<'_>) -> Option<Violation> {
-    let of_kind = |volume: &'_ Value| -> Option<String> {
+fn volumes(pod: &PodSpec<'_>) -> Option<Violation> {
+    let forbidden_type = |volume: &'_ Value| -> Option<String> {
         let kind = volume.as_object()?.keys().find(|key| *key != "name")?;
-        (!VOLUMES.contains(&kind.as_str())).then(|| kind.clone())
+        (!ALLOWED_VOLUME_TYPES.contains(&kind.as_str())).then(|| kind.clone())
     };
-    let wrong: Vec<(&str, String)> =
-        pod.items("volumes").filter_map(|volume| Some((name(volume), of_kind(volume)?))).collect();
-    let names: Vec<&str> = wrong.iter().map(|(name, _)| *name).collect();
+    let forbidden: Vec<(&str, String)> =
+        pod.items("volumes").filter_map(|volume| Some((name(volume), forbidden_type(volume)?))).collect();
+    let names: Vec<&str> = forbidden.iter().map(|(name, _)| *name).collect();
     let mut kinds: Vec<&str> = Vec::new();
-    for (_, kind) in &wrong {
+    for (_, kind) in &forbidden {
         if !kinds.contains(&kind.as_str()) {
             kinds.push(kind);
         }
     }
     let (verb, types) =
         (if names.len() == 1 { "uses" } else { "use" }, if kinds.len() == 1 { "type" } else { "types" });
-    let who = super::named("volume", &names)?;
-    let detail = format!("{who} {verb} restricted volume {types} {}", quoted(&kinds));
+    let subject = super::quoted_with_noun("volume", &names)?;
+    let detail = format!("{subject} {verb} restricted volume {types} {}", quoted(&kinds));
     Some(("restricted volume types", detail))
 }
 
-fn non_root(pod: &Pod<'_>) -> Option<Violation> {
+fn non_root(pod: &PodSpec<'_>) -> Option<Violation> {
     let field = "runAsNonRoot";
     let reason = "runAsNonRoot != true";
     if let Some(contexts) = pod.contexts_where(|context| context.get(field) == Some(&Value::Bool(false))) {
         return Some((reason, format!("{contexts} must not set securityContext.runAsNonRoot=false")));
     }
-    let containers = unset(pod, |context| context.get(field).is_some_and(|value| !value.is_null()))?;
+    let containers =
+        containers_without(pod, |context| context.get(field).is_some_and(|value| !value.is_null()))?;
     Some((reason, format!("pod or {containers} must set securityContext.runAsNonRoot=true")))
 }
 
-fn user(pod: &Pod<'_>) -> Option<Violation> {
+fn user(pod: &PodSpec<'_>) -> Option<Violation> {
     let contexts =
         pod.contexts_where(|context| context.get("runAsUser").and_then(Value::as_i64) == Some(0))?;
     Some(("runAsUser=0", format!("{contexts} must not set runAsUser=0")))
 }
 
-fn seccomp(pod: &Pod<'_>) -> Option<Violation> {
+fn seccomp(pod: &PodSpec<'_>) -> Option<Violation> {
     let kind = |context: &Value| {
         let kind = context.pointer("/seccompProfile/type").and_then(Value::as_str);
         kind.unwrap_or_default().to_owned()
     };
-    let is_wrong = |context: &Value| !matches!(kind(context).as_str(), "" | "RuntimeDefault" | "Localhost");
-    if let Some(contexts) = pod.contexts_where(is_wrong) {
+    let is_violating =
+        |context: &Value| !matches!(kind(context).as_str(), "" | "RuntimeDefault" | "Localhost");
+    if let Some(contexts) = pod.contexts_where(is_violating) {
         let detail = format!("{contexts} must not set securityContext.seccompProfile.type to \"Unconfined\"");
         return Some(("seccompProfile", detail));
     }
-    let containers = unset(pod, |context| !kind(context).is_empty())?;
+    let containers = containers_without(pod, |context| !kind(context).is_empty())?;
     let requirement = "must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\"";
     Some(("seccompProfile", format!("pod or {containers} {requirement}")))
 }
 
 /// The containers for which neither they nor the pod set a field.
-fn unset(pod: &Pod<'_>, is_set: impl Fn(&Value) -> bool) -> Option<String> {
+fn containers_without(pod: &PodSpec<'_>, is_set: impl Fn(&Value) -> bool) -> Option<String> {
     if is_set(context(pod.spec)) {
         return None;
     }

@@ -11,26 +11,26 @@ use super::{MAX_DEPTH, ProtobufError};
 use crate::facts::{self, Field, Shape, Type};
 
 /// Decodes a message of a type.
-pub(super) fn decode(of: &Type, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
-    Decoder { depth: 0 }.fields(of, bytes)
+pub(super) fn decode(schema: &Type, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
+    MessageDecoder { depth: 0 }.fields(schema, bytes)
 }
 
-struct Decoder {
+struct MessageDecoder {
     depth: usize,
 }
 
-impl Decoder {
-    fn fields(&mut self, of: &Type, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
+impl MessageDecoder {
+    fn fields(&mut self, schema: &Type, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
         let mut map = Map::new();
-        self.enter(of, &mut Vec::new(), bytes, &mut map)?;
+        self.decode_into(schema, &mut Vec::new(), bytes, &mut map)?;
         Ok(map)
     }
 
-    /// Decodes a message with the fields of `of` below the number path `way`.
-    fn enter(
+    /// Decodes a message with the fields of `schema` below the number path `numbers`.
+    fn decode_into(
         &mut self,
-        of: &Type,
-        way: &mut Vec<u32>,
+        schema: &Type,
+        numbers: &mut Vec<u32>,
         bytes: &[u8],
         map: &mut Map<String, Value>,
     ) -> Result<(), ProtobufError> {
@@ -40,13 +40,13 @@ impl Decoder {
         }
         for field in FieldReader::new(bytes) {
             let (number, payload) = field?;
-            way.push(number);
-            if let Some(field) = of.fields.iter().find(|field| field.numbers == *way) {
-                self.add(field, payload, map).map_err(|error| error.under(field.name))?;
-            } else if of.fields.iter().any(|field| field.numbers.starts_with(&way[..])) {
-                self.enter(of, way, payload.bytes()?, map)?;
+            numbers.push(number);
+            if let Some(field) = schema.fields.iter().find(|field| field.numbers == *numbers) {
+                self.add(field, payload, map).map_err(|error| error.with_parent(field.name))?;
+            } else if schema.fields.iter().any(|field| field.numbers.starts_with(&numbers[..])) {
+                self.decode_into(schema, numbers, payload.bytes()?, map)?;
             }
-            way.pop();
+            numbers.pop();
         }
         self.depth -= 1;
         Ok(())
@@ -85,41 +85,41 @@ impl Decoder {
     /// Adds an item to a list, or several if numbers are packed.
     fn push(
         &mut self,
-        of: &Shape,
+        shape: &Shape,
         payload: Payload<'_>,
         items: &mut Vec<Value>,
     ) -> Result<(), ProtobufError> {
-        if let (Shape::Scalar(scalar), Payload::Bytes(bytes)) = (of, payload)
+        if let (Shape::Scalar(scalar), Payload::Bytes(bytes)) = (shape, payload)
             && scalars::is_number(*scalar)
         {
-            items.extend(scalars::packed(*scalar, bytes)?);
+            items.extend(scalars::decode_packed(*scalar, bytes)?);
             return Ok(());
         }
-        items.push(self.value(of, payload)?);
+        items.push(self.value(shape, payload)?);
         Ok(())
     }
 
     /// Decodes a map entry: field 1 is the key, field 2 the value.
-    fn entry(&mut self, of: &Shape, bytes: &[u8]) -> Result<(String, Value), ProtobufError> {
+    fn entry(&mut self, shape: &Shape, bytes: &[u8]) -> Result<(String, Value), ProtobufError> {
         let (mut key, mut value) = (String::new(), None);
         for field in FieldReader::new(bytes) {
             match field? {
                 (1, payload) => key = payload.text()?.to_owned(),
-                (2, payload) => value = Some(self.value(of, payload)?),
+                (2, payload) => value = Some(self.value(shape, payload)?),
                 _ => {}
             }
         }
         let value = match value {
             Some(value) => value,
-            None => self.value(of, Payload::Bytes(&[]))?,
+            None => self.value(shape, Payload::Bytes(&[]))?,
         };
         Ok((key, value))
     }
 
-    fn value(&mut self, of: &Shape, payload: Payload<'_>) -> Result<Value, ProtobufError> {
-        match of {
-            Shape::Scalar(scalar) => scalars::plain(*scalar, payload),
-            Shape::Type(name) => self.typed(name, payload.bytes()?),
+    fn value(&mut self, shape: &Shape, payload: Payload<'_>) -> Result<Value, ProtobufError> {
+        match shape {
+            Shape::Scalar(scalar) => scalars::decode_scalar(*scalar, payload),
+            Shape::Type(name) => self.decode_type(name, payload.bytes()?),
             // Protobuf maps cannot contain lists, so a message with the list as field 1 wraps it.
             Shape::List(inner) => {
                 let mut items = Vec::new();
@@ -136,31 +136,35 @@ impl Decoder {
         }
     }
 
-    fn typed(&mut self, name: &str, bytes: &[u8]) -> Result<Value, ProtobufError> {
-        if let Some(value) = scalars::named(name, bytes)? {
+    fn decode_type(&mut self, name: &str, bytes: &[u8]) -> Result<Value, ProtobufError> {
+        if let Some(value) = scalars::decode_special_type(name, bytes)? {
             return Ok(value);
         }
         if let Some(alternatives) = SchemaAlternatives::for_type(name) {
             return self.alternative(alternatives, bytes);
         }
-        let of = facts::get(name).ok_or_else(|| ProtobufError::new(format!("no facts about {name}")))?;
-        Ok(Value::Object(self.fields(of, bytes)?))
+        let schema = facts::get(name).ok_or_else(|| ProtobufError::new(format!("no facts about {name}")))?;
+        Ok(Value::Object(self.fields(schema, bytes)?))
     }
 
-    fn alternative(&mut self, of: SchemaAlternatives, bytes: &[u8]) -> Result<Value, ProtobufError> {
+    fn alternative(
+        &mut self,
+        alternatives: SchemaAlternatives,
+        bytes: &[u8],
+    ) -> Result<Value, ProtobufError> {
         let mut found = Value::Null;
         let mut items = Vec::new();
         for field in FieldReader::new(bytes) {
-            match (field?, of) {
+            match (field?, alternatives) {
                 ((1, payload), SchemaAlternatives::Bool) => found = Value::Bool(payload.varint()? != 0),
                 ((2, payload), SchemaAlternatives::Bool)
-                | ((1, payload), SchemaAlternatives::Schemas | SchemaAlternatives::Texts) => {
-                    found = self.typed(SCHEMA, payload.bytes()?)?;
+                | ((1, payload), SchemaAlternatives::Schemas | SchemaAlternatives::Strings) => {
+                    found = self.decode_type(SCHEMA, payload.bytes()?)?;
                 }
                 ((2, payload), SchemaAlternatives::Schemas) => {
-                    items.push(self.typed(SCHEMA, payload.bytes()?)?)
+                    items.push(self.decode_type(SCHEMA, payload.bytes()?)?)
                 }
-                ((2, payload), SchemaAlternatives::Texts) => items.push(payload.text()?.into()),
+                ((2, payload), SchemaAlternatives::Strings) => items.push(payload.text()?.into()),
                 _ => {}
             }
         }
@@ -175,7 +179,7 @@ const SCHEMA: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSche
 enum SchemaAlternatives {
     Bool,
     Schemas,
-    Texts,
+    Strings,
 }
 
 impl SchemaAlternatives {
@@ -183,7 +187,7 @@ impl SchemaAlternatives {
         Some(match name.strip_prefix(SCHEMA)? {
             "OrBool" => Self::Bool,
             "OrArray" => Self::Schemas,
-            "OrStringArray" => Self::Texts,
+            "OrStringArray" => Self::Strings,
             _ => return None,
         })
     }

@@ -12,8 +12,8 @@ use crate::facts::{self, Scalar};
 use crate::time;
 
 /// Decodes a scalar.
-pub(super) fn plain(of: Scalar, payload: Payload<'_>) -> Result<Value, ProtobufError> {
-    Ok(match (of, payload) {
+pub(super) fn decode_scalar(scalar: Scalar, payload: Payload<'_>) -> Result<Value, ProtobufError> {
+    Ok(match (scalar, payload) {
         (Scalar::String, payload) => payload.text()?.into(),
         (Scalar::Bytes, payload) => STANDARD.encode(payload.bytes()?).into(),
         // A map entry without a value has the zero value.
@@ -35,29 +35,29 @@ fn too_large() -> ProtobufError {
 }
 
 /// Whether a list of this type can be packed.
-pub(super) fn is_number(of: Scalar) -> bool {
-    matches!(of, Scalar::Bool | Scalar::Int32 | Scalar::Int64)
+pub(super) fn is_number(scalar: Scalar) -> bool {
+    matches!(scalar, Scalar::Bool | Scalar::Int32 | Scalar::Int64)
 }
 
 /// Decodes a packed list of numbers.
-pub(super) fn packed(of: Scalar, mut bytes: &[u8]) -> Result<Vec<Value>, ProtobufError> {
+pub(super) fn decode_packed(scalar: Scalar, mut bytes: &[u8]) -> Result<Vec<Value>, ProtobufError> {
     let mut items = Vec::new();
     while !bytes.is_empty() {
         let number = prost::encoding::decode_varint(&mut bytes);
         let number = number.map_err(|_| ProtobufError::new("broken protobuf"))?;
-        items.push(plain(of, Payload::Varint(number))?);
+        items.push(decode_scalar(scalar, Payload::Varint(number))?);
     }
     Ok(items)
 }
 
 /// Decodes types whose JSON form is not a map of their fields; `None` for all others.
-pub(super) fn named(name: &str, bytes: &[u8]) -> Result<Option<Value>, ProtobufError> {
+pub(super) fn decode_special_type(name: &str, bytes: &[u8]) -> Result<Option<Value>, ProtobufError> {
     Ok(Some(match name {
         facts::TIME => timestamp(bytes, time::rfc3339)?,
         facts::MICRO_TIME => timestamp(bytes, time::rfc3339_micro)?,
         facts::QUANTITY => quantity(bytes)?,
         facts::INT_OR_STRING => int_or_string(bytes)?,
-        facts::RAW_EXTENSION | facts::FIELDS_V1 | facts::JSON => match first(bytes)? {
+        facts::RAW_EXTENSION | facts::FIELDS_V1 | facts::JSON => match first_field(bytes)? {
             Some(payload) => json(payload.bytes()?)?,
             None => Value::Null,
         },
@@ -66,7 +66,7 @@ pub(super) fn named(name: &str, bytes: &[u8]) -> Result<Option<Value>, ProtobufE
 }
 
 /// Field 1 of a message that has no other fields.
-fn first(bytes: &[u8]) -> Result<Option<Payload<'_>>, ProtobufError> {
+fn first_field(bytes: &[u8]) -> Result<Option<Payload<'_>>, ProtobufError> {
     let mut found = None;
     for field in FieldReader::new(bytes) {
         if let (1, payload) = field? {
@@ -84,7 +84,7 @@ fn json(bytes: &[u8]) -> Result<Value, ProtobufError> {
 }
 
 fn quantity(bytes: &[u8]) -> Result<Value, ProtobufError> {
-    Ok(match first(bytes)? {
+    Ok(match first_field(bytes)? {
         Some(payload) if !payload.bytes()?.is_empty() => payload.text()?.into(),
         _ => "0".into(),
     })
@@ -105,7 +105,7 @@ fn int_or_string(bytes: &[u8]) -> Result<Value, ProtobufError> {
 }
 
 /// Decodes seconds and nanoseconds. An empty message is an unset time.
-fn timestamp(bytes: &[u8], shown: fn(Timestamp) -> String) -> Result<Value, ProtobufError> {
+fn timestamp(bytes: &[u8], format_time: fn(Timestamp) -> String) -> Result<Value, ProtobufError> {
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
@@ -119,5 +119,5 @@ fn timestamp(bytes: &[u8], shown: fn(Timestamp) -> String) -> Result<Value, Prot
     }
     let nanoseconds = i32::try_from(nanoseconds).ok();
     let time = nanoseconds.and_then(|nanoseconds| Timestamp::new(seconds, nanoseconds).ok());
-    Ok(shown(time.ok_or_else(|| ProtobufError::new("no point in time"))?).into())
+    Ok(format_time(time.ok_or_else(|| ProtobufError::new("no point in time"))?).into())
 }

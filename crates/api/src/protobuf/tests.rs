@@ -14,7 +14,7 @@ fn body(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     [MAGIC.to_vec(), encode::bytes(1, &type_meta), encode::bytes(2, raw)].concat()
 }
 
-fn told(body: &[u8]) -> String {
+fn decode_error(body: &[u8]) -> String {
     decode(body).expect_err("refused").to_string()
 }
 
@@ -45,8 +45,8 @@ fn all_value_encodings_are_decoded() {
     for object in [service, secret, pod, lease, definition] {
         let (api_version, kind) = (object["apiVersion"].as_str(), object["kind"].as_str());
         let (api_version, kind) = (api_version.expect("a version"), kind.expect("a kind"));
-        let of = facts::of_kind(api_version, kind).expect("facts");
-        let body = body(api_version, kind, &encode::message(of, &object));
+        let schema = facts::of_kind(api_version, kind).expect("facts");
+        let body = body(api_version, kind, &encode::message(schema, &object));
         assert_eq!(decode(&body).map(Value::Object), Ok(object.clone()), "{kind}");
     }
 }
@@ -73,36 +73,40 @@ fn delete_options_of_every_group_are_decoded() {
 
 #[test]
 fn invalid_bodies_are_reported() {
-    assert_eq!(told(b"{}"), "does not begin with k8s\\0");
-    assert_eq!(told(&body("v1", "Nonsense", b"")), "no kind \"Nonsense\" is registered for version \"v1\"");
-    assert_eq!(told(&body("v1", "Pod", &[0x0a, 0x05, 0x01])), "ends in the middle of a field");
-    assert_eq!(told(&body("v1", "Pod", &[0xff])), "broken protobuf");
+    assert_eq!(decode_error(b"{}"), "does not begin with k8s\\0");
     assert_eq!(
-        told(&body("v1", "Pod", &encode::varint(2, 1))),
+        decode_error(&body("v1", "Nonsense", b"")),
+        "no kind \"Nonsense\" is registered for version \"v1\""
+    );
+    assert_eq!(decode_error(&body("v1", "Pod", &[0x0a, 0x05, 0x01])), "ends in the middle of a field");
+    assert_eq!(decode_error(&body("v1", "Pod", &[0xff])), "broken protobuf");
+    assert_eq!(
+        decode_error(&body("v1", "Pod", &encode::varint(2, 1))),
         "spec: sent as another type than this field has"
     );
     let name = encode::bytes(1, &encode::bytes(1, &[0xff]));
-    assert_eq!(told(&body("v1", "Pod", &name)), "metadata.name: a text that is no UTF-8");
+    assert_eq!(decode_error(&body("v1", "Pod", &name)), "metadata.name: a text that is no UTF-8");
     let port = encode::bytes(6, &encode::varint(2, 1 << 40));
     let pod = encode::bytes(2, &encode::bytes(2, &port));
     assert_eq!(
-        told(&body("v1", "Pod", &pod)),
+        decode_error(&body("v1", "Pod", &pod)),
         "spec.containers.ports.hostPort: a number of more than 32 bits"
     );
     let time = encode::bytes(1, &encode::bytes(8, &encode::varint(1, u64::MAX >> 1)));
-    assert_eq!(told(&body("v1", "Pod", &time)), "metadata.creationTimestamp: no point in time");
+    assert_eq!(decode_error(&body("v1", "Pod", &time)), "metadata.creationTimestamp: no point in time");
     let encoded = [body("v1", "Pod", b""), encode::bytes(3, b"gzip")].concat();
-    assert_eq!(told(&encoded), "the object is encoded once more, which is not supported");
+    assert_eq!(decode_error(&encoded), "the object is encoded once more, which is not supported");
 }
 
 #[test]
 fn nesting_depth_is_limited() {
-    let mut schema = Vec::new();
+    let mut nested = Vec::new();
     for _ in 0..1000 {
-        schema = encode::bytes(28, &schema);
+        nested = encode::bytes(28, &nested);
     }
-    let of = facts::get("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps").expect("facts");
-    let error = message::decode(of, &schema).expect_err("refused");
+    let schema =
+        facts::get("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps").expect("facts");
+    let error = message::decode(schema, &nested).expect_err("refused");
     assert_eq!(error.message, "nested too deep");
 }
 
@@ -117,10 +121,10 @@ proptest! {
 
     #[test]
     fn decoding_a_corrupted_pod_never_panics(at in 0..200_usize, byte in any::<u8>()) {
-        let of = facts::of_kind("v1", "Pod").expect("facts");
+        let schema = facts::of_kind("v1", "Pod").expect("facts");
         let pod = json!({"metadata": {"name": "a", "creationTimestamp": "2026-11-24T10:00:00Z"},
             "spec": {"containers": [{"name": "a", "ports": [{"containerPort": 1}], "resources": {"limits": {"cpu": "1"}}}]}});
-        let mut message = encode::message(of, &pod);
+        let mut message = encode::message(schema, &pod);
         let length = message.len();
         message[at % length] = byte;
         let _ = decode(&body("v1", "Pod", &message));

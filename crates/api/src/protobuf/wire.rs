@@ -44,14 +44,14 @@ impl<'b> FieldReader<'b> {
     }
 
     fn read(&mut self) -> Result<(u32, Payload<'b>), ProtobufError> {
-        let broken = |_| ProtobufError::new("broken protobuf");
-        let (number, wire_type) = decode_key(&mut self.rest).map_err(broken)?;
+        let malformed = |_| ProtobufError::new("broken protobuf");
+        let (number, wire_type) = decode_key(&mut self.rest).map_err(malformed)?;
         let payload = match wire_type {
-            WireType::Varint => Payload::Varint(decode_varint(&mut self.rest).map_err(broken)?),
+            WireType::Varint => Payload::Varint(decode_varint(&mut self.rest).map_err(malformed)?),
             WireType::LengthDelimited => {
-                let length = decode_varint(&mut self.rest).map_err(broken)?;
+                let length = decode_varint(&mut self.rest).map_err(malformed)?;
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
-                let (bytes, rest) = self.rest.split_at_checked(length).ok_or_else(cut_off)?;
+                let (bytes, rest) = self.rest.split_at_checked(length).ok_or_else(truncated)?;
                 self.rest = rest;
                 Payload::Bytes(bytes)
             }
@@ -65,13 +65,13 @@ impl<'b> FieldReader<'b> {
     }
 
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N], ProtobufError> {
-        let (bytes, rest) = self.rest.split_first_chunk().ok_or_else(cut_off)?;
+        let (bytes, rest) = self.rest.split_first_chunk().ok_or_else(truncated)?;
         self.rest = rest;
         Ok(*bytes)
     }
 }
 
-fn cut_off() -> ProtobufError {
+fn truncated() -> ProtobufError {
     ProtobufError::new("ends in the middle of a field")
 }
 

@@ -15,7 +15,7 @@ fn pod(requests: Value, limits: Value, phase: &str) -> Object {
     object(&json!({"spec": {"containers": containers}, "status": {"phase": phase}}))
 }
 
-fn world(resource: &str) -> Vec<Object> {
+fn list_objects(resource: &str) -> Vec<Object> {
     match resource {
         "pods" => vec![
             pod(json!({"cpu": "100m", "memory": "1Gi", "x.io/gpu": "2"}), json!({"cpu": "1"}), "Running"),
@@ -35,8 +35,8 @@ fn world(resource: &str) -> Vec<Object> {
     }
 }
 
-fn shown(quota: &Object) -> String {
-    let used = count_usage(quota, world);
+fn format_usage(quota: &Object) -> String {
+    let used = count_usage(quota, list_objects);
     used.iter().map(|(name, amount)| format!("{name}={amount}")).collect::<Vec<_>>().join(" ")
 }
 
@@ -44,25 +44,33 @@ fn shown(quota: &Object) -> String {
 fn usage_is_counted_under_all_resource_names() {
     let hard =
         |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), json!("5"))).collect::<Map<_, _>>();
-    let of = |names: &[&str]| shown(&quota(json!({"hard": hard(names)})));
+    let usage_for = |names: &[&str]| format_usage(&quota(json!({"hard": hard(names)})));
     assert_eq!(
-        of(&["pods", "count/pods", "cpu", "requests.cpu", "limits.cpu", "memory", "requests.x.io/gpu"]),
+        usage_for(&[
+            "pods",
+            "count/pods",
+            "cpu",
+            "requests.cpu",
+            "limits.cpu",
+            "memory",
+            "requests.x.io/gpu"
+        ]),
         "count/pods=3 cpu=100m limits.cpu=1 memory=1Gi pods=2 requests.cpu=100m requests.x.io/gpu=2"
     );
     assert_eq!(
-        of(&["services", "services.nodeports", "services.loadbalancers"]),
+        usage_for(&["services", "services.nodeports", "services.loadbalancers"]),
         "services=3 services.loadbalancers=1 services.nodeports=3"
     );
     assert_eq!(
-        of(&[
+        usage_for(&[
             "persistentvolumeclaims",
             "requests.storage",
             "fast.storageclass.storage.k8s.io/requests.storage"
         ]),
         "fast.storageclass.storage.k8s.io/requests.storage=2Gi persistentvolumeclaims=1 requests.storage=2Gi"
     );
-    assert_eq!(of(&["count/deployments.apps", "secrets"]), "count/deployments.apps=1 secrets=1");
-    assert_eq!(of(&[]), "");
+    assert_eq!(usage_for(&["count/deployments.apps", "secrets"]), "count/deployments.apps=1 secrets=1");
+    assert_eq!(usage_for(&[]), "");
 }
 
 #[test]
@@ -74,21 +82,24 @@ fn pod_usage_includes_sidecars_and_overhead() {
         "initContainers": [{"name": "b", "restartPolicy": "Always", "resources": request}],
         "overhead": {"cpu": "10m", "memory": "1Gi"},
     }}));
-    let shown = |pod: &Object| {
+    let format_usage = |pod: &Object| {
         let usage = usage(row, pod);
         ["requests.cpu", "requests.memory", "limits.cpu", "limits.memory"]
             .map(|name| usage.get(name).map_or_else(String::new, ToString::to_string))
     };
-    assert_eq!(shown(&pod), ["210m", "1Gi", "", "3Gi"]);
+    assert_eq!(format_usage(&pod), ["210m", "1Gi", "", "3Gi"]);
     pod.set(&["spec", "resources"], json!({"requests": {"cpu": "1"}}));
-    assert_eq!(shown(&pod), ["1010m", "1Gi", "", "3Gi"]);
+    assert_eq!(format_usage(&pod), ["1010m", "1Gi", "", "3Gi"]);
 }
 
 #[test]
 fn scopes_select_pods() {
-    let of = |scopes: Value| shown(&quota(json!({"hard": {"pods": "5"}, "scopes": scopes})));
-    assert_eq!([of(json!(["BestEffort"])), of(json!(["NotBestEffort"]))], ["pods=1", "pods=1"]);
-    assert_eq!([of(json!(["Terminating"])), of(json!(["NotTerminating"]))], ["pods=0", "pods=2"]);
+    let usage_for = |scopes: Value| format_usage(&quota(json!({"hard": {"pods": "5"}, "scopes": scopes})));
+    assert_eq!([usage_for(json!(["BestEffort"])), usage_for(json!(["NotBestEffort"]))], ["pods=1", "pods=1"]);
+    assert_eq!(
+        [usage_for(json!(["Terminating"])), usage_for(json!(["NotTerminating"]))],
+        ["pods=0", "pods=2"]
+    );
     let class = |operator: &str, values: Value| {
         let selector = json!([{"scopeName": "PriorityClass", "operator": operator, "values": values}]);
         let spec = json!({"hard": {"pods": "5"}, "scopeSelector": {"matchExpressions": selector}});
@@ -146,25 +157,25 @@ fn scopes_select_pods_with_cross_namespace_affinity() {
 #[test]
 fn exceeded_quotas_report_usage_and_limits() {
     let quota = quota(json!({"hard": {"pods": "2", "requests.cpu": "1", "limits.memory": "1Gi"}}));
-    let now = count_usage(&quota, world);
+    let used = count_usage(&quota, list_objects);
     let row = resource_table::find("", "pods").expect("a row");
     let usage = |cpu: &str| usage(row, &pod(json!({"cpu": cpu}), json!({}), "Pending"));
-    let refused = charge(&quota, now.clone(), &ResourceList::new(), &usage("950m")).expect_err("too much");
+    let error = charge(&quota, used.clone(), &ResourceList::new(), &usage("950m")).expect_err("too much");
     assert_eq!(
-        refused,
+        error,
         "requested: pods=1,requests.cpu=950m, used: pods=2,requests.cpu=100m, limited: pods=2,requests.cpu=1"
     );
-    let changed = charge(&quota, now, &usage("100m"), &usage("500m")).expect("it is one of those");
+    let changed = charge(&quota, used, &usage("100m"), &usage("500m")).expect("it is one of those");
     assert_eq!(changed["requests.cpu"].to_string(), "500m");
-    let silent = pod(json!({"cpu": "1"}), json!({}), "Pending");
-    assert_eq!(missing_resources(&quota, &silent).as_deref(), Some("must specify limits.memory for: a"));
+    let incomplete = pod(json!({"cpu": "1"}), json!({}), "Pending");
+    assert_eq!(missing_resources(&quota, &incomplete).as_deref(), Some("must specify limits.memory for: a"));
     assert_eq!(missing_resources(&quota, &pod(json!({"cpu": "1"}), json!({"memory": "1"}), "")), None);
 }
 
 #[test]
 fn status_has_limits_and_usage() {
     let mut output = quota(json!({"hard": {"pods": "5"}}));
-    let now = count_usage(&output, world);
-    set_used(&mut output, &now);
+    let used = count_usage(&output, list_objects);
+    set_used(&mut output, &used);
     assert_eq!(output.get(&["status"]), Some(&json!({"hard": {"pods": "5"}, "used": {"pods": "2"}})));
 }

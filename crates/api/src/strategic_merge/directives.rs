@@ -10,7 +10,7 @@ const SET_ELEMENT_ORDER: &str = "$setElementOrder/";
 const DELETE_FROM_PRIMITIVE_LIST: &str = "$deleteFromPrimitiveList/";
 
 /// A key in a patch.
-pub(super) enum Key<'p> {
+pub(super) enum PatchKey<'p> {
     /// A field of the object.
     Field(&'p str),
     /// The order of the list under this field.
@@ -22,14 +22,14 @@ pub(super) enum Key<'p> {
 }
 
 /// Parses a key of a patch.
-pub(super) fn key(text: &str) -> Key<'_> {
+pub(super) fn key(text: &str) -> PatchKey<'_> {
     if let Some(field) = text.strip_prefix(SET_ELEMENT_ORDER) {
-        return Key::Order(field);
+        return PatchKey::Order(field);
     }
     if let Some(field) = text.strip_prefix(DELETE_FROM_PRIMITIVE_LIST) {
-        return Key::Deletion(field);
+        return PatchKey::Deletion(field);
     }
-    if text == PATCH || text == RETAIN_KEYS { Key::MapDirective } else { Key::Field(text) }
+    if text == PATCH || text == RETAIN_KEYS { PatchKey::MapDirective } else { PatchKey::Field(text) }
 }
 
 /// The order that a patch specifies for a list.
@@ -53,20 +53,20 @@ pub(super) fn map_directive(patch: &Map<String, Value>) -> Result<MapDirective, 
         Some("delete") => Ok(MapDirective::Delete),
         Some(_) => {
             let message = format!("{} is no directive: merge, replace or delete", patch[PATCH]);
-            Err(PatchError::new(message).under(PATCH))
+            Err(PatchError::new(message).with_parent(PATCH))
         }
     }
 }
 
 /// The keys that `$retainKeys` keeps. They must include all keys of the patch.
-pub(super) fn retained(patch: &Map<String, Value>) -> Result<Option<Vec<&str>>, PatchError> {
+pub(super) fn retained_keys(patch: &Map<String, Value>) -> Result<Option<Vec<&str>>, PatchError> {
     let Some(value) = patch.get(RETAIN_KEYS) else { return Ok(None) };
-    let wrong = |message: String| PatchError::new(message).under(RETAIN_KEYS);
+    let error = |message: String| PatchError::new(message).with_parent(RETAIN_KEYS);
     let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
-    let names: Vec<&str> = names.ok_or_else(|| wrong("expected a list of names of fields".into()))?;
+    let names: Vec<&str> = names.ok_or_else(|| error("expected a list of names of fields".into()))?;
     for (field, value) in patch {
-        if matches!(key(field), Key::Field(_)) && !value.is_null() && !names.contains(&field.as_str()) {
-            return Err(wrong(format!("{field:?} is given by the patch and must be named here as well")));
+        if matches!(key(field), PatchKey::Field(_)) && !value.is_null() && !names.contains(&field.as_str()) {
+            return Err(error(format!("{field:?} is given by the patch and must be named here as well")));
         }
     }
     Ok(Some(names))
@@ -74,25 +74,25 @@ pub(super) fn retained(patch: &Map<String, Value>) -> Result<Option<Vec<&str>>, 
 
 /// The value that a patch creates where nothing exists: without directives and nulls. `None` if the
 /// patch only deletes.
-pub(super) fn plain(patch: &Value) -> Option<Value> {
+pub(super) fn without_directives(patch: &Value) -> Option<Value> {
     match patch {
         Value::Null => None,
         Value::Object(map) if map.get(PATCH).is_some_and(|map_directive| map_directive == "delete") => None,
-        Value::Object(map) => Some(Value::Object(plain_map(map))),
-        Value::Array(items) => Some(plain_list(items).into()),
+        Value::Object(map) => Some(Value::Object(map_without_directives(map))),
+        Value::Array(items) => Some(list_without_directives(items).into()),
         other => Some(other.clone()),
     }
 }
 
-/// Like [`plain`], for a list. The result exists even if it is empty.
-pub(super) fn plain_list(patch: &[Value]) -> Vec<Value> {
-    patch.iter().filter(|item| !is_replace_marker(item)).filter_map(plain).collect()
+/// Like [`without_directives`], for a list. The result exists even if it is empty.
+pub(super) fn list_without_directives(patch: &[Value]) -> Vec<Value> {
+    patch.iter().filter(|item| !is_replace_marker(item)).filter_map(without_directives).collect()
 }
 
-/// Like [`plain`], for a map. The result exists even if it is empty.
-pub(super) fn plain_map(patch: &Map<String, Value>) -> Map<String, Value> {
-    let fields = patch.iter().filter(|(name, _)| matches!(key(name), Key::Field(_)));
-    fields.filter_map(|(name, value)| Some((name.clone(), plain(value)?))).collect()
+/// Like [`without_directives`], for a map. The result exists even if it is empty.
+pub(super) fn map_without_directives(patch: &Map<String, Value>) -> Map<String, Value> {
+    let fields = patch.iter().filter(|(name, _)| matches!(key(name), PatchKey::Field(_)));
+    fields.filter_map(|(name, value)| Some((name.clone(), without_directives(value)?))).collect()
 }
 
 /// Whether an item only says that its list is to be replaced.

@@ -4,47 +4,48 @@
 use serde_json::{Map, Value};
 
 use super::directives::{self, MapDirective};
-use super::items::{self, Identity};
+use super::item_identity::{self, ItemIdentity};
 use super::manifest::ManifestValues;
-use super::schema::Schema;
+use super::merge_schema::MergeSchema;
 use super::{PatchError, maps, order, shared_keys};
 
 /// Merges a patch into a list. The result has the order of the patch if it specifies one.
 pub(super) fn merge(
     mut list: Vec<Value>,
     patch: &[Value],
-    wish: Option<&Value>,
-    schema: Schema,
+    element_order: Option<&Value>,
+    schema: MergeSchema,
     manifest: ManifestValues<'_>,
 ) -> Result<Vec<Value>, PatchError> {
-    let Some((identity, item_schema)) = items::for_list(schema) else {
-        return Ok(directives::plain_list(patch));
+    let Some((identity, item_schema)) = item_identity::for_list(schema) else {
+        return Ok(directives::list_without_directives(patch));
     };
-    let wish = wish.map(expect_list).transpose()?;
-    if let Some(merged) = shared_keys::merge_manifest(&list, wish, manifest, &identity, item_schema)? {
+    let element_order = element_order.map(expect_list).transpose()?;
+    if let Some(merged) = shared_keys::merge_manifest(&list, element_order, manifest, &identity, item_schema)?
+    {
         return Ok(merged);
     }
-    let (deletions, changes) = split(patch, wish, &identity)?;
+    let (deletions, changes) = split(patch, element_order, &identity)?;
     let changed: Vec<Value> = changes.iter().map(|(_, item)| (*item).clone()).collect();
-    let order = wish.unwrap_or(&changed);
+    let order = element_order.unwrap_or(&changed);
     let length = list.len();
     if patch.iter().any(directives::is_replace_marker) {
         list.clear();
     }
     for deletion in deletions {
-        shared_keys::delete(&mut list, deletion, &changed, wish, &identity);
+        shared_keys::delete(&mut list, deletion, &changed, element_order, &identity);
     }
-    let mut known = list.clone();
+    let mut old_order = list.clone();
     for (index, item) in changes {
         merge_item(&mut list, item, [&changed, order], &identity, item_schema, manifest)
-            .map_err(|error| error.under(&format!("[{index}]")))?;
+            .map_err(|error| error.with_parent(&format!("[{index}]")))?;
     }
-    if wish.is_some() {
+    if element_order.is_some() {
         // New items take the positions of deleted ones, so that renaming an item does not move it.
-        let places = known.len()..length.min(list.len());
-        known.extend_from_slice(&list[places]);
+        let freed = old_order.len()..length.min(list.len());
+        old_order.extend_from_slice(&list[freed]);
     }
-    Ok(order::arrange(list, order, &known, &identity))
+    Ok(order::arrange(list, order, &old_order, &identity))
 }
 
 type ItemPatches<'p> = Vec<(usize, &'p Value)>;
@@ -52,8 +53,8 @@ type ItemPatches<'p> = Vec<(usize, &'p Value)>;
 /// The items that a patch deletes, and those that it changes or adds with their indices.
 fn split<'p>(
     patch: &'p [Value],
-    wish: Option<&[Value]>,
-    identity: &Identity,
+    element_order: Option<&[Value]>,
+    identity: &ItemIdentity,
 ) -> Result<(Vec<&'p Value>, ItemPatches<'p>), PatchError> {
     let mut deletions = Vec::new();
     let mut changes = Vec::new();
@@ -63,11 +64,11 @@ fn split<'p>(
             let map_directive =
                 item.as_object().map_or(Ok(MapDirective::Merge), directives::map_directive)?;
             if map_directive != MapDirective::Delete {
-                check_order(item, wish, identity)?;
+                check_order(item, element_order, identity)?;
             }
             Ok(map_directive)
         };
-        match check().map_err(|error: PatchError| error.under(&format!("[{index}]")))? {
+        match check().map_err(|error: PatchError| error.with_parent(&format!("[{index}]")))? {
             MapDirective::Delete => deletions.push(item),
             MapDirective::Merge | MapDirective::Replace => changes.push((index, item)),
         }
@@ -78,41 +79,49 @@ fn split<'p>(
 fn merge_item(
     list: &mut Vec<Value>,
     item: &Value,
-    rivals: [&[Value]; 2],
-    identity: &Identity,
-    schema: Schema,
+    patch_lists: [&[Value]; 2],
+    identity: &ItemIdentity,
+    schema: MergeSchema,
     manifest: ManifestValues<'_>,
 ) -> Result<(), PatchError> {
-    match (identity.find(list, item, rivals), item) {
-        (Some(at), Value::Object(patch)) => {
-            let old = match std::mem::take(&mut list[at]) {
+    match (identity.find(list, item, patch_lists), item) {
+        (Some(index), Value::Object(patch)) => {
+            let old = match std::mem::take(&mut list[index]) {
                 Value::Object(old) => old,
                 _ => Map::new(),
             };
             let manifest = manifest.item(identity, item);
-            list[at] = Value::Object(maps::merge(old, patch, schema, manifest)?);
+            list[index] = Value::Object(maps::merge(old, patch, schema, manifest)?);
         }
         (Some(_), _) => {}
-        (None, _) => list.extend(directives::plain(item)),
+        (None, _) => list.extend(directives::without_directives(item)),
     }
     Ok(())
 }
 
 /// Checks that the order of the patch includes an added item.
-fn check_order(item: &Value, wish: Option<&[Value]>, identity: &Identity) -> Result<(), PatchError> {
-    let named = |order: &[Value]| order.iter().any(|mention| identity.mentions(mention, item));
-    if wish.is_none_or(|order| order.is_empty() || named(order)) {
+fn check_order(
+    item: &Value,
+    element_order: Option<&[Value]>,
+    identity: &ItemIdentity,
+) -> Result<(), PatchError> {
+    let is_listed = |order: &[Value]| order.iter().any(|reference| identity.refers_to(reference, item));
+    if element_order.is_none_or(|order| order.is_empty() || is_listed(order)) {
         return Ok(());
     }
     Err(PatchError::new("this item is not named by the list's $setElementOrder"))
 }
 
 /// Reorders a list that the patch does not change otherwise.
-pub(super) fn reorder(list: Option<&mut Value>, wish: &Value, schema: Schema) -> Result<(), PatchError> {
-    let wish = expect_list(wish)?;
-    if let (Some(Value::Array(items)), Some((identity, _))) = (list, items::for_list(schema)) {
+pub(super) fn reorder(
+    list: Option<&mut Value>,
+    element_order: &Value,
+    schema: MergeSchema,
+) -> Result<(), PatchError> {
+    let element_order = expect_list(element_order)?;
+    if let (Some(Value::Array(items)), Some((identity, _))) = (list, item_identity::for_list(schema)) {
         let old = items.clone();
-        *items = order::arrange(std::mem::take(items), wish, &old, &identity);
+        *items = order::arrange(std::mem::take(items), element_order, &old, &identity);
     }
     Ok(())
 }

@@ -5,24 +5,24 @@
 
 use serde_json::{Map, Value};
 
-use super::items::Identity;
+use super::item_identity::ItemIdentity;
 
 const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The previous and the current manifest, read from the object and the patch.
 #[derive(Default)]
 pub(super) struct AppliedManifests {
-    before: Option<Value>,
-    now: Option<Value>,
+    previous: Option<Value>,
+    current: Option<Value>,
 }
 
 /// The values of one field in both manifests.
 #[derive(Clone, Copy, Default)]
 pub(super) struct ManifestValues<'m> {
     /// The value in the previous manifest.
-    pub(super) before: Option<&'m Value>,
+    pub(super) previous: Option<&'m Value>,
     /// The value in the current manifest.
-    pub(super) now: Option<&'m Value>,
+    pub(super) current: Option<&'m Value>,
 }
 
 impl AppliedManifests {
@@ -32,13 +32,13 @@ impl AppliedManifests {
             let text = map.get("metadata")?.get("annotations")?.get(ANNOTATION)?.as_str()?;
             serde_json::from_str(text).ok()
         };
-        let now: Option<Value> = read(patch);
-        Self { before: now.as_ref().and_then(|_| read(object)), now }
+        let current: Option<Value> = read(patch);
+        Self { previous: current.as_ref().and_then(|_| read(object)), current }
     }
 
     /// The values for the whole object.
     pub(super) fn root(&self) -> ManifestValues<'_> {
-        ManifestValues { before: self.before.as_ref(), now: self.now.as_ref() }
+        ManifestValues { previous: self.previous.as_ref(), current: self.current.as_ref() }
     }
 }
 
@@ -46,13 +46,14 @@ impl<'m> ManifestValues<'m> {
     /// The values for a field.
     pub(super) fn field(self, name: &str) -> Self {
         let field = |value: Option<&'m Value>| value?.get(name);
-        Self { before: field(self.before), now: field(self.now) }
+        Self { previous: field(self.previous), current: field(self.current) }
     }
 
     /// The values for an item of a list.
-    pub(super) fn item(self, identity: &Identity, item: &Value) -> Self {
-        let find =
-            |list: Option<&'m Value>| list?.as_array()?.iter().find(|other| identity.same(other, item));
-        Self { before: find(self.before), now: find(self.now) }
+    pub(super) fn item(self, identity: &ItemIdentity, item: &Value) -> Self {
+        let find = |list: Option<&'m Value>| {
+            list?.as_array()?.iter().find(|other| identity.all_keys_equal(other, item))
+        };
+        Self { previous: find(self.previous), current: find(self.current) }
     }
 }

@@ -2,42 +2,42 @@
 
 use serde_json::{Map, Value};
 
-use super::directives::{self, Key, MapDirective};
+use super::directives::{self, MapDirective, PatchKey};
 use super::manifest::ManifestValues;
-use super::schema::Schema;
+use super::merge_schema::MergeSchema;
 use super::{PatchError, lists};
 
 /// Merges a patch into a map.
 pub(super) fn merge(
     mut map: Map<String, Value>,
     patch: &Map<String, Value>,
-    schema: Schema,
+    schema: MergeSchema,
     manifest: ManifestValues<'_>,
 ) -> Result<Map<String, Value>, PatchError> {
     match directives::map_directive(patch)? {
         MapDirective::Delete => return Ok(Map::new()),
-        MapDirective::Replace => return Ok(directives::plain_map(patch)),
+        MapDirective::Replace => return Ok(directives::map_without_directives(patch)),
         MapDirective::Merge => {}
     }
-    if let Some(kept) = directives::retained(patch)? {
+    if let Some(kept) = directives::retained_keys(patch)? {
         map.retain(|name, _| kept.contains(&name.as_str()));
     }
     for (name, value) in patch {
         let outcome = match directives::key(name) {
-            Key::Field(field) => {
+            PatchKey::Field(field) => {
                 merge_field(&mut map, field, value, patch, schema.child(field), manifest.field(field))
             }
-            Key::Order(field) if !patch.contains_key(field) => {
+            PatchKey::Order(field) if !patch.contains_key(field) => {
                 lists::reorder(map.get_mut(field), value, schema.child(field))
             }
-            Key::Order(_) | Key::Deletion(_) | Key::MapDirective => Ok(()),
+            PatchKey::Order(_) | PatchKey::Deletion(_) | PatchKey::MapDirective => Ok(()),
         };
-        outcome.map_err(|error| error.under(name))?;
+        outcome.map_err(|error| error.with_parent(name))?;
     }
     // Deletions come last, as in Kubernetes: a value that the patch adds and deletes is deleted.
     for (name, value) in patch {
-        if let Key::Deletion(field) = directives::key(name) {
-            lists::delete_values(map.get_mut(field), value).map_err(|error| error.under(name))?;
+        if let PatchKey::Deletion(field) = directives::key(name) {
+            lists::delete_values(map.get_mut(field), value).map_err(|error| error.with_parent(name))?;
         }
     }
     Ok(map)
@@ -48,7 +48,7 @@ fn merge_field(
     field: &str,
     value: &Value,
     patch: &Map<String, Value>,
-    schema: Schema,
+    schema: MergeSchema,
     manifest: ManifestValues<'_>,
 ) -> Result<(), PatchError> {
     let order = directives::order(patch, field);
@@ -59,7 +59,7 @@ fn merge_field(
         (Some(Value::Array(old)), Value::Array(patch)) => {
             Some(Value::Array(lists::merge(old, patch, order, schema, manifest)?))
         }
-        (_, value) => directives::plain(value),
+        (_, value) => directives::without_directives(value),
     };
     map.extend(new.map(|new| (field.to_owned(), new)));
     Ok(())

@@ -3,31 +3,38 @@
 
 use serde_json::Value;
 
-use super::items::Identity;
+use super::item_identity::ItemIdentity;
 
-/// Sorts `merged`. `wish` is the order in the patch, `old` the original list.
-pub(super) fn arrange(merged: Vec<Value>, wish: &[Value], old: &[Value], identity: &Identity) -> Vec<Value> {
-    let wished = |item: &Value| wish.iter().position(|mention| identity.mentions(mention, item));
-    let known = |item: &Value| {
-        let exact = old.iter().position(|other| identity.same(other, item));
-        exact.or_else(|| old.iter().position(|other| identity.alike(other, item)))
+/// Sorts `merged`. `element_order` is the order in the patch, `old` the original list.
+pub(super) fn arrange(
+    merged: Vec<Value>,
+    element_order: &[Value],
+    old: &[Value],
+    identity: &ItemIdentity,
+) -> Vec<Value> {
+    let requested_position =
+        |item: &Value| element_order.iter().position(|reference| identity.refers_to(reference, item));
+    let old_position = |item: &Value| {
+        let exact = old.iter().position(|other| identity.all_keys_equal(other, item));
+        exact.or_else(|| old.iter().position(|other| identity.merge_keys_equal(other, item)))
     };
-    let (mut named, rest): (Vec<_>, Vec<_>) = merged.into_iter().partition(|item| wished(item).is_some());
+    let (mut ordered, rest): (Vec<_>, Vec<_>) =
+        merged.into_iter().partition(|item| requested_position(item).is_some());
     // The sort is stable, since one entry of the order can match several items.
-    named.sort_by_key(|item| wished(item));
+    ordered.sort_by_key(|item| requested_position(item));
 
-    let mut named = named.into_iter().peekable();
+    let mut ordered = ordered.into_iter().peekable();
     let mut rest = rest.into_iter().peekable();
-    let mut arranged = Vec::with_capacity(named.len() + rest.len());
+    let mut arranged = Vec::with_capacity(ordered.len() + rest.len());
     loop {
-        let rest_first = match (rest.peek(), named.peek()) {
+        let rest_first = match (rest.peek(), ordered.peek()) {
             (None, None) => return arranged,
             (Some(_), None) => true,
             (None, Some(_)) => false,
             (Some(left), Some(right)) => {
-                known(left).zip(known(right)).is_some_and(|(left, right)| left < right)
+                old_position(left).zip(old_position(right)).is_some_and(|(left, right)| left < right)
             }
         };
-        arranged.extend(if rest_first { rest.next() } else { named.next() });
+        arranged.extend(if rest_first { rest.next() } else { ordered.next() });
     }
 }

@@ -10,72 +10,85 @@
 
 use serde_json::{Map, Value};
 
-use super::items::Identity;
+use super::item_identity::ItemIdentity;
 use super::manifest::ManifestValues;
-use super::schema::Schema;
+use super::merge_schema::MergeSchema;
 use super::{PatchError, maps};
 
 /// Merges a list with shared merge keys by its manifests. `None` if no merge key is shared, or there is
 /// no manifest that belongs to this patch.
 pub(super) fn merge_manifest(
     old: &[Value],
-    wish: Option<&[Value]>,
+    element_order: Option<&[Value]>,
     manifest: ManifestValues<'_>,
-    identity: &Identity,
-    schema: Schema,
+    identity: &ItemIdentity,
+    schema: MergeSchema,
 ) -> Result<Option<Vec<Value>>, PatchError> {
     if !identity.shares_merge_keys() {
         return Ok(None);
     }
     let list = |value: Option<&Value>| value.and_then(Value::as_array).cloned().unwrap_or_default();
-    let (before, now) = (list(manifest.before), list(manifest.now));
-    let belongs = wish.is_some_and(|wish| {
-        wish.len() == now.len() && wish.iter().zip(&now).all(|(mention, item)| identity.alike(mention, item))
+    let (previous, current) = (list(manifest.previous), list(manifest.current));
+    let manifest_matches_patch = element_order.is_some_and(|element_order| {
+        element_order.len() == current.len()
+            && element_order
+                .iter()
+                .zip(&current)
+                .all(|(reference, item)| identity.merge_keys_equal(reference, item))
     });
-    if !belongs || ![old, &before, &now].into_iter().any(|list| has_shared_key(list, identity)) {
+    if !manifest_matches_patch
+        || ![old, &previous, &current].into_iter().any(|list| has_shared_key(list, identity))
+    {
         return Ok(None);
     }
     let mut rest = old.to_vec();
-    let mut merged = Vec::with_capacity(now.len());
-    for item in &now {
-        let last = counterpart(&before, item, [&before, &now], identity);
-        let last = last.and_then(|at| before[at].as_object());
-        let live = counterpart(&rest, item, [old, &now], identity).map(|at| rest.remove(at));
+    let mut merged = Vec::with_capacity(current.len());
+    for item in &current {
+        let last_applied = counterpart(&previous, item, [&previous, &current], identity);
+        let last_applied = last_applied.and_then(|index| previous[index].as_object());
+        let live = counterpart(&rest, item, [old, &current], identity).map(|index| rest.remove(index));
         merged.push(match (live, item) {
-            (Some(Value::Object(live)), Value::Object(now)) => {
-                Value::Object(maps::merge(live, &difference(last, now), schema, ManifestValues::default())?)
-            }
+            (Some(Value::Object(live)), Value::Object(current)) => Value::Object(maps::merge(
+                live,
+                &difference(last_applied, current),
+                schema,
+                ManifestValues::default(),
+            )?),
             _ => item.clone(),
         });
     }
     // Items that others added are kept.
-    rest.retain(|item| !before.iter().any(|other| identity.same(other, item)));
+    rest.retain(|item| !previous.iter().any(|other| identity.all_keys_equal(other, item)));
     merged.extend(rest);
     Ok(Some(merged))
 }
 
 /// The index of the item with equal keys, or of the only item with that merge key in both lists.
-fn counterpart(list: &[Value], item: &Value, both: [&[Value]; 2], identity: &Identity) -> Option<usize> {
-    let is_only = |list: &[Value]| list.iter().filter(|other| identity.alike(other, item)).count() == 1;
-    let exact = list.iter().position(|other| identity.same(other, item));
+fn counterpart(list: &[Value], item: &Value, both: [&[Value]; 2], identity: &ItemIdentity) -> Option<usize> {
+    let is_only =
+        |list: &[Value]| list.iter().filter(|other| identity.merge_keys_equal(other, item)).count() == 1;
+    let exact = list.iter().position(|other| identity.all_keys_equal(other, item));
     exact.or_else(|| {
-        let alike = list.iter().position(|other| identity.alike(other, item));
-        alike.filter(|_| both.into_iter().all(is_only))
+        let by_merge_key = list.iter().position(|other| identity.merge_keys_equal(other, item));
+        by_merge_key.filter(|_| both.into_iter().all(is_only))
     })
 }
 
-fn has_shared_key(list: &[Value], identity: &Identity) -> bool {
-    list.iter().enumerate().any(|(at, item)| list[..at].iter().any(|other| identity.alike(other, item)))
+fn has_shared_key(list: &[Value], identity: &ItemIdentity) -> bool {
+    list.iter()
+        .enumerate()
+        .any(|(index, item)| list[..index].iter().any(|other| identity.merge_keys_equal(other, item)))
 }
 
-/// The patch that sets the values of `now` and removes those that only `last` has.
-fn difference(last: Option<&Map<String, Value>>, now: &Map<String, Value>) -> Map<String, Value> {
-    let gone = last.into_iter().flat_map(Map::keys).filter(|field| !now.contains_key(*field));
-    let mut patch: Map<String, Value> = gone.map(|field| (field.clone(), Value::Null)).collect();
-    for (field, value) in now {
-        let last = last.and_then(|last| last.get(field)).and_then(Value::as_object);
+/// The patch that sets the values of `current` and removes those that only `last_applied` has.
+fn difference(last_applied: Option<&Map<String, Value>>, current: &Map<String, Value>) -> Map<String, Value> {
+    let removed = last_applied.into_iter().flat_map(Map::keys).filter(|field| !current.contains_key(*field));
+    let mut patch: Map<String, Value> = removed.map(|field| (field.clone(), Value::Null)).collect();
+    for (field, value) in current {
+        let last_applied =
+            last_applied.and_then(|last_applied| last_applied.get(field)).and_then(Value::as_object);
         let value = match value {
-            Value::Object(now) => Value::Object(difference(last, now)),
+            Value::Object(current) => Value::Object(difference(last_applied, current)),
             other => other.clone(),
         };
         patch.insert(field.clone(), value);
@@ -84,30 +97,31 @@ fn difference(last: Option<&Map<String, Value>>, now: &Map<String, Value>) -> Ma
 }
 
 /// Deletes all items with the merge key of `deletion`. If several items share the key, those that
-/// `changes` names by all keys are kept, and as many as `wish` still contains.
+/// `changes` names by all keys are kept, and as many as `element_order` still contains.
 pub(super) fn delete(
     list: &mut Vec<Value>,
     deletion: &Value,
     changes: &[Value],
-    wish: Option<&[Value]>,
-    identity: &Identity,
+    element_order: Option<&[Value]>,
+    identity: &ItemIdentity,
 ) {
-    let named = |item: &Value| identity.mentions(deletion, item);
-    let present = list.iter().filter(|item| named(item)).count();
+    let is_target = |item: &Value| identity.refers_to(deletion, item);
+    let present = list.iter().filter(|item| is_target(item)).count();
     if present < 2 || !identity.shares_merge_keys() {
-        list.retain(|item| !named(item));
+        list.retain(|item| !is_target(item));
         return;
     }
-    let is_kept = |item: &Value| changes.iter().any(|change| identity.names(change, item));
-    let added = changes
-        .iter()
-        .filter(|change| named(change) && !list.iter().any(|item| identity.names(change, item)));
-    let wished =
-        wish.map_or(0, |wish| wish.iter().filter(|mention| identity.alike(mention, deletion)).count());
-    let mut surplus = present.saturating_sub(wished.saturating_sub(added.count()));
+    let is_kept = |item: &Value| changes.iter().any(|change| identity.refers_by_all_keys(change, item));
+    let added = changes.iter().filter(|change| {
+        is_target(change) && !list.iter().any(|item| identity.refers_by_all_keys(change, item))
+    });
+    let ordered_count = element_order.map_or(0, |element_order| {
+        element_order.iter().filter(|reference| identity.merge_keys_equal(reference, deletion)).count()
+    });
+    let mut surplus = present.saturating_sub(ordered_count.saturating_sub(added.count()));
     list.retain(|item| {
-        let goes = surplus > 0 && named(item) && !is_kept(item);
-        surplus -= usize::from(goes);
-        !goes
+        let is_deleted = surplus > 0 && is_target(item) && !is_kept(item);
+        surplus -= usize::from(is_deleted);
+        !is_deleted
     });
 }

@@ -45,18 +45,18 @@ fn container() -> impl Strategy<Value = Value> {
             env.into_iter().map(|(name, value)| json!({"name": name, "value": value})).collect();
         let mut container = map(json!({"name": name, "image": image, "args": args, "ports": ports, "env": env}));
         container.retain(|_, value| value.as_array().is_none_or(|items| !items.is_empty()));
-        strip(Value::Object(container))
+        without_nulls(Value::Object(container))
     })
 }
 
 /// Removes nulls, which are not stored.
-fn strip(mut value: Value) -> Value {
+fn without_nulls(mut value: Value) -> Value {
     match &mut value {
         Value::Object(map) => {
             map.retain(|_, value| !value.is_null());
-            map.values_mut().for_each(|value| *value = strip(value.take()));
+            map.values_mut().for_each(|value| *value = without_nulls(value.take()));
         }
-        Value::Array(items) => items.iter_mut().for_each(|value| *value = strip(value.take())),
+        Value::Array(items) => items.iter_mut().for_each(|value| *value = without_nulls(value.take())),
         _ => {}
     }
     value
@@ -77,7 +77,7 @@ fn object() -> impl Strategy<Value = Map<String, Value>> {
     (containers, labels, finalizers, prop::option::of(0..3_u8)).prop_map(
         |(containers, labels, finalizers, replicas)| {
             let finalizers: Vec<String> = finalizers.into_iter().collect();
-            map(strip(json!({
+            map(without_nulls(json!({
                 "metadata": {"labels": labels, "finalizers": finalizers},
                 "spec": {"replicas": replicas, "template": {"spec": {"containers": containers}}},
             })))
@@ -88,14 +88,14 @@ fn object() -> impl Strategy<Value = Map<String, Value>> {
 proptest! {
     #[test]
     fn applying_a_generated_patch_gives_the_new_object(old in object(), new in object()) {
-        let patch = diff::between(&old, &new, schema::Schema::Struct(deployment()));
+        let patch = diff::between(&old, &new, merge_schema::MergeSchema::Struct(deployment()));
         let patched = apply(deployment(), old, &patch).expect("a patch");
         prop_assert_eq!(Value::Object(patched), Value::Object(new), "by {}", Value::Object(patch));
     }
 
     #[test]
     fn patches_are_idempotent(old in object(), a in object(), b in object()) {
-        let patch = diff::between(&a, &b, schema::Schema::Struct(deployment()));
+        let patch = diff::between(&a, &b, merge_schema::MergeSchema::Struct(deployment()));
         let once = apply(deployment(), old, &patch).expect("a patch");
         let twice = apply(deployment(), once.clone(), &patch).expect("a patch");
         prop_assert_eq!(Value::Object(once), Value::Object(twice), "by {}", Value::Object(patch));

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::defaults::{each, fill, inner, made, spec};
+use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
 use crate::object::Object;
 use crate::resource::Strategy;
 
@@ -11,9 +11,9 @@ pub(crate) struct MutatingWebhookConfiguration;
 
 impl Strategy for MutatingWebhookConfiguration {
     fn default_fields(&self, object: &mut Object) {
-        for webhook in each(object.as_map_mut(), "webhooks") {
+        for webhook in items_mut(object.as_map_mut(), "webhooks") {
             default_webhook(webhook);
-            fill(webhook, "reinvocationPolicy", "Never");
+            set_default(webhook, "reinvocationPolicy", "Never");
         }
     }
 }
@@ -23,7 +23,7 @@ pub(crate) struct ValidatingWebhookConfiguration;
 
 impl Strategy for ValidatingWebhookConfiguration {
     fn default_fields(&self, object: &mut Object) {
-        each(object.as_map_mut(), "webhooks").for_each(default_webhook);
+        items_mut(object.as_map_mut(), "webhooks").for_each(default_webhook);
     }
 }
 
@@ -33,8 +33,8 @@ pub(crate) struct ValidatingAdmissionPolicy;
 impl Strategy for ValidatingAdmissionPolicy {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "failurePolicy", "Fail");
-        if let Some(constraints) = inner(spec, "matchConstraints") {
+        set_default(spec, "failurePolicy", "Fail");
+        if let Some(constraints) = map_mut(spec, "matchConstraints") {
             default_match_resources(constraints);
         }
     }
@@ -45,33 +45,33 @@ pub(crate) struct ValidatingAdmissionPolicyBinding;
 
 impl Strategy for ValidatingAdmissionPolicyBinding {
     fn default_fields(&self, object: &mut Object) {
-        if let Some(resources) = spec(object).and_then(|spec| inner(spec, "matchResources")) {
+        if let Some(resources) = spec(object).and_then(|spec| map_mut(spec, "matchResources")) {
             default_match_resources(resources);
         }
     }
 }
 
 fn default_webhook(webhook: &mut Map<String, Value>) {
-    fill(webhook, "failurePolicy", "Fail");
-    fill(webhook, "timeoutSeconds", 10);
+    set_default(webhook, "failurePolicy", "Fail");
+    set_default(webhook, "timeoutSeconds", 10);
     default_matching(webhook);
-    each(webhook, "rules").for_each(|rule| fill(rule, "scope", "*"));
-    if let Some(service) = inner(webhook, "clientConfig").and_then(|config| inner(config, "service")) {
-        fill(service, "port", 443);
+    items_mut(webhook, "rules").for_each(|rule| set_default(rule, "scope", "*"));
+    if let Some(service) = map_mut(webhook, "clientConfig").and_then(|config| map_mut(config, "service")) {
+        set_default(service, "port", 443);
     }
 }
 
 fn default_match_resources(resources: &mut Map<String, Value>) {
     default_matching(resources);
     for rules in ["resourceRules", "excludeResourceRules"] {
-        each(resources, rules).for_each(|rule| fill(rule, "scope", "*"));
+        items_mut(resources, rules).for_each(|rule| set_default(rule, "scope", "*"));
     }
 }
 
 /// Missing match conditions match everything.
 fn default_matching(map: &mut Map<String, Value>) {
-    fill(map, "matchPolicy", "Equivalent");
+    set_default(map, "matchPolicy", "Equivalent");
     for selector in ["namespaceSelector", "objectSelector"] {
-        made(map, selector);
+        ensure_map(map, selector);
     }
 }

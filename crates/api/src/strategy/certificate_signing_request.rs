@@ -26,7 +26,7 @@ impl Strategy for CertificateSigningRequest {
                 errors.push(spec.key(field).required(""));
             }
         }
-        spec.key("expirationSeconds").at_least(600, &mut errors);
+        spec.key("expirationSeconds").validate_at_least(600, &mut errors);
         errors
     }
 
@@ -37,12 +37,12 @@ impl Strategy for CertificateSigningRequest {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("NAME"),
-                Column::shown("AGE"),
-                Column::shown("SIGNERNAME"),
-                Column::shown("REQUESTOR"),
-                Column::shown("REQUESTEDDURATION"),
-                Column::shown("CONDITION"),
+                Column::new("NAME"),
+                Column::new("AGE"),
+                Column::new("SIGNERNAME"),
+                Column::new("REQUESTOR"),
+                Column::new("REQUESTEDDURATION"),
+                Column::new("CONDITION"),
             ]
         }
     }

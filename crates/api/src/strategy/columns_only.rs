@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::defaults::{fill, fill_empty, inner, spec};
+use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
 use super::persistent_volume;
 use crate::object::Object;
 use crate::resource::{Column, Strategy};
@@ -21,7 +21,7 @@ macro_rules! columns_only {
             })*
 
             fn columns(&self) -> &'static [Column] {
-                const { &[$(Column::shown($column)),*] }
+                const { &[$(Column::new($column)),*] }
             }
 
             fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -69,8 +69,8 @@ columns_only!(
 );
 
 fn default_service_port(object: &mut Object) {
-    if let Some(service) = spec(object).and_then(|spec| inner(spec, "service")) {
-        fill(service, "port", 443);
+    if let Some(service) = spec(object).and_then(|spec| map_mut(spec, "service")) {
+        set_default(service, "port", 443);
     }
 }
 
@@ -97,11 +97,11 @@ columns_only!(
 
 fn default_driver(object: &mut Object) {
     let Some(spec) = spec(object) else { return };
-    fill(spec, "attachRequired", true);
-    fill(spec, "fsGroupPolicy", "ReadWriteOnceWithFSType");
-    fill_empty(spec, "volumeLifecycleModes", json!(["Persistent"]));
+    set_default(spec, "attachRequired", true);
+    set_default(spec, "fsGroupPolicy", "ReadWriteOnceWithFSType");
+    set_default_if_empty(spec, "volumeLifecycleModes", json!(["Persistent"]));
     for field in ["podInfoOnMount", "storageCapacity", "requiresRepublish", "seLinuxMount"] {
-        fill(spec, field, false);
+        set_default(spec, field, false);
     }
 }
 

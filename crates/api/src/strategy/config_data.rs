@@ -16,8 +16,8 @@ pub(super) fn validate(object: &Object, fields: &[&str], size: fn(&str, &str) ->
     for field in fields {
         for (key, value) in FieldRef::field(object, field).entries() {
             if let Err(why) = name::config_key(key) {
-                let shown = serde_json::json!(key);
-                errors.push(FieldRef { path: value.path.clone(), value: &shown }.invalid(&why));
+                let reported = serde_json::json!(key);
+                errors.push(FieldRef { path: value.path.clone(), value: &reported }.invalid(&why));
             }
             if *field != fields[0] && first.key(key).is_set() {
                 errors.push(value.invalid("duplicate of key present in data"));

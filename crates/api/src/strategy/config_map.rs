@@ -21,7 +21,7 @@ impl Strategy for ConfigMap {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("DATA")] }
+        const { &[Column::new("DATA")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::defaults::{fill, inner, made, spec};
+use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::job;
-use super::pod_spec::Workload;
+use super::pod_spec::PodOwner;
 use super::pod_template;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -18,11 +18,11 @@ pub(crate) struct CronJob;
 impl Strategy for CronJob {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "concurrencyPolicy", "Allow");
-        fill(spec, "suspend", false);
-        fill(spec, "successfulJobsHistoryLimit", 3);
-        fill(spec, "failedJobsHistoryLimit", 1);
-        if let Some(job) = inner(spec, "jobTemplate").and_then(|template| made(template, "spec")) {
+        set_default(spec, "concurrencyPolicy", "Allow");
+        set_default(spec, "suspend", false);
+        set_default(spec, "successfulJobsHistoryLimit", 3);
+        set_default(spec, "failedJobsHistoryLimit", 1);
+        if let Some(job) = map_mut(spec, "jobTemplate").and_then(|template| ensure_map(template, "spec")) {
             job::default_template(job);
         }
     }
@@ -38,21 +38,21 @@ impl Strategy for CronJob {
         }
         spec.key("concurrencyPolicy").require_one_of(&["Allow", "Forbid", "Replace"], &mut errors);
         for field in ["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"] {
-            spec.key(field).not_negative(&mut errors);
+            spec.key(field).validate_not_negative(&mut errors);
         }
         let template = spec.key("jobTemplate").key("spec").key("template");
-        errors.extend(pod_template::validate(&template, Workload::Job));
+        errors.extend(pod_template::validate(&template, PodOwner::Job));
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("SCHEDULE"),
-                Column::shown("TIMEZONE"),
-                Column::shown("SUSPEND"),
-                Column::shown("ACTIVE"),
-                Column::shown("LAST SCHEDULE"),
+                Column::new("SCHEDULE"),
+                Column::new("TIMEZONE"),
+                Column::new("SUSPEND"),
+                Column::new("ACTIVE"),
+                Column::new("LAST SCHEDULE"),
             ]
         }
     }

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::defaults::{fill, inner, made, spec};
+use super::defaults::{ensure_map, map_mut, set_default, spec};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::name;
@@ -16,18 +16,18 @@ pub(crate) struct CustomResourceDefinition;
 impl Strategy for CustomResourceDefinition {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        if let Some(conversion) = made(spec, "conversion") {
-            fill(conversion, "strategy", "None");
-            let client = inner(conversion, "webhook").and_then(|webhook| inner(webhook, "clientConfig"));
-            if let Some(service) = client.and_then(|client| inner(client, "service")) {
-                fill(service, "port", 443);
+        if let Some(conversion) = ensure_map(spec, "conversion") {
+            set_default(conversion, "strategy", "None");
+            let client = map_mut(conversion, "webhook").and_then(|webhook| map_mut(webhook, "clientConfig"));
+            if let Some(service) = client.and_then(|client| map_mut(client, "service")) {
+                set_default(service, "port", 443);
             }
         }
-        let Some(names) = made(spec, "names") else { return };
+        let Some(names) = ensure_map(spec, "names") else { return };
         let kind = names.get("kind").and_then(Value::as_str).unwrap_or_default().to_owned();
         if !kind.is_empty() {
-            fill(names, "singular", kind.to_lowercase());
-            fill(names, "listKind", format!("{kind}List"));
+            set_default(names, "singular", kind.to_lowercase());
+            set_default(names, "listKind", format!("{kind}List"));
         }
     }
 
@@ -43,8 +43,10 @@ impl Strategy for CustomResourceDefinition {
         }
         let expected_name = format!("{}.{}", names.text_of("plural"), spec.text_of("group"));
         if object.name() != expected_name {
-            let own = FieldRef::field(object, "metadata").key("name");
-            errors.push(own.invalid(&format!("must be spec.names.plural+\".\"+spec.group: {expected_name}")));
+            let name_field = FieldRef::field(object, "metadata").key("name");
+            errors.push(
+                name_field.invalid(&format!("must be spec.names.plural+\".\"+spec.group: {expected_name}")),
+            );
         }
         let stored = spec.items("versions").iter().filter(|v| v.key("storage").is_true()).count();
         if stored != 1 {
@@ -56,7 +58,7 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("NAME"), Column::shown("CREATED AT")] }
+        const { &[Column::new("NAME"), Column::new("CREATED AT")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::defaults::{fill, spec};
-use super::pod_template::{self, count_or_percent, is_zero, number, wide_cells};
+use super::defaults::{set_default, spec};
+use super::pod_template::{self, is_zero, number, validate_count_or_percent, wide_cells};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -16,7 +16,7 @@ pub(crate) struct DaemonSet;
 impl Strategy for DaemonSet {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "revisionHistoryLimit", 10);
+        set_default(spec, "revisionHistoryLimit", 10);
         let parameters = [("maxUnavailable", json!(1)), ("maxSurge", json!(0))];
         pod_template::default_update(spec, "updateStrategy", &parameters);
         pod_template::default_fields(spec);
@@ -25,30 +25,30 @@ impl Strategy for DaemonSet {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("minReadySeconds").not_negative(&mut errors);
-        spec.key("revisionHistoryLimit").not_negative(&mut errors);
+        spec.key("minReadySeconds").validate_not_negative(&mut errors);
+        spec.key("revisionHistoryLimit").validate_not_negative(&mut errors);
         let strategy = spec.key("updateStrategy");
         strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], &mut errors);
         if strategy.text_of("type") == "RollingUpdate" {
-            rolling_update(&strategy.key("rollingUpdate"), &mut errors);
+            validate_rolling_update(&strategy.key("rollingUpdate"), &mut errors);
         }
         errors.extend(pod_template::validate_workload(&spec));
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        pod_template::selector_is_fixed(new, old)
+        pod_template::validate_selector_unchanged(new, old)
     }
 
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("DESIRED"),
-                Column::shown("CURRENT"),
-                Column::shown("READY"),
-                Column::shown("UP-TO-DATE"),
-                Column::shown("AVAILABLE"),
-                Column::shown("NODE SELECTOR"),
+                Column::new("DESIRED"),
+                Column::new("CURRENT"),
+                Column::new("READY"),
+                Column::new("UP-TO-DATE"),
+                Column::new("AVAILABLE"),
+                Column::new("NODE SELECTOR"),
                 Column::wide("CONTAINERS"),
                 Column::wide("IMAGES"),
                 Column::wide("SELECTOR"),
@@ -71,10 +71,10 @@ impl Strategy for DaemonSet {
     }
 }
 
-fn rolling_update(rolling: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_rolling_update(rolling: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (unavailable, surge) = (rolling.key("maxUnavailable"), rolling.key("maxSurge"));
-    count_or_percent(&unavailable, errors);
-    count_or_percent(&surge, errors);
+    validate_count_or_percent(&unavailable, errors);
+    validate_count_or_percent(&surge, errors);
     if is_zero(&unavailable) && is_zero(&surge) {
         errors.push(unavailable.required("cannot be 0 when maxSurge is 0"));
     } else if !is_zero(&unavailable) && !is_zero(&surge) {

@@ -5,15 +5,15 @@ use serde_json::{Map, Value};
 use crate::object::Object;
 
 /// Sets a field that is missing or an empty string.
-pub(super) fn fill(map: &mut Map<String, Value>, key: &str, value: impl Into<Value>) {
+pub(super) fn set_default(map: &mut Map<String, Value>, key: &str, value: impl Into<Value>) {
     let slot = map.entry(key).or_insert(Value::Null);
     if slot.is_null() || *slot == "" {
         *slot = value.into();
     }
 }
 
-/// Like [`fill`], but also replaces an empty list or map.
-pub(super) fn fill_empty(map: &mut Map<String, Value>, key: &str, value: impl Into<Value>) {
+/// Like [`set_default`], but also replaces an empty list or map.
+pub(super) fn set_default_if_empty(map: &mut Map<String, Value>, key: &str, value: impl Into<Value>) {
     let is_empty = match map.get(key) {
         Some(Value::Array(items)) => items.is_empty(),
         Some(Value::Object(map)) => map.is_empty(),
@@ -22,22 +22,25 @@ pub(super) fn fill_empty(map: &mut Map<String, Value>, key: &str, value: impl In
     if is_empty {
         map.remove(key);
     }
-    fill(map, key, value);
+    set_default(map, key, value);
 }
 
 /// The map in a field, if there is one.
-pub(super) fn inner<'a>(map: &'a mut Map<String, Value>, key: &str) -> Option<&'a mut Map<String, Value>> {
+pub(super) fn map_mut<'a>(map: &'a mut Map<String, Value>, key: &str) -> Option<&'a mut Map<String, Value>> {
     map.get_mut(key)?.as_object_mut()
 }
 
 /// The map in a field, created if it is missing.
-pub(super) fn made<'a>(map: &'a mut Map<String, Value>, key: &str) -> Option<&'a mut Map<String, Value>> {
-    fill(map, key, Map::new());
-    inner(map, key)
+pub(super) fn ensure_map<'a>(
+    map: &'a mut Map<String, Value>,
+    key: &str,
+) -> Option<&'a mut Map<String, Value>> {
+    set_default(map, key, Map::new());
+    map_mut(map, key)
 }
 
 /// The maps in a list field.
-pub(super) fn each<'a>(
+pub(super) fn items_mut<'a>(
     map: &'a mut Map<String, Value>,
     key: &str,
 ) -> impl Iterator<Item = &'a mut Map<String, Value>> + use<'a> {
@@ -47,5 +50,5 @@ pub(super) fn each<'a>(
 
 /// The `spec` of an object, created if it is missing.
 pub(super) fn spec(object: &mut Object) -> Option<&mut Map<String, Value>> {
-    made(object.as_map_mut(), "spec")
+    ensure_map(object.as_map_mut(), "spec")
 }

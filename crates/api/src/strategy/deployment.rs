@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::defaults::{fill, spec};
-use super::pod_template::{self, count_or_percent, is_zero, number, wide_cells};
+use super::defaults::{set_default, spec};
+use super::pod_template::{self, is_zero, number, validate_count_or_percent, wide_cells};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -15,9 +15,9 @@ pub(crate) struct Deployment;
 impl Strategy for Deployment {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "replicas", 1);
-        fill(spec, "revisionHistoryLimit", 10);
-        fill(spec, "progressDeadlineSeconds", 600);
+        set_default(spec, "replicas", 1);
+        set_default(spec, "revisionHistoryLimit", 10);
+        set_default(spec, "progressDeadlineSeconds", 600);
         let quarter = json!("25%");
         let parameters = [("maxUnavailable", quarter.clone()), ("maxSurge", quarter)];
         pod_template::default_update(spec, "strategy", &parameters);
@@ -28,27 +28,27 @@ impl Strategy for Deployment {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
         for field in ["replicas", "minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"] {
-            spec.key(field).not_negative(&mut errors);
+            spec.key(field).validate_not_negative(&mut errors);
         }
         let (deadline, ready) = (spec.key("progressDeadlineSeconds"), spec.key("minReadySeconds"));
         if deadline.int().is_some_and(|deadline| deadline <= ready.int().unwrap_or_default()) {
             errors.push(deadline.invalid("must be greater than minReadySeconds"));
         }
-        update_strategy(&spec.key("strategy"), &mut errors);
+        validate_update_strategy(&spec.key("strategy"), &mut errors);
         errors.extend(pod_template::validate_workload(&spec));
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        pod_template::selector_is_fixed(new, old)
+        pod_template::validate_selector_unchanged(new, old)
     }
 
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("READY"),
-                Column::shown("UP-TO-DATE"),
-                Column::shown("AVAILABLE"),
+                Column::new("READY"),
+                Column::new("UP-TO-DATE"),
+                Column::new("AVAILABLE"),
                 Column::wide("CONTAINERS"),
                 Column::wide("IMAGES"),
                 Column::wide("SELECTOR"),
@@ -68,7 +68,7 @@ impl Strategy for Deployment {
     }
 }
 
-fn update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     strategy.key("type").require_one_of(&["Recreate", "RollingUpdate"], errors);
     let rolling = strategy.key("rollingUpdate");
     if strategy.text_of("type") == "Recreate" {
@@ -79,8 +79,8 @@ fn update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         return;
     }
     let (unavailable, surge) = (rolling.key("maxUnavailable"), rolling.key("maxSurge"));
-    count_or_percent(&unavailable, errors);
-    count_or_percent(&surge, errors);
+    validate_count_or_percent(&unavailable, errors);
+    validate_count_or_percent(&surge, errors);
     if is_zero(&unavailable) && is_zero(&surge) {
         errors.push(unavailable.invalid("may not be 0 when `maxSurge` is 0"));
     }

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde_json::Value;
 
-use super::defaults::{each, fill};
+use super::defaults::{items_mut, set_default};
 use crate::address::non_special;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -24,9 +24,9 @@ pub(crate) struct EndpointSlice;
 
 impl Strategy for EndpointSlice {
     fn default_fields(&self, object: &mut Object) {
-        for port in each(object.as_map_mut(), "ports") {
-            fill(port, "name", "");
-            fill(port, "protocol", "TCP");
+        for port in items_mut(object.as_map_mut(), "ports") {
+            set_default(port, "name", "");
+            set_default(port, "protocol", "TCP");
         }
     }
 
@@ -40,23 +40,24 @@ impl Strategy for EndpointSlice {
             errors.push(FieldError::new("FieldValueTooMany", "endpoints", message));
         }
         for endpoint in &all {
-            addresses(endpoint, kind.text(), &mut errors);
-            if !is_masters(object) && kind.text() != "FQDN" {
-                not_special(endpoint, &mut errors);
+            validate_addresses(endpoint, kind.text(), &mut errors);
+            if !is_apiserver_slice(object) && kind.text() != "FQDN" {
+                reject_special_addresses(endpoint, &mut errors);
             }
         }
-        ports(object, &mut errors);
+        validate_ports(object, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "addressType").immutable(&FieldRef::field(old, "addressType"), &mut errors);
+        FieldRef::field(new, "addressType")
+            .validate_immutable(&FieldRef::field(old, "addressType"), &mut errors);
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("ADDRESSTYPE"), Column::shown("PORTS"), Column::shown("ENDPOINTS")] }
+        const { &[Column::new("ADDRESSTYPE"), Column::new("PORTS"), Column::new("ENDPOINTS")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -90,18 +91,18 @@ fn items<'a>(object: &'a Object, field: &str) -> Vec<FieldRef<'a>> {
     list.map(|(index, value)| FieldRef { path: format!("{field}[{index}]"), value }).collect()
 }
 
-fn addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<FieldError>) {
+fn validate_addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<FieldError>) {
     let all = endpoint.items("addresses");
     if all.is_empty() {
         errors.push(endpoint.key("addresses").required("must contain at least 1 address"));
     }
     for address in all {
-        let (right, why) = match kind {
+        let (is_valid, why) = match kind {
             "IPv4" => (address.text().parse::<Ipv4Addr>().is_ok(), "must be a valid IPv4 address"),
             "IPv6" => (address.text().parse::<Ipv6Addr>().is_ok(), "must be a valid IPv6 address"),
             _ => (true, ""),
         };
-        if !right {
+        if !is_valid {
             errors.push(address.invalid(why));
         } else if kind == "FQDN" {
             address.validate(name::absolute_dns_subdomain, errors);
@@ -110,7 +111,7 @@ fn addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<FieldError>) 
 }
 
 /// An endpoint of a user must not expose services on a node's loopback.
-fn not_special(endpoint: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn reject_special_addresses(endpoint: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for address in endpoint.items("addresses") {
         if address.text().parse::<std::net::IpAddr>().is_ok() {
             address.validate(non_special, errors);
@@ -120,21 +121,21 @@ fn not_special(endpoint: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 
 /// Whether these are the endpoints of the masters. In a single-process cluster they may listen on
 /// loopback, and the proxy in that process reaches them there.
-fn is_masters(slice: &Object) -> bool {
+fn is_apiserver_slice(slice: &Object) -> bool {
     slice.namespace() == "default" && slice.text(&["metadata", "labels", SERVICE_NAME]) == "kubernetes"
 }
 
-fn ports(object: &Object, errors: &mut Vec<FieldError>) {
+fn validate_ports(object: &Object, errors: &mut Vec<FieldError>) {
     let mut names = BTreeSet::new();
     for port in items(object, "ports") {
-        let own = port.key("name");
-        if !own.text().is_empty() {
-            own.validate(name::dns_label, errors);
+        let name_field = port.key("name");
+        if !name_field.text().is_empty() {
+            name_field.validate(name::dns_label, errors);
         }
-        if !names.insert(own.text()) {
-            errors.push(own.duplicate());
+        if !names.insert(name_field.text()) {
+            errors.push(name_field.duplicate());
         }
         port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
-        port.key("port").port(errors);
+        port.key("port").validate_port(errors);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::defaults::{each, fill};
+use super::defaults::{items_mut, set_default};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -17,15 +17,15 @@ pub(crate) struct Endpoints;
 
 impl Strategy for Endpoints {
     fn default_fields(&self, object: &mut Object) {
-        for subset in each(object.as_map_mut(), "subsets") {
-            each(subset, "ports").for_each(|port| fill(port, "protocol", "TCP"));
+        for subset in items_mut(object.as_map_mut(), "subsets") {
+            items_mut(subset, "ports").for_each(|port| set_default(port, "protocol", "TCP"));
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         // The masters' endpoints may be on loopback in a single-process cluster.
-        let masters = object.namespace() == "default" && object.name() == "kubernetes";
-        let rule = if masters { address::any } else { address::non_special };
+        let is_apiserver = object.namespace() == "default" && object.name() == "kubernetes";
+        let rule = if is_apiserver { address::ip_address } else { address::non_special };
         let mut errors = Vec::new();
         for (index, value) in list(object, &["subsets"]).enumerate() {
             validate_subset(&FieldRef { path: format!("subsets[{index}]"), value }, rule, &mut errors);
@@ -34,11 +34,11 @@ impl Strategy for Endpoints {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("ENDPOINTS")] }
+        const { &[Column::new("ENDPOINTS")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let all: Vec<String> = list(object, &["subsets"]).flat_map(sockets).collect();
+        let all: Vec<String> = list(object, &["subsets"]).flat_map(socket_addresses).collect();
         vec![match all.len() {
             0 => "<none>".to_owned(),
             n if n > SHOWN => format!("{} + {} more...", all[..SHOWN].join(","), n - SHOWN),
@@ -47,33 +47,33 @@ impl Strategy for Endpoints {
     }
 }
 
-fn validate_subset(subset: &FieldRef<'_>, rule: fn(&str) -> name::Rule, errors: &mut Vec<FieldError>) {
+fn validate_subset(subset: &FieldRef<'_>, rule: fn(&str) -> name::RuleResult, errors: &mut Vec<FieldError>) {
     let addresses: Vec<FieldRef<'_>> =
         ["addresses", "notReadyAddresses"].iter().flat_map(|field| subset.items(field)).collect();
     if addresses.is_empty() {
         errors.push(subset.required("must specify `addresses` or `notReadyAddresses`"));
     }
-    for one in &addresses {
-        one.key("ip").require(rule, errors);
-        one.key("hostname").validate_unless_empty(name::dns_label, errors);
+    for address in &addresses {
+        address.key("ip").require(rule, errors);
+        address.key("hostname").validate_unless_empty(name::dns_label, errors);
     }
     let ports = subset.items("ports");
     for port in &ports {
-        let own = port.key("name");
-        if !own.is_empty() {
-            own.validate(name::dns_label, errors);
+        let name_field = port.key("name");
+        if !name_field.is_empty() {
+            name_field.validate(name::dns_label, errors);
         } else if ports.len() > 1 {
-            errors.push(own.required(""));
+            errors.push(name_field.required(""));
         }
         match port.key("port").int() {
             None => errors.push(port.key("port").required("")),
-            Some(_) => port.key("port").port(errors),
+            Some(_) => port.key("port").validate_port(errors),
         }
         port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
     }
 }
 
-fn sockets(subset: &Value) -> Vec<String> {
+fn socket_addresses(subset: &Value) -> Vec<String> {
     let items = |field: &str| subset.get(field).and_then(Value::as_array).into_iter().flatten();
     let addresses = items("addresses").filter_map(|address| address.get("ip")?.as_str());
     let ports: Vec<i64> = items("ports").filter_map(|port| port.get("port")?.as_i64()).collect();

@@ -20,18 +20,18 @@ pub(crate) struct Event;
 impl Strategy for Event {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let involved = FieldRef::field(object, "involvedObject").key("namespace");
-        let own = object.namespace();
-        let is_new = !FieldRef::field(object, "eventTime").is_empty();
-        let right = match involved.text() {
+        let event_namespace = object.namespace();
+        let has_event_time = !FieldRef::field(object, "eventTime").is_empty();
+        let is_valid = match involved.text() {
             // Events about cluster-scoped objects are in the namespace `default`.
-            "" => own == "default" || (is_new && own == "kube-system"),
-            namespace => is_new || namespace == own,
+            "" => event_namespace == "default" || (has_event_time && event_namespace == "kube-system"),
+            namespace => has_event_time || namespace == event_namespace,
         };
         let mut errors = Vec::new();
-        if !right {
+        if !is_valid {
             errors.push(involved.invalid("does not match event.namespace"));
         }
-        if is_new {
+        if has_event_time {
             validate_report(object, &mut errors);
         }
         errors
@@ -56,13 +56,13 @@ impl Strategy for Event {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("LAST SEEN"),
-                Column::shown("TYPE"),
-                Column::shown("REASON"),
-                Column::shown("OBJECT"),
+                Column::new("LAST SEEN"),
+                Column::new("TYPE"),
+                Column::new("REASON"),
+                Column::new("OBJECT"),
                 Column::wide("SUBOBJECT"),
                 Column::wide("SOURCE"),
-                Column::shown("MESSAGE"),
+                Column::new("MESSAGE"),
                 Column::wide("FIRST SEEN"),
                 Column::wide("COUNT"),
                 Column::wide("NAME"),
@@ -71,7 +71,7 @@ impl Strategy for Event {
     }
 
     fn cells(&self, event: &Object, now: i64) -> Vec<String> {
-        let (first, last) = seen(event);
+        let (first, last) = first_and_last_seen(event);
         let count = event
             .get(&["series", "count"])
             .or_else(|| event.get(&["count"]))
@@ -100,19 +100,19 @@ fn validate_report(event: &Object, errors: &mut Vec<FieldError>) {
         if field.is_empty() {
             errors.push(field.required(""));
         }
-        has_at_most(&field, MAX_BYTES, errors);
+        validate_length(&field, MAX_BYTES, errors);
     }
-    has_at_most(&FieldRef::field(event, "message"), MAX_MESSAGE_BYTES, errors);
+    validate_length(&FieldRef::field(event, "message"), MAX_MESSAGE_BYTES, errors);
 }
 
-fn has_at_most(field: &FieldRef<'_>, most: usize, errors: &mut Vec<FieldError>) {
-    if field.text().len() > most {
-        errors.push(field.invalid(&format!("can have at most {most} characters")));
+fn validate_length(field: &FieldRef<'_>, max: usize, errors: &mut Vec<FieldError>) {
+    if field.text().len() > max {
+        errors.push(field.invalid(&format!("can have at most {max} characters")));
     }
 }
 
 /// The times of the first and the last occurrence.
-fn seen(event: &Object) -> (&str, &str) {
+fn first_and_last_seen(event: &Object) -> (&str, &str) {
     let pick = |paths: [&[&str]; 3]| {
         let found = paths.iter().find(|path| !event.text(path).is_empty());
         found.map(|path| event.text(path)).unwrap_or_default()

@@ -9,7 +9,7 @@ use crate::object::Object;
 use crate::resource::{Column, StoredForm, Strategy};
 
 /// Fields with another name in core Events.
-const NAMES: [(&str, &str); 7] = [
+const RENAMED_FIELDS: [(&str, &str); 7] = [
     ("regarding", "involvedObject"),
     ("note", "message"),
     ("reportingController", "reportingComponent"),
@@ -20,7 +20,7 @@ const NAMES: [(&str, &str); 7] = [
 ];
 
 /// Immutable fields. Only `series` counts repetitions.
-const FIXED: [&str; 13] = [
+const IMMUTABLE_FIELDS: [&str; 13] = [
     "regarding",
     "related",
     "reason",
@@ -50,25 +50,25 @@ impl Strategy for EventV1 {
             errors.push(time.required(""));
         }
         FieldRef::field(object, "type").require_one_of(&["Normal", "Warning"], &mut errors);
-        for (name, _) in NAMES.iter().filter(|(name, _)| name.starts_with("deprecated")) {
+        for (name, _) in RENAMED_FIELDS.iter().filter(|(name, _)| name.starts_with("deprecated")) {
             let field = FieldRef::field(object, name);
             if !field.is_empty() && field.int() != Some(0) {
                 errors.push(field.invalid("needs to be unset"));
             }
         }
-        series(object, &mut errors);
+        validate_series(object, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
         if new.get(&["series"]) != old.get(&["series"]) {
-            series(new, &mut errors);
+            validate_series(new, &mut errors);
         }
-        for field in FIXED {
+        for field in IMMUTABLE_FIELDS {
             let (new, old) = (FieldRef::field(new, field), FieldRef::field(old, field));
             if !(new.is_empty() && old.is_empty()) {
-                new.immutable(&old, &mut errors);
+                new.validate_immutable(&old, &mut errors);
             }
         }
         errors
@@ -97,7 +97,7 @@ impl Strategy for EventV1 {
     }
 }
 
-fn series(object: &Object, errors: &mut Vec<FieldError>) {
+fn validate_series(object: &Object, errors: &mut Vec<FieldError>) {
     let series = FieldRef::field(object, "series");
     if !series.is_set() {
         return;
@@ -114,7 +114,7 @@ fn series(object: &Object, errors: &mut Vec<FieldError>) {
 /// Converts an Event of `events.k8s.io` to a core Event.
 fn encode(object: &mut Object) {
     object.set(&["apiVersion"], "v1");
-    for (name, core) in NAMES {
+    for (name, core) in RENAMED_FIELDS {
         rename(object, name, core);
     }
 }
@@ -122,7 +122,7 @@ fn encode(object: &mut Object) {
 /// Converts a core Event to one of `events.k8s.io`.
 fn decode(object: &mut Object) {
     object.set(&["apiVersion"], "events.k8s.io/v1");
-    for (name, core) in NAMES {
+    for (name, core) in RENAMED_FIELDS {
         rename(object, core, name);
     }
 }
@@ -154,7 +154,7 @@ mod tests {
         )
     }
 
-    fn shown(errors: &[FieldError]) -> String {
+    fn format_errors(errors: &[FieldError]) -> String {
         errors.iter().map(|e| format!("{}: {}\n", e.field, e.message)).collect()
     }
 
@@ -181,12 +181,12 @@ mod tests {
 
     #[test]
     fn new_events_need_a_time_and_no_deprecated_fields() {
-        assert_eq!(shown(&EventV1.validate(&event())), "");
-        let mut wrong = event();
-        wrong.set(&["eventTime"], Value::Null);
-        wrong.set(&["type"], "Error");
-        wrong.set(&["deprecatedCount"], 3);
-        wrong.set(&["series"], json!({"count": 1}));
+        assert_eq!(format_errors(&EventV1.validate(&event())), "");
+        let mut invalid = event();
+        invalid.set(&["eventTime"], Value::Null);
+        invalid.set(&["type"], "Error");
+        invalid.set(&["deprecatedCount"], 3);
+        invalid.set(&["series"], json!({"count": 1}));
         expect![[r#"
             eventTime: Required value
             type: Unsupported value: "Error": supported values: "Normal", "Warning"
@@ -194,18 +194,18 @@ mod tests {
             series.count: Invalid value: 1: should be at least 2
             series.lastObservedTime: Required value
         "#]]
-        .assert_eq(&shown(&EventV1.validate(&wrong)));
+        .assert_eq(&format_errors(&EventV1.validate(&invalid)));
     }
 
     #[test]
     fn only_the_series_of_an_event_may_change() {
         let mut later = event();
         later.set(&["series"], json!({"count": 2, "lastObservedTime": "2026-11-24T10:00:00.000000Z"}));
-        assert_eq!(shown(&EventV1.validate_update(&later, &event())), "");
+        assert_eq!(format_errors(&EventV1.validate_update(&later, &event())), "");
         later.set(&["note"], "It does not");
         expect![[r#"
             note: Invalid value: "It does not": field is immutable
         "#]]
-        .assert_eq(&shown(&EventV1.validate_update(&later, &event())));
+        .assert_eq(&format_errors(&EventV1.validate_update(&later, &event())));
     }
 }

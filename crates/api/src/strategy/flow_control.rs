@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::defaults::{fill, inner, spec};
+use super::defaults::{map_mut, set_default, spec};
 use crate::object::Object;
 use crate::resource::Strategy;
 
@@ -24,12 +24,12 @@ impl Strategy for PriorityLevelConfiguration {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
         for (field, shares) in [("limited", 30), ("exempt", 0)] {
-            let Some(level) = inner(spec, field) else { continue };
-            fill(level, "nominalConcurrencyShares", shares);
-            fill(level, "lendablePercent", 0);
+            let Some(level) = map_mut(spec, field) else { continue };
+            set_default(level, "nominalConcurrencyShares", shares);
+            set_default(level, "lendablePercent", 0);
         }
-        let response = inner(spec, "limited").and_then(|limited| inner(limited, "limitResponse"));
-        let Some(queuing) = response.and_then(|response| inner(response, "queuing")) else { return };
+        let response = map_mut(spec, "limited").and_then(|limited| map_mut(limited, "limitResponse"));
+        let Some(queuing) = response.and_then(|response| map_mut(response, "queuing")) else { return };
         for (field, value) in [("handSize", 8), ("queues", 64), ("queueLengthLimit", 50)] {
             fill_zero(queuing, field, value);
         }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{fill, fill_empty, inner, made, spec};
+use super::defaults::{ensure_map, map_mut, set_default, set_default_if_empty, spec};
 use super::pod_template::number;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -11,7 +11,7 @@ use crate::pod::list;
 use crate::resource::{Column, Strategy};
 
 /// The maximum number of metrics in a cell. The rest is shown as a count.
-const SHOWN_METRICS: usize = 2;
+const MAX_PRINTED_METRICS: usize = 2;
 
 /// The strategy of HorizontalPodAutoscalers.
 pub(crate) struct HorizontalPodAutoscaler;
@@ -19,11 +19,11 @@ pub(crate) struct HorizontalPodAutoscaler;
 impl Strategy for HorizontalPodAutoscaler {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "minReplicas", 1);
-        let processor = json!([{"type": "Resource",
+        set_default(spec, "minReplicas", 1);
+        let cpu_metric = json!([{"type": "Resource",
             "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}}}]);
-        fill_empty(spec, "metrics", processor);
-        if let Some(behavior) = inner(spec, "behavior") {
+        set_default_if_empty(spec, "metrics", cpu_metric);
+        if let Some(behavior) = map_mut(spec, "behavior") {
             default_behavior(behavior);
         }
     }
@@ -37,12 +37,12 @@ impl Strategy for HorizontalPodAutoscaler {
                 errors.push(target.key(field).required(""));
             }
         }
-        spec.key("minReplicas").at_least(1, &mut errors);
-        let most = spec.key("maxReplicas");
-        if most.int().unwrap_or_default() < 1 {
-            errors.push(most.invalid("must be greater than 0"));
-        } else if most.int() < spec.key("minReplicas").int() {
-            errors.push(most.invalid("must be greater than or equal to `minReplicas`"));
+        spec.key("minReplicas").validate_at_least(1, &mut errors);
+        let max = spec.key("maxReplicas");
+        if max.int().unwrap_or_default() < 1 {
+            errors.push(max.invalid("must be greater than 0"));
+        } else if max.int() < spec.key("minReplicas").int() {
+            errors.push(max.invalid("must be greater than or equal to `minReplicas`"));
         }
         errors
     }
@@ -50,11 +50,11 @@ impl Strategy for HorizontalPodAutoscaler {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("REFERENCE"),
-                Column::shown("TARGETS"),
-                Column::shown("MINPODS"),
-                Column::shown("MAXPODS"),
-                Column::shown("REPLICAS"),
+                Column::new("REFERENCE"),
+                Column::new("TARGETS"),
+                Column::new("MINPODS"),
+                Column::new("MAXPODS"),
+                Column::new("REPLICAS"),
             ]
         }
     }
@@ -76,11 +76,11 @@ fn default_behavior(behavior: &mut Map<String, Value>) {
     let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
     let pods = json!({"type": "Pods", "value": 4, "periodSeconds": 15});
     for (direction, policies) in [("scaleUp", json!([pods, percent])), ("scaleDown", json!([percent]))] {
-        let Some(rules) = made(behavior, direction) else { continue };
-        fill(rules, "selectPolicy", "Max");
-        fill(rules, "policies", policies);
+        let Some(rules) = ensure_map(behavior, direction) else { continue };
+        set_default(rules, "selectPolicy", "Max");
+        set_default(rules, "policies", policies);
         if direction == "scaleUp" {
-            fill(rules, "stabilizationWindowSeconds", 0);
+            set_default(rules, "stabilizationWindowSeconds", 0);
         }
     }
 }
@@ -90,18 +90,18 @@ fn targets(autoscaler: &Object) -> String {
     let current: Vec<&Value> = list(autoscaler, &["status", "currentMetrics"]).collect();
     let metrics = list(autoscaler, &["spec", "metrics"]).enumerate();
     let all: Vec<String> =
-        metrics.map(|(index, metric)| shown_metric(metric, current.get(index).copied())).collect();
+        metrics.map(|(index, metric)| format_metric(metric, current.get(index).copied())).collect();
     match all.len() {
         0 => "<none>".to_owned(),
-        count if count > SHOWN_METRICS => {
-            format!("{} + {} more...", all[..SHOWN_METRICS].join(", "), count - SHOWN_METRICS)
+        count if count > MAX_PRINTED_METRICS => {
+            format!("{} + {} more...", all[..MAX_PRINTED_METRICS].join(", "), count - MAX_PRINTED_METRICS)
         }
         _ => all.join(", "),
     }
 }
 
 /// The current and the target value of a metric.
-fn shown_metric(metric: &Value, status: Option<&Value>) -> String {
+fn format_metric(metric: &Value, status: Option<&Value>) -> String {
     let source = match metric["type"].as_str() {
         Some("Resource") => "resource",
         Some("ContainerResource") => "containerResource",
@@ -117,18 +117,18 @@ fn shown_metric(metric: &Value, status: Option<&Value>) -> String {
         None if is_resource => ("averageUtilization", "%"),
         None => ("value", ""),
     };
-    let shown = |values: &Value| match &values[field] {
+    let format_value = |values: &Value| match &values[field] {
         Value::Null => None,
         Value::String(quantity) => Some(quantity.clone()),
         number => Some(format!("{number}{unit}")),
     };
-    let now = status.and_then(|status| shown(&status[source]["current"]));
-    let now = now.as_deref().unwrap_or("<unknown>");
-    let desired = shown(&metric["target"]);
+    let current = status.and_then(|status| format_value(&status[source]["current"]));
+    let current = current.as_deref().unwrap_or("<unknown>");
+    let desired = format_value(&metric["target"]);
     let desired = desired.as_deref().unwrap_or("<auto>");
     match source {
-        "object" | "external" if field == "averageValue" => format!("{now}/{desired} (avg)"),
-        _ if is_resource => format!("{}: {now}/{desired}", metric["name"].as_str().unwrap_or_default()),
-        _ => format!("{now}/{desired}"),
+        "object" | "external" if field == "averageValue" => format!("{current}/{desired} (avg)"),
+        _ if is_resource => format!("{}: {current}/{desired}", metric["name"].as_str().unwrap_or_default()),
+        _ => format!("{current}/{desired}"),
     }
 }

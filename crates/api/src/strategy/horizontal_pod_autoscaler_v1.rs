@@ -7,7 +7,7 @@ mod metrics;
 
 use serde_json::{Map, Value};
 
-use super::defaults::{inner, made, spec};
+use super::defaults::{ensure_map, map_mut, spec};
 use super::horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 use crate::object::Object;
 use crate::resource::{Column, StoredForm, Strategy};
@@ -56,11 +56,11 @@ fn encode(object: &mut Object) {
         let mut all = read(METRICS)
             .map(|list| metrics::from_v1(&list, metrics::MetricValue::Target))
             .unwrap_or_default();
-        all.extend(spec.remove(TARGET_CPU).map(metrics::processor_target));
+        all.extend(spec.remove(TARGET_CPU).map(metrics::cpu_target_metric));
         if !all.is_empty() {
             spec.insert("metrics".to_owned(), all.into());
         }
-        let behavior = read(BEHAVIOR).map(|value| with_keys(value, uncapitalized));
+        let behavior = read(BEHAVIOR).map(|value| rename_keys(value, uncapitalized));
         if let Some(behavior) = behavior.filter(|value| value.as_object().is_some_and(|map| !map.is_empty()))
         {
             spec.insert("behavior".to_owned(), behavior);
@@ -68,11 +68,13 @@ fn encode(object: &mut Object) {
     }
     let current = read(CURRENT_METRICS).map(|list| metrics::from_v1(&list, metrics::MetricValue::Current));
     let conditions = read(CONDITIONS);
-    let is_known = current.is_some() || conditions.is_some();
+    let has_status = current.is_some() || conditions.is_some();
     let map = object.as_map_mut();
-    let Some(status) = (if is_known { made(map, "status") } else { inner(map, "status") }) else { return };
-    let processor = status.remove(CURRENT_CPU).map(|percent| vec![metrics::processor_current(percent)]);
-    if let Some(current) = current.or(processor) {
+    let Some(status) = (if has_status { ensure_map(map, "status") } else { map_mut(map, "status") }) else {
+        return;
+    };
+    let cpu = status.remove(CURRENT_CPU).map(|percent| vec![metrics::cpu_current_metric(percent)]);
+    if let Some(current) = current.or(cpu) {
         status.insert("currentMetrics".to_owned(), current.into());
     }
     if let Some(conditions) = conditions {
@@ -91,19 +93,19 @@ fn decode(object: &mut Object) {
             annotations.insert(name.to_owned(), value.to_string().into());
         }
     };
-    if let Some(spec) = inner(object.as_map_mut(), "spec") {
+    if let Some(spec) = map_mut(object.as_map_mut(), "spec") {
         let all = spec.remove("metrics").unwrap_or_default();
-        let (processor, others) = metrics::split_processor(&all);
-        if let Some(percent) = processor {
+        let (cpu, others) = metrics::split_cpu_target(&all);
+        if let Some(percent) = cpu {
             spec.insert(TARGET_CPU.to_owned(), percent);
         }
         annotate(METRICS, &metrics::to_v1(&others, metrics::MetricValue::Target));
         let behavior = spec.remove("behavior").unwrap_or_default();
-        annotate(BEHAVIOR, &with_keys(behavior, capitalized));
+        annotate(BEHAVIOR, &rename_keys(behavior, capitalized));
     }
-    if let Some(status) = inner(object.as_map_mut(), "status") {
+    if let Some(status) = map_mut(object.as_map_mut(), "status") {
         let current = status.remove("currentMetrics").unwrap_or_default();
-        if let Some(percent) = metrics::processor_use(&current) {
+        if let Some(percent) = metrics::current_cpu_utilization(&current) {
             status.insert(CURRENT_CPU.to_owned(), percent);
         }
         let current = current.as_array().cloned().unwrap_or_default();
@@ -123,21 +125,21 @@ fn take_annotations(object: &mut Object) -> Map<String, Value> {
             taken.insert(name.to_owned(), value);
         }
     }
-    let left = object.get(&["metadata", "annotations"]).and_then(Value::as_object);
-    if !taken.is_empty() && left.is_some_and(Map::is_empty) {
+    let remaining = object.get(&["metadata", "annotations"]).and_then(Value::as_object);
+    if !taken.is_empty() && remaining.is_some_and(Map::is_empty) {
         object.remove(&["metadata", "annotations"]);
     }
     taken
 }
 
 /// Renames the keys of all maps in a value and removes nulls.
-fn with_keys(value: Value, rename: fn(&str) -> String) -> Value {
+fn rename_keys(value: Value, rename: fn(&str) -> String) -> Value {
     match value {
         Value::Object(map) => {
             let entries = map.into_iter().filter(|(_, value)| !value.is_null());
-            Value::Object(entries.map(|(key, value)| (rename(&key), with_keys(value, rename))).collect())
+            Value::Object(entries.map(|(key, value)| (rename(&key), rename_keys(value, rename))).collect())
         }
-        Value::Array(items) => items.into_iter().map(|item| with_keys(item, rename)).collect(),
+        Value::Array(items) => items.into_iter().map(|item| rename_keys(item, rename)).collect(),
         other => other,
     }
 }
@@ -164,7 +166,7 @@ mod tests {
         Object::from_json(value.to_string().as_bytes()).expect("an object")
     }
 
-    fn newer() -> Value {
+    fn v2() -> Value {
         let selector = json!({"matchLabels": {"a": "b"}});
         json!({"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
         "metadata": {"name": "web", "namespace": "default", "annotations": {"mine": "stays"}},
@@ -191,19 +193,19 @@ mod tests {
 
     #[test]
     fn v1_stores_unknown_fields_in_annotations() {
-        let stored = object(&newer());
-        let mut older = stored.clone();
-        decode(&mut older);
+        let stored = object(&v2());
+        let mut v1 = stored.clone();
+        decode(&mut v1);
         let row = resource_table::by_kind("autoscaling/v1", "HorizontalPodAutoscaler").expect("a row");
-        assert_eq!((row.check)(&older), Ok(Vec::new()), "nothing that this version does not know");
+        assert_eq!((row.check)(&v1), Ok(Vec::new()), "nothing that this version does not know");
         let spec = json!({"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
             "minReplicas": 2, "maxReplicas": 9, "targetCPUUtilizationPercentage": 60});
-        assert_eq!(older.get(&["spec"]), Some(&spec));
+        assert_eq!(v1.get(&["spec"]), Some(&spec));
         let status = json!({"currentReplicas": 3, "desiredReplicas": 4, "observedGeneration": 1,
             "currentCPUUtilizationPercentage": 55});
-        assert_eq!(older.get(&["status"]), Some(&status));
+        assert_eq!(v1.get(&["status"]), Some(&status));
         let read = |name: &str| -> Value {
-            serde_json::from_str(older.annotation(name).unwrap_or_else(|| panic!("{name}"))).expect("JSON")
+            serde_json::from_str(v1.annotation(name).unwrap_or_else(|| panic!("{name}"))).expect("JSON")
         };
         let metrics = read(METRICS);
         assert_eq!(
@@ -219,9 +221,9 @@ mod tests {
         let behavior = json!({"ScaleUp": {"StabilizationWindowSeconds": 0, "SelectPolicy": "Max",
             "Policies": [{"Type": "Pods", "Value": 4, "PeriodSeconds": 15}]}});
         assert_eq!(read(BEHAVIOR), behavior);
-        assert_eq!(older.annotation("mine"), Some("stays"));
-        encode(&mut older);
-        assert_eq!(older, stored, "written back as it was read, it is the same");
+        assert_eq!(v1.annotation("mine"), Some("stays"));
+        encode(&mut v1);
+        assert_eq!(v1, stored, "written back as it was read, it is the same");
     }
 
     #[test]
@@ -248,14 +250,14 @@ mod tests {
         let metrics = json!([{"type": "Object", "object": {"target": {"kind": "Service", "name": "s"}, "metricName": "hits",
             "targetValue": "0", "averageValue": "7"}}]);
         let behavior = json!({"ScaleUp": null, "ScaleDown": {"SelectPolicy": "Min", "Policies": null, "Tolerance": null}});
-        let mut older = Object::default();
-        older.set(&["metadata", "annotations", METRICS], metrics.to_string());
-        older.set(&["metadata", "annotations", BEHAVIOR], behavior.to_string());
-        encode(&mut older);
+        let mut v1 = Object::default();
+        v1.set(&["metadata", "annotations", METRICS], metrics.to_string());
+        v1.set(&["metadata", "annotations", BEHAVIOR], behavior.to_string());
+        encode(&mut v1);
         let expected = json!([{"type": "Object", "object": {"describedObject": {"kind": "Service", "name": "s"},
             "metric": {"name": "hits"}, "target": {"type": "AverageValue", "averageValue": "7"}}}]);
         assert_eq!(
-            older.get(&["spec"]),
+            v1.get(&["spec"]),
             Some(&json!({"metrics": expected, "behavior": {"scaleDown": {"selectPolicy": "Min"}}}))
         );
     }

@@ -25,14 +25,7 @@ impl Strategy for Ingress {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::shown("CLASS"),
-                Column::shown("HOSTS"),
-                Column::shown("ADDRESS"),
-                Column::shown("PORTS"),
-            ]
-        }
+        const { &[Column::new("CLASS"), Column::new("HOSTS"), Column::new("ADDRESS"), Column::new("PORTS")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

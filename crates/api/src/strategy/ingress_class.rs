@@ -1,6 +1,6 @@
 //! IngressClasses.
 
-use super::defaults::{fill, inner, spec};
+use super::defaults::{map_mut, set_default, spec};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::name;
@@ -16,8 +16,8 @@ pub(crate) struct IngressClass;
 
 impl Strategy for IngressClass {
     fn default_fields(&self, object: &mut Object) {
-        if let Some(parameters) = spec(object).and_then(|spec| inner(spec, "parameters")) {
-            fill(parameters, "scope", "Cluster");
+        if let Some(parameters) = spec(object).and_then(|spec| map_mut(spec, "parameters")) {
+            set_default(parameters, "scope", "Cluster");
         }
     }
 
@@ -29,12 +29,12 @@ impl Strategy for IngressClass {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        controller(new).immutable(&controller(old), &mut errors);
+        controller(new).validate_immutable(&controller(old), &mut errors);
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("CONTROLLER"), Column::shown("PARAMETERS")] }
+        const { &[Column::new("CONTROLLER"), Column::new("PARAMETERS")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -65,15 +65,15 @@ fn validate_controller(controller: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
         return errors.push(controller.invalid(why));
     };
     // As in Kubernetes, the error quotes the invalid part.
-    let mut wrong = |part: &str, why: &str| {
+    let mut report = |part: &str, why: &str| {
         let message = format!("Invalid value: {part:?}: {why}");
         errors.push(FieldError::invalid(controller.path.clone(), message));
     };
     if let Err(why) = name::dns_subdomain(domain) {
-        wrong(domain, &why);
+        report(domain, &why);
     }
-    let known = |b: u8| b.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&b);
-    if !path.bytes().all(known) {
-        wrong(path, BAD_PATH);
+    let is_allowed = |b: u8| b.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&b);
+    if !path.bytes().all(is_allowed) {
+        report(path, BAD_PATH);
     }
 }

@@ -4,8 +4,8 @@ mod template_update;
 
 use serde_json::{Map, Value};
 
-use super::defaults::{each, fill, inner, made, spec};
-use super::pod_spec::Workload;
+use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
+use super::pod_spec::PodOwner;
 use super::pod_template::{self, number, wide_cells};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -18,7 +18,7 @@ const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 const NAME_LABEL: &str = "batch.kubernetes.io/job-name";
 
 /// Immutable fields, in addition to the selector and the template.
-const FIXED: [&str; 5] =
+const IMMUTABLE_FIELDS: [&str; 5] =
     ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"];
 
 /// The strategy of Jobs.
@@ -41,27 +41,27 @@ impl Strategy for Job {
         for field in
             ["parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished"]
         {
-            spec.key(field).not_negative(&mut errors);
+            spec.key(field).validate_not_negative(&mut errors);
         }
-        spec.key("completionMode").one_of(&["NonIndexed", "Indexed"], &mut errors);
+        spec.key("completionMode").validate_one_of(&["NonIndexed", "Indexed"], &mut errors);
         if spec.text_of("completionMode") == "Indexed" && !spec.key("completions").is_set() {
             errors.push(spec.key("completions").required("when completion mode is Indexed"));
         }
-        pod_template::label_selector(&spec.key("selector"), &mut errors);
-        errors.extend(pod_template::validate(&spec.key("template"), Workload::Job));
+        pod_template::validate_label_selector(&spec.key("selector"), &mut errors);
+        errors.extend(pod_template::validate(&spec.key("template"), PodOwner::Job));
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = pod_template::selector_is_fixed(new, old);
+        let mut errors = pod_template::validate_selector_unchanged(new, old);
         let is_changeable = template_update::is_allowed(old);
         let (new, old) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
-        for field in FIXED {
-            new.key(field).immutable(&old.key(field), &mut errors);
+        for field in IMMUTABLE_FIELDS {
+            new.key(field).validate_immutable(&old.key(field), &mut errors);
         }
         template_update::validate(&new.key("template"), &old.key("template"), is_changeable, &mut errors);
         if new.text_of("completionMode") != "Indexed" {
-            new.key("completions").immutable(&old.key("completions"), &mut errors);
+            new.key("completions").validate_immutable(&old.key("completions"), &mut errors);
         }
         errors
     }
@@ -73,9 +73,9 @@ impl Strategy for Job {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("STATUS"),
-                Column::shown("COMPLETIONS"),
-                Column::shown("DURATION"),
+                Column::new("STATUS"),
+                Column::new("COMPLETIONS"),
+                Column::new("DURATION"),
                 Column::wide("CONTAINERS"),
                 Column::wide("IMAGES"),
                 Column::wide("SELECTOR"),
@@ -99,54 +99,50 @@ impl Strategy for Job {
 /// Sets the defaults of a Job's spec.
 fn default_spec(spec: &mut Map<String, Value>) {
     if !spec.contains_key("completions") && !spec.contains_key("parallelism") {
-        fill(spec, "completions", 1);
+        set_default(spec, "completions", 1);
     }
-    fill(spec, "parallelism", 1);
+    set_default(spec, "parallelism", 1);
     // With a limit per index there is no overall limit.
     let limit = if spec.contains_key("backoffLimitPerIndex") { i32::MAX } else { 6 };
-    fill(spec, "backoffLimit", limit);
-    fill(spec, "completionMode", "NonIndexed");
-    fill(spec, "suspend", false);
-    fill(spec, "manualSelector", false);
+    set_default(spec, "backoffLimit", limit);
+    set_default(spec, "completionMode", "NonIndexed");
+    set_default(spec, "suspend", false);
+    set_default(spec, "manualSelector", false);
     let replacement = if spec.contains_key("podFailurePolicy") { "Failed" } else { "TerminatingOrFailed" };
-    fill(spec, "podReplacementPolicy", replacement);
+    set_default(spec, "podReplacementPolicy", replacement);
     default_template(spec);
 }
 
 /// Sets the defaults of a CronJob's template. The others are set when a Job is created.
 pub(super) fn default_template(spec: &mut Map<String, Value>) {
     pod_template::default_fields(spec);
-    let Some(policy) = inner(spec, "podFailurePolicy") else { return };
-    for rule in each(policy, "rules") {
-        each(rule, "onPodConditions").for_each(|pattern| fill(pattern, "status", "True"));
+    let Some(policy) = map_mut(spec, "podFailurePolicy") else { return };
+    for rule in items_mut(policy, "rules") {
+        items_mut(rule, "onPodConditions").for_each(|pattern| set_default(pattern, "status", "True"));
     }
 }
 
 /// Generates the selector and the pod labels from the Job's uid.
 fn generate_selector(spec: &mut Map<String, Value>, uid: &str, name: &str) {
-    if let Some(labels) = made(spec, "selector").and_then(|selector| made(selector, "matchLabels")) {
-        fill(labels, UID_LABEL, uid);
+    if let Some(labels) =
+        ensure_map(spec, "selector").and_then(|selector| ensure_map(selector, "matchLabels"))
+    {
+        set_default(labels, UID_LABEL, uid);
     }
-    let template = made(spec, "template").and_then(|template| made(template, "metadata"));
-    let Some(labels) = template.and_then(|metadata| made(metadata, "labels")) else { return };
+    let template = ensure_map(spec, "template").and_then(|template| ensure_map(template, "metadata"));
+    let Some(labels) = template.and_then(|metadata| ensure_map(metadata, "labels")) else { return };
     for (key, value) in [(UID_LABEL, uid), (NAME_LABEL, name), ("controller-uid", uid), ("job-name", name)] {
-        fill(labels, key, value);
+        set_default(labels, key, value);
     }
 }
 
 fn status(job: &Object) -> String {
-    let holds = |kind: &str| {
+    let is_true = |kind: &str| {
         crate::pod::condition(job, kind).is_some_and(|c| c.get("status") == Some(&"True".into()))
     };
-    for (condition, shown) in [
-        ("Complete", "Complete"),
-        ("Failed", "Failed"),
-        ("Suspended", "Suspended"),
-        ("FailureTarget", "FailureTarget"),
-        ("SuccessCriteriaMet", "SuccessCriteriaMet"),
-    ] {
-        if holds(condition) {
-            return shown.to_owned();
+    for condition in ["Complete", "Failed", "Suspended", "FailureTarget", "SuccessCriteriaMet"] {
+        if is_true(condition) {
+            return condition.to_owned();
         }
     }
     if job.is_terminating() { "Terminating" } else { "Running" }.to_owned()

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::defaults::{each, inner, made, spec};
+use super::defaults::{ensure_map, items_mut, map_mut, spec};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -15,7 +15,7 @@ pub(crate) struct LimitRange;
 impl Strategy for LimitRange {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        for item in each(spec, "limits").filter(|item| item.get("type") == Some(&"Container".into())) {
+        for item in items_mut(spec, "limits").filter(|item| item.get("type") == Some(&"Container".into())) {
             // `default` defaults to `max`, and `defaultRequest` to `default` or else to `min`.
             for (from, to) in [("max", "default"), ("default", "defaultRequest"), ("min", "defaultRequest")] {
                 copy_missing(item, from, to);
@@ -39,13 +39,13 @@ impl Strategy for LimitRange {
                     }
                 }
             }
-            in_order(&item, &mut errors);
+            validate_order(&item, &mut errors);
         }
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("NAME"), Column::shown("CREATED AT")] }
+        const { &[Column::new("NAME"), Column::new("CREATED AT")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -54,22 +54,22 @@ impl Strategy for LimitRange {
 }
 
 fn copy_missing(item: &mut Map<String, Value>, from: &str, to: &str) {
-    let Some(amounts) = inner(item, from).cloned().filter(|it| !it.is_empty()) else { return };
-    let Some(target) = made(item, to) else { return };
+    let Some(amounts) = map_mut(item, from).cloned().filter(|it| !it.is_empty()) else { return };
+    let Some(target) = ensure_map(item, to) else { return };
     for (name, amount) in amounts {
         target.entry(name).or_insert(amount);
     }
 }
 
 /// The values must be in the order minimum, default request, default limit, maximum.
-fn in_order(item: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_order(item: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let words =
         [("min", "min"), ("defaultRequest", "default request"), ("default", "default"), ("max", "max")];
     for (index, (field, word)) in words.iter().enumerate() {
         for (larger, larger_word) in &words[index + 1..] {
             for (name, amount) in item.key(field).entries() {
-                let most = item.key(larger).key(name);
-                let (Some(one), Some(other)) = (quantity(&amount), quantity(&most)) else { continue };
+                let max = item.key(larger).key(name);
+                let (Some(one), Some(other)) = (quantity(&amount), quantity(&max)) else { continue };
                 if one > other {
                     let why = format!("{word} value {one} is greater than {larger_word} value {other}");
                     errors.push(amount.invalid(&why));

@@ -65,7 +65,7 @@ impl Strategy for Namespace {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("STATUS")] }
+        const { &[Column::new("STATUS")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::defaults::{each, fill, fill_empty, spec};
-use super::pod_template::label_selector;
+use super::defaults::{items_mut, set_default, set_default_if_empty, spec};
+use super::pod_template::validate_label_selector;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -17,15 +17,15 @@ impl Strategy for NetworkPolicy {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
         // A policy with egress rules also has the type `Egress`.
-        let leaves = spec.get("egress").and_then(Value::as_array).is_some_and(|rules| !rules.is_empty());
-        fill_empty(
+        let has_egress = spec.get("egress").and_then(Value::as_array).is_some_and(|rules| !rules.is_empty());
+        set_default_if_empty(
             spec,
             "policyTypes",
-            if leaves { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) },
+            if has_egress { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) },
         );
         for direction in ["ingress", "egress"] {
-            for rule in each(spec, direction) {
-                each(rule, "ports").for_each(|port| fill(port, "protocol", "TCP"));
+            for rule in items_mut(spec, direction) {
+                items_mut(rule, "ports").for_each(|port| set_default(port, "protocol", "TCP"));
             }
         }
     }
@@ -33,13 +33,13 @@ impl Strategy for NetworkPolicy {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        label_selector(&spec.key("podSelector"), &mut errors);
+        validate_label_selector(&spec.key("podSelector"), &mut errors);
         for kind in spec.items("policyTypes") {
             kind.require_one_of(&["Egress", "Ingress"], &mut errors);
         }
         for (direction, peers) in [("ingress", "from"), ("egress", "to")] {
             for rule in spec.items(direction) {
-                ports(&rule, &mut errors);
+                validate_ports(&rule, &mut errors);
                 rule.items(peers).iter().for_each(|peer| validate_peer(peer, &mut errors));
             }
         }
@@ -47,7 +47,7 @@ impl Strategy for NetworkPolicy {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("POD-SELECTOR")] }
+        const { &[Column::new("POD-SELECTOR")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -57,15 +57,15 @@ impl Strategy for NetworkPolicy {
     }
 }
 
-fn ports(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_ports(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for port in rule.items("ports") {
-        port.key("protocol").one_of(&["SCTP", "TCP", "UDP"], errors);
+        port.key("protocol").validate_one_of(&["SCTP", "TCP", "UDP"], errors);
         let number = port.key("port");
         if number.is_set() {
-            number.port_or_name(errors);
+            number.validate_port_or_name(errors);
         }
         let end = port.key("endPort");
-        end.port(errors);
+        end.validate_port(errors);
         if end.int().is_some_and(|end| number.int().is_none_or(|start| end < start)) {
             errors.push(end.invalid("must be greater than or equal to `port`"));
         }
@@ -80,8 +80,8 @@ fn validate_peer(peer: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     } else if !block.is_set() && !pods.is_set() && !namespaces.is_set() {
         errors.push(peer.required("must specify a peer"));
     }
-    label_selector(&pods, errors);
-    label_selector(&namespaces, errors);
+    validate_label_selector(&pods, errors);
+    validate_label_selector(&namespaces, errors);
     if block.is_set() && block.key("cidr").is_empty() {
         errors.push(block.key("cidr").required(""));
     }

@@ -46,7 +46,7 @@ impl Strategy for Node {
         for range in
             spec.items("podCIDRs").iter().chain([&spec.key("podCIDR")]).filter(|range| !range.is_empty())
         {
-            range.validate(address_range, &mut errors);
+            range.validate(canonical_cidr, &mut errors);
         }
         errors
     }
@@ -71,11 +71,11 @@ impl Strategy for Node {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("NAME"),
-                Column::shown("STATUS"),
-                Column::shown("ROLES"),
-                Column::shown("AGE"),
-                Column::shown("VERSION"),
+                Column::new("NAME"),
+                Column::new("STATUS"),
+                Column::new("ROLES"),
+                Column::new("AGE"),
+                Column::new("VERSION"),
                 Column::wide("INTERNAL-IP"),
                 Column::wide("EXTERNAL-IP"),
                 Column::wide("OS-IMAGE"),
@@ -106,7 +106,7 @@ impl Strategy for Node {
 }
 
 /// Validates that an IP range is in canonical form.
-fn address_range(text: &str) -> name::Rule {
+fn canonical_cidr(text: &str) -> name::RuleResult {
     let range =
         text.split_once('/').filter(|(_, length)| !length.starts_with('+')).and_then(|(address, length)| {
             let (address, length) = (address.parse::<IpAddr>().ok()?, length.parse::<u32>().ok()?);

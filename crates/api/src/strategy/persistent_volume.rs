@@ -2,15 +2,15 @@
 
 use serde_json::json;
 
-use super::defaults::{fill, inner, spec};
+use super::defaults::{map_mut, set_default, spec};
 use super::volume_source;
 use crate::object::Object;
 
 /// Sets the defaults of a PersistentVolume.
 pub(super) fn default_fields(object: &mut Object) {
     if let Some(spec) = spec(object) {
-        fill(spec, "persistentVolumeReclaimPolicy", "Retain");
-        fill(spec, "volumeMode", "Filesystem");
+        set_default(spec, "persistentVolumeReclaimPolicy", "Retain");
+        set_default(spec, "volumeMode", "Filesystem");
         volume_source::default_fields(spec);
     }
     if object.text(&["status", "phase"]).is_empty() {
@@ -25,8 +25,8 @@ pub(super) fn prepare_create(object: &mut Object) {
 
 /// Sets the defaults of a VolumeAttachment.
 pub(super) fn default_attachment(object: &mut Object) {
-    let source = spec(object).and_then(|spec| inner(spec, "source"));
-    if let Some(volume) = source.and_then(|source| inner(source, "inlineVolumeSpec")) {
+    let source = spec(object).and_then(|spec| map_mut(spec, "source"));
+    if let Some(volume) = source.and_then(|source| map_mut(source, "inlineVolumeSpec")) {
         volume_source::default_fields(volume);
     }
 }

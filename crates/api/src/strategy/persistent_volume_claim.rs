@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{fill, spec};
-use super::pod_template::label_selector;
+use super::defaults::{set_default, spec};
+use super::pod_template::validate_label_selector;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -31,7 +31,7 @@ impl Strategy for PersistentVolumeClaim {
 
     fn default_fields(&self, object: &mut Object) {
         if let Some(spec) = spec(object) {
-            fill(spec, "volumeMode", "Filesystem");
+            set_default(spec, "volumeMode", "Filesystem");
         }
         if object.text(&["status", "phase"]).is_empty() {
             object.set(&["status", "phase"], "Pending");
@@ -41,17 +41,17 @@ impl Strategy for PersistentVolumeClaim {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        access_modes(&spec, &mut errors);
-        spec.key("volumeMode").one_of(&["Block", "Filesystem"], &mut errors);
-        label_selector(&spec.key("selector"), &mut errors);
-        storage(&spec, &mut errors);
+        validate_access_modes(&spec, &mut errors);
+        spec.key("volumeMode").validate_one_of(&["Block", "Filesystem"], &mut errors);
+        validate_label_selector(&spec.key("selector"), &mut errors);
+        validate_storage(&spec, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let bound = old.text(&["status", "phase"]) == "Bound";
-        let named = !old.text(&["spec", "volumeName"]).is_empty();
-        if fixed(new, bound, named) == fixed(old, bound, named) {
+        let has_volume = !old.text(&["spec", "volumeName"]).is_empty();
+        if immutable_part(new, bound, has_volume) == immutable_part(old, bound, has_volume) {
             return Vec::new();
         }
         let why = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
@@ -61,12 +61,12 @@ impl Strategy for PersistentVolumeClaim {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("STATUS"),
-                Column::shown("VOLUME"),
-                Column::shown("CAPACITY"),
-                Column::shown("ACCESS MODES"),
-                Column::shown("STORAGECLASS"),
-                Column::shown("VOLUMEATTRIBUTESCLASS"),
+                Column::new("STATUS"),
+                Column::new("VOLUME"),
+                Column::new("CAPACITY"),
+                Column::new("ACCESS MODES"),
+                Column::new("STORAGECLASS"),
+                Column::new("VOLUMEATTRIBUTESCLASS"),
                 Column::wide("VOLUMEMODE"),
             ]
         }
@@ -74,14 +74,14 @@ impl Strategy for PersistentVolumeClaim {
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
         let volume = object.text(&["spec", "volumeName"]);
-        let of_volume = |text: String| if volume.is_empty() { String::new() } else { text };
+        let if_bound = |text: String| if volume.is_empty() { String::new() } else { text };
         let or = |text: &str, none: &str| if text.is_empty() { none.to_owned() } else { text.to_owned() };
         let phase = object.text(&["status", "phase"]);
         vec![
             if object.is_terminating() { "Terminating" } else { phase }.to_owned(),
             volume.to_owned(),
-            of_volume(object.text(&["status", "capacity", "storage"]).to_owned()),
-            of_volume(modes(object)),
+            if_bound(object.text(&["status", "capacity", "storage"]).to_owned()),
+            if_bound(modes(object)),
             object.text(&["spec", "storageClassName"]).to_owned(),
             or(object.text(&["spec", "volumeAttributesClassName"]), "<unset>"),
             or(object.text(&["spec", "volumeMode"]), "<unset>"),
@@ -91,11 +91,11 @@ impl Strategy for PersistentVolumeClaim {
 
 fn modes(claim: &Object) -> String {
     let has = |mode: &str| list(claim, &["status", "accessModes"]).any(|it| it.as_str() == Some(mode));
-    let shown = MODES.iter().filter(|(mode, _)| has(mode)).map(|(_, short)| *short);
-    shown.collect::<Vec<_>>().join(",")
+    let abbreviations = MODES.iter().filter(|(mode, _)| has(mode)).map(|(_, short)| *short);
+    abbreviations.collect::<Vec<_>>().join(",")
 }
 
-fn access_modes(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_access_modes(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let modes = spec.items("accessModes");
     if modes.is_empty() {
         errors.push(spec.key("accessModes").required("at least 1 access mode is required"));
@@ -110,30 +110,30 @@ fn access_modes(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
             ]));
         }
     }
-    let different: BTreeSet<&str> = modes.iter().map(FieldRef::text).collect();
-    if different.len() > 1 && different.contains("ReadWriteOncePod") {
+    let distinct: BTreeSet<&str> = modes.iter().map(FieldRef::text).collect();
+    if distinct.len() > 1 && distinct.contains("ReadWriteOncePod") {
         let why = "may not use ReadWriteOncePod with other access modes";
         errors.push(spec.key("accessModes").forbidden(why));
     }
 }
 
-fn storage(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_storage(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let storage = spec.key("resources").key("requests").key("storage");
-    let at = FieldRef { path: format!("{}.resources[storage]", spec.path), value: storage.value };
+    let field = FieldRef { path: format!("{}.resources[storage]", spec.path), value: storage.value };
     let Some(text) = storage.value.as_str() else {
-        errors.push(at.required(""));
+        errors.push(field.required(""));
         return;
     };
-    let is_some = Quantity::parse(text).is_ok_and(|amount| !amount.is_zero() && !amount.is_negative());
-    if !is_some {
-        errors.push(at.invalid("must be greater than zero"));
+    let is_positive = Quantity::parse(text).is_ok_and(|amount| !amount.is_zero() && !amount.is_negative());
+    if !is_positive {
+        errors.push(field.invalid("must be greater than zero"));
     }
 }
 
 /// The immutable part of the spec. An unbound claim may get a volume, and a bound claim may grow.
-fn fixed(claim: &Object, bound: bool, named: bool) -> Map<String, Value> {
+fn immutable_part(claim: &Object, bound: bool, has_volume: bool) -> Map<String, Value> {
     let mut spec = claim.get(&["spec"]).and_then(Value::as_object).cloned().unwrap_or_default();
-    if !named {
+    if !has_volume {
         spec.remove("volumeName");
     }
     if bound {

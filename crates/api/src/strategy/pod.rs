@@ -5,8 +5,8 @@ mod update;
 
 use serde_json::{Value, json};
 
-use super::defaults::{fill, inner, made, spec};
-use super::pod_spec::{self, Workload};
+use super::defaults::{ensure_map, map_mut, set_default, spec};
+use super::pod_spec::{self, PodOwner};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -34,23 +34,23 @@ impl Strategy for Pod {
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {
-        update::carry_over(new, old);
+        update::restore_omitted_fields(new, old);
     }
 
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "enableServiceLinks", true);
-        pod_spec::host_ports(spec);
+        set_default(spec, "enableServiceLinks", true);
+        pod_spec::default_host_ports(spec);
         pod_spec::requests_from_limits(spec);
         pod_spec::default_fields(spec);
-        default_requests_as_a_whole(object);
+        default_pod_level_requests(object);
         if object.get(&["status", "phase"]).is_none() {
             object.set(&["status", "phase"], "Pending");
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        pod_spec::validate(&FieldRef::field(object, "spec"), Workload::Pod)
+        pod_spec::validate(&FieldRef::field(object, "spec"), PodOwner::Pod)
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
@@ -99,7 +99,7 @@ impl Strategy for Pod {
 }
 
 /// The pod's own limits default its requests, unless the containers have requests.
-fn default_requests_as_a_whole(pod: &mut Object) {
+fn default_pod_level_requests(pod: &mut Object) {
     let limits = pod.get(&["spec", "resources", "limits"]).and_then(Value::as_object).cloned();
     let Some(limits) = limits.filter(|limits| !limits.is_empty()) else { return };
     let requested = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
@@ -108,10 +108,10 @@ fn default_requests_as_a_whole(pod: &mut Object) {
         ("cpu", Quantity::from_millis(amount(requested.cpu_millis))),
         ("memory", Quantity::from_bytes(amount(requested.memory_bytes))),
     ];
-    let resources = spec(pod).and_then(|spec| inner(spec, "resources"));
-    let Some(requests) = resources.and_then(|resources| made(resources, "requests")) else { return };
+    let resources = spec(pod).and_then(|spec| map_mut(spec, "resources"));
+    let Some(requests) = resources.and_then(|resources| ensure_map(resources, "requests")) else { return };
     for (name, quantity) in requested.iter().filter(|(_, quantity)| !quantity.is_zero()) {
-        fill(requests, name, quantity.to_string());
+        set_default(requests, name, quantity.to_string());
     }
-    limits.into_iter().for_each(|(name, limit)| fill(requests, &name, limit));
+    limits.into_iter().for_each(|(name, limit)| set_default(requests, &name, limit));
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::pod_template::{count_or_percent, label_selector, number};
+use super::pod_template::{number, validate_count_or_percent, validate_label_selector};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -22,23 +22,24 @@ impl Strategy for PodDisruptionBudget {
         }
         for field in AMOUNTS {
             let amount = spec.key(field);
-            count_or_percent(&amount, &mut errors);
+            validate_count_or_percent(&amount, &mut errors);
             let percent = amount.text().strip_suffix('%').and_then(|digits| digits.parse::<u64>().ok());
             if percent.is_some_and(|percent| percent > 100) {
                 errors.push(amount.invalid("must not be greater than 100%"));
             }
         }
-        label_selector(&spec.key("selector"), &mut errors);
-        spec.key("unhealthyPodEvictionPolicy").one_of(&["AlwaysAllow", "IfHealthyBudget"], &mut errors);
+        validate_label_selector(&spec.key("selector"), &mut errors);
+        spec.key("unhealthyPodEvictionPolicy")
+            .validate_one_of(&["AlwaysAllow", "IfHealthyBudget"], &mut errors);
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("MIN AVAILABLE"),
-                Column::shown("MAX UNAVAILABLE"),
-                Column::shown("ALLOWED DISRUPTIONS"),
+                Column::new("MIN AVAILABLE"),
+                Column::new("MAX UNAVAILABLE"),
+                Column::new("ALLOWED DISRUPTIONS"),
             ]
         }
     }

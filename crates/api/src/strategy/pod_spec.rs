@@ -14,28 +14,28 @@ mod volumes;
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{each, fill, inner, made};
+use super::defaults::{ensure_map, items_mut, map_mut, set_default};
 use super::volume_source;
-pub(super) use validate::{Workload, validate};
+pub(super) use validate::{PodOwner, validate};
 
 type JsonMap = Map<String, Value>;
 
 /// Sets the defaults of the Kubernetes API reference.
 pub(super) fn default_fields(spec: &mut JsonMap) {
-    fill(spec, "restartPolicy", "Always");
-    fill(spec, "dnsPolicy", "ClusterFirst");
-    fill(spec, "terminationGracePeriodSeconds", 30);
-    fill(spec, "schedulerName", "default-scheduler");
-    fill(spec, "securityContext", Map::new());
-    same_service_account(spec);
+    set_default(spec, "restartPolicy", "Always");
+    set_default(spec, "dnsPolicy", "ClusterFirst");
+    set_default(spec, "terminationGracePeriodSeconds", 30);
+    set_default(spec, "schedulerName", "default-scheduler");
+    set_default(spec, "securityContext", Map::new());
+    sync_service_account(spec);
     for list in ["initContainers", "containers", "ephemeralContainers"] {
-        each(spec, list).for_each(default_container);
+        items_mut(spec, list).for_each(default_container);
     }
-    each(spec, "volumes").for_each(default_volume);
+    items_mut(spec, "volumes").for_each(default_volume);
 }
 
 /// Keeps `serviceAccount`, the deprecated name of `serviceAccountName`, equal to it.
-fn same_service_account(spec: &mut JsonMap) {
+fn sync_service_account(spec: &mut JsonMap) {
     let given = |field: &str| spec.get(field).filter(|name| **name != "").cloned();
     if let Some(name) = given("serviceAccountName").or_else(|| given("serviceAccount")) {
         spec.insert("serviceAccountName".to_owned(), name.clone());
@@ -46,27 +46,28 @@ fn same_service_account(spec: &mut JsonMap) {
 fn default_container(container: &mut JsonMap) {
     let image = container.get("image").and_then(Value::as_str).unwrap_or_default();
     let policy = pull_policy(image);
-    fill(container, "imagePullPolicy", policy);
-    fill(container, "terminationMessagePath", "/dev/termination-log");
-    fill(container, "terminationMessagePolicy", "File");
-    fill(container, "resources", Map::new());
-    each(container, "ports").for_each(|port| fill(port, "protocol", "TCP"));
+    set_default(container, "imagePullPolicy", policy);
+    set_default(container, "terminationMessagePath", "/dev/termination-log");
+    set_default(container, "terminationMessagePolicy", "File");
+    set_default(container, "resources", Map::new());
+    items_mut(container, "ports").for_each(|port| set_default(port, "protocol", "TCP"));
     for name in ["livenessProbe", "readinessProbe", "startupProbe"] {
-        if let Some(probe) = inner(container, name) {
+        if let Some(probe) = map_mut(container, name) {
             default_probe(probe);
         }
     }
     for name in ["postStart", "preStop"] {
-        if let Some(handler) = inner(container, "lifecycle").and_then(|lifecycle| inner(lifecycle, name)) {
+        if let Some(handler) = map_mut(container, "lifecycle").and_then(|lifecycle| map_mut(lifecycle, name))
+        {
             default_handler(handler);
         }
     }
-    for from in each(container, "env").filter_map(|variable| inner(variable, "valueFrom")) {
-        if let Some(field) = inner(from, "fieldRef") {
-            fill(field, "apiVersion", "v1");
+    for from in items_mut(container, "env").filter_map(|variable| map_mut(variable, "valueFrom")) {
+        if let Some(field) = map_mut(from, "fieldRef") {
+            set_default(field, "apiVersion", "v1");
         }
-        if let Some(key) = inner(from, "fileKeyRef") {
-            fill(key, "optional", false);
+        if let Some(key) = map_mut(from, "fileKeyRef") {
+            set_default(key, "optional", false);
         }
     }
 }
@@ -92,12 +93,12 @@ fn default_probe(probe: &mut JsonMap) {
 }
 
 fn default_handler(handler: &mut JsonMap) {
-    if let Some(http) = inner(handler, "httpGet") {
-        fill(http, "path", "/");
-        fill(http, "scheme", "HTTP");
+    if let Some(http) = map_mut(handler, "httpGet") {
+        set_default(http, "path", "/");
+        set_default(http, "scheme", "HTTP");
     }
-    if let Some(grpc) = inner(handler, "grpc") {
-        fill(grpc, "service", "");
+    if let Some(grpc) = map_mut(handler, "grpc") {
+        set_default(grpc, "service", "");
     }
 }
 
@@ -106,33 +107,33 @@ fn default_volume(volume: &mut JsonMap) {
         volume.insert("emptyDir".to_owned(), json!({}));
     }
     for source in ["secret", "configMap", "downwardAPI", "projected"] {
-        if let Some(source) = inner(volume, source) {
-            fill(source, "defaultMode", 0o644);
+        if let Some(source) = map_mut(volume, source) {
+            set_default(source, "defaultMode", 0o644);
         }
     }
     volume_source::default_fields(volume);
-    if let Some(image) = inner(volume, "image") {
+    if let Some(image) = map_mut(volume, "image") {
         let policy = pull_policy(image.get("reference").and_then(Value::as_str).unwrap_or_default());
-        fill(image, "pullPolicy", policy);
+        set_default(image, "pullPolicy", policy);
     }
-    let claim = inner(volume, "ephemeral").and_then(|source| inner(source, "volumeClaimTemplate"));
-    if let Some(spec) = claim.and_then(|claim| inner(claim, "spec")) {
-        fill(spec, "volumeMode", "Filesystem");
+    let claim = map_mut(volume, "ephemeral").and_then(|source| map_mut(source, "volumeClaimTemplate"));
+    if let Some(spec) = claim.and_then(|claim| map_mut(claim, "spec")) {
+        set_default(spec, "volumeMode", "Filesystem");
     }
-    default_field_refs(inner(volume, "downwardAPI"));
-    let Some(projected) = inner(volume, "projected") else { return };
-    for source in each(projected, "sources") {
-        if let Some(token) = inner(source, "serviceAccountToken") {
-            fill(token, "expirationSeconds", 3600);
+    default_field_refs(map_mut(volume, "downwardAPI"));
+    let Some(projected) = map_mut(volume, "projected") else { return };
+    for source in items_mut(projected, "sources") {
+        if let Some(token) = map_mut(source, "serviceAccountToken") {
+            set_default(token, "expirationSeconds", 3600);
         }
-        default_field_refs(inner(source, "downwardAPI"));
+        default_field_refs(map_mut(source, "downwardAPI"));
     }
 }
 
 fn default_field_refs(downward: Option<&mut JsonMap>) {
-    for item in downward.into_iter().flat_map(|source| each(source, "items")) {
-        if let Some(field) = inner(item, "fieldRef") {
-            fill(field, "apiVersion", "v1");
+    for item in downward.into_iter().flat_map(|source| items_mut(source, "items")) {
+        if let Some(field) = map_mut(item, "fieldRef") {
+            set_default(field, "apiVersion", "v1");
         }
     }
 }
@@ -140,26 +141,26 @@ fn default_field_refs(downward: Option<&mut JsonMap>) {
 /// Sets missing requests to the limits. Only for pods: templates are not changed.
 pub(super) fn requests_from_limits(spec: &mut JsonMap) {
     for list in ["initContainers", "containers"] {
-        for container in each(spec, list) {
-            let Some(resources) = inner(container, "resources") else { continue };
+        for container in items_mut(spec, list) {
+            let Some(resources) = map_mut(container, "resources") else { continue };
             let limits = resources.get("limits").and_then(Value::as_object).cloned();
             let Some(limits) = limits.filter(|limits| !limits.is_empty()) else { continue };
-            let Some(requests) = made(resources, "requests") else { continue };
+            let Some(requests) = ensure_map(resources, "requests") else { continue };
             for (name, limit) in limits {
-                fill(requests, &name, limit);
+                set_default(requests, &name, limit);
             }
         }
     }
 }
 
 /// On the host network, a container port is a port of the host. Only for pods.
-pub(super) fn host_ports(spec: &mut JsonMap) {
+pub(super) fn default_host_ports(spec: &mut JsonMap) {
     if spec.get("hostNetwork") != Some(&Value::Bool(true)) {
         return;
     }
     for list in ["initContainers", "containers"] {
-        for container in each(spec, list) {
-            for port in each(container, "ports") {
+        for container in items_mut(spec, list) {
+            for port in items_mut(container, "ports") {
                 // Here zero means that the field is missing, as in Kubernetes.
                 let given = port.get("hostPort").and_then(Value::as_i64).unwrap_or_default() != 0;
                 if let Some(number) = port.get("containerPort").filter(|_| !given).cloned() {

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use super::defaults::{fill, inner, made};
-use super::pod_spec::{self, Workload};
+use super::defaults::{ensure_map, map_mut, set_default};
+use super::pod_spec::{self, PodOwner};
 use crate::equality::is_same_selector;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -23,7 +23,7 @@ impl Strategy for PodTemplate {
 
 /// Sets the defaults of the `template` in a workload's spec.
 pub(super) fn default_fields(spec: &mut Map<String, Value>) {
-    if let Some(pod) = inner(spec, "template").and_then(|template| made(template, "spec")) {
+    if let Some(pod) = map_mut(spec, "template").and_then(|template| ensure_map(template, "spec")) {
         pod_spec::default_fields(pod);
     }
 }
@@ -40,28 +40,28 @@ pub(super) fn default_own_labels(object: &mut Object) {
 }
 
 /// Validates a template that needs no selector.
-pub(super) fn validate(template: &FieldRef<'_>, workload: Workload) -> Vec<FieldError> {
+pub(super) fn validate(template: &FieldRef<'_>, owner: PodOwner) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let own = template.key("metadata");
-    metadata::labels(&own.key("labels"), &mut errors);
-    metadata::annotations(&own.key("annotations"), &mut errors);
-    errors.extend(pod_spec::validate(&template.key("spec"), workload));
+    let template_metadata = template.key("metadata");
+    metadata::validate_labels(&template_metadata.key("labels"), &mut errors);
+    metadata::validate_annotations(&template_metadata.key("annotations"), &mut errors);
+    errors.extend(pod_spec::validate(&template.key("spec"), owner));
     errors
 }
 
 /// Validates a spec with `selector` and `template`. The selector must match the template's labels.
 pub(super) fn validate_workload(spec: &FieldRef<'_>) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    selector(&spec.key("selector"), &mut errors);
+    validate_selector(&spec.key("selector"), &mut errors);
     if errors.is_empty() {
-        let found = LabelSelector::from_object(spec.key("selector").value);
+        let parsed = LabelSelector::from_object(spec.key("selector").value);
         let labels = spec.key("template").key("metadata").key("labels");
         let pairs = labels.map().into_iter().flatten().filter_map(|(k, v)| Some((k.as_str(), v.as_str()?)));
-        if !found.matches_labels(pairs) {
+        if !parsed.matches_labels(pairs) {
             errors.push(labels.invalid("`selector` does not match template `labels`"));
         }
     }
-    errors.extend(validate(&spec.key("template"), Workload::Service));
+    errors.extend(validate(&spec.key("template"), PodOwner::LongRunning));
     let deadline = spec.key("template").key("spec").key("activeDeadlineSeconds");
     if deadline.is_set() {
         errors.push(deadline.forbidden("activeDeadlineSeconds is not allowed here"));
@@ -70,7 +70,7 @@ pub(super) fn validate_workload(spec: &FieldRef<'_>) -> Vec<FieldError> {
 }
 
 /// Validates a required selector that must not be empty.
-pub(super) fn selector(selector: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_selector(selector: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if !selector.is_set() {
         errors.push(selector.required(""));
         return;
@@ -78,12 +78,12 @@ pub(super) fn selector(selector: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if selector.key("matchLabels").is_empty() && selector.key("matchExpressions").is_empty() {
         errors.push(selector.invalid("empty selector is invalid: it would select every pod"));
     }
-    label_selector(selector, errors);
+    validate_label_selector(selector, errors);
 }
 
 /// Validates `{matchLabels, matchExpressions}`.
-pub(super) fn label_selector(selector: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    metadata::labels(&selector.key("matchLabels"), errors);
+pub(super) fn validate_label_selector(selector: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    metadata::validate_labels(&selector.key("matchLabels"), errors);
     for expression in selector.items("matchExpressions") {
         expression.key("key").require(name::qualified, errors);
         let (operator, values) = (expression.key("operator"), expression.key("values"));
@@ -102,7 +102,7 @@ pub(super) fn label_selector(selector: &FieldRef<'_>, errors: &mut Vec<FieldErro
 }
 
 /// Checks that `spec.selector` does not change.
-pub(super) fn selector_is_fixed(new: &Object, old: &Object) -> Vec<FieldError> {
+pub(super) fn validate_selector_unchanged(new: &Object, old: &Object) -> Vec<FieldError> {
     let selector = |object| FieldRef::field(object, "spec").key("selector");
     let (new, old) = (selector(new), selector(old));
     let changed = !is_same_selector(new.value, old.value);
@@ -110,18 +110,18 @@ pub(super) fn selector_is_fixed(new: &Object, old: &Object) -> Vec<FieldError> {
 }
 
 /// Validates a non-negative number or percentage, such as `1` or `25%`.
-pub(super) fn count_or_percent(at: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    at.not_negative(errors);
-    let text = at.text();
+pub(super) fn validate_count_or_percent(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    field.validate_not_negative(errors);
+    let text = field.text();
     let digits = text.strip_suffix('%').unwrap_or_default();
-    if at.value.is_string() && (digits.is_empty() || digits.bytes().any(|b| !b.is_ascii_digit())) {
-        errors.push(at.invalid("a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')"));
+    if field.value.is_string() && (digits.is_empty() || digits.bytes().any(|b| !b.is_ascii_digit())) {
+        errors.push(field.invalid("a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')"));
     }
 }
 
 /// Whether the value is 0 or `0%`.
-pub(super) fn is_zero(at: &FieldRef<'_>) -> bool {
-    at.int() == Some(0) || at.text().trim_start_matches('0') == "%"
+pub(super) fn is_zero(field: &FieldRef<'_>) -> bool {
+    field.int() == Some(0) || field.text().trim_start_matches('0') == "%"
 }
 
 /// The cells for `-o wide`: container names, images and the selector.
@@ -143,13 +143,13 @@ pub(super) fn number(object: &Object, path: &[&str]) -> i64 {
 
 /// Sets the default type and parameters of the update strategy.
 pub(super) fn default_update(spec: &mut Map<String, Value>, field: &str, parameters: &[(&str, Value)]) {
-    let Some(strategy) = made(spec, field) else { return };
-    fill(strategy, "type", "RollingUpdate");
+    let Some(strategy) = ensure_map(spec, field) else { return };
+    set_default(strategy, "type", "RollingUpdate");
     if strategy.get("type") != Some(&Value::from("RollingUpdate")) {
         return;
     }
-    let Some(rolling) = made(strategy, "rollingUpdate") else { return };
+    let Some(rolling) = ensure_map(strategy, "rollingUpdate") else { return };
     for (name, value) in parameters {
-        fill(rolling, name, value.clone());
+        set_default(rolling, name, value.clone());
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::defaults::fill;
+use super::defaults::set_default;
 use super::pod_template::number;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -22,8 +22,8 @@ impl Strategy for PriorityClass {
     fn default_fields(&self, object: &mut Object) {
         let map = object.as_map_mut();
         // A missing value is zero.
-        fill(map, "value", 0);
-        fill(map, "preemptionPolicy", "PreemptLowerPriority");
+        set_default(map, "value", 0);
+        set_default(map, "preemptionPolicy", "PreemptLowerPriority");
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
@@ -42,7 +42,8 @@ impl Strategy for PriorityClass {
             let why = format!("maximum allowed value of a user defined priority is {MAX_VALUE}");
             errors.push(value.forbidden(&why));
         }
-        FieldRef::field(object, "preemptionPolicy").one_of(&["Never", "PreemptLowerPriority"], &mut errors);
+        FieldRef::field(object, "preemptionPolicy")
+            .validate_one_of(&["Never", "PreemptLowerPriority"], &mut errors);
         errors
     }
 
@@ -52,18 +53,18 @@ impl Strategy for PriorityClass {
         if value.value != FieldRef::field(old, "value").value {
             errors.push(value.forbidden("may not be changed in an update."));
         }
-        policy.immutable(&FieldRef::field(old, "preemptionPolicy"), &mut errors);
+        policy.validate_immutable(&FieldRef::field(old, "preemptionPolicy"), &mut errors);
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("NAME"),
-                Column::shown("VALUE"),
-                Column::shown("GLOBAL-DEFAULT"),
-                Column::shown("AGE"),
-                Column::shown("PREEMPTIONPOLICY"),
+                Column::new("NAME"),
+                Column::new("VALUE"),
+                Column::new("GLOBAL-DEFAULT"),
+                Column::new("AGE"),
+                Column::new("PREEMPTIONPOLICY"),
             ]
         }
     }

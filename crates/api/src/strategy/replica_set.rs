@@ -1,6 +1,6 @@
 //! ReplicaSets.
 
-use super::defaults::{fill, spec};
+use super::defaults::{set_default, spec};
 use super::pod_template::{self, number, wide_cells};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -13,21 +13,21 @@ pub(crate) struct ReplicaSet;
 impl Strategy for ReplicaSet {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "replicas", 1);
+        set_default(spec, "replicas", 1);
         pod_template::default_fields(spec);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("replicas").not_negative(&mut errors);
-        spec.key("minReadySeconds").not_negative(&mut errors);
+        spec.key("replicas").validate_not_negative(&mut errors);
+        spec.key("minReadySeconds").validate_not_negative(&mut errors);
         errors.extend(pod_template::validate_workload(&spec));
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        pod_template::selector_is_fixed(new, old)
+        pod_template::validate_selector_unchanged(new, old)
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
@@ -37,9 +37,9 @@ impl Strategy for ReplicaSet {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("DESIRED"),
-                Column::shown("CURRENT"),
-                Column::shown("READY"),
+                Column::new("DESIRED"),
+                Column::new("CURRENT"),
+                Column::new("READY"),
                 Column::wide("CONTAINERS"),
                 Column::wide("IMAGES"),
                 Column::wide("SELECTOR"),

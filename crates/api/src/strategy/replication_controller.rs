@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::defaults::{fill, fill_empty, inner, spec};
-use super::pod_spec::Workload;
+use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
+use super::pod_spec::PodOwner;
 use super::pod_template::{self, number, wide_cells};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -18,11 +18,11 @@ pub(crate) struct ReplicationController;
 impl Strategy for ReplicationController {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "replicas", 1);
-        let template = inner(spec, "template").and_then(|template| inner(template, "metadata"));
+        set_default(spec, "replicas", 1);
+        let template = map_mut(spec, "template").and_then(|template| map_mut(template, "metadata"));
         let labels = template.and_then(|metadata| metadata.get("labels").cloned());
         if let Some(labels) = labels.filter(Value::is_object) {
-            fill_empty(spec, "selector", labels);
+            set_default_if_empty(spec, "selector", labels);
         }
         pod_template::default_fields(spec);
         pod_template::default_own_labels(object);
@@ -31,19 +31,19 @@ impl Strategy for ReplicationController {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("replicas").not_negative(&mut errors);
-        spec.key("minReadySeconds").not_negative(&mut errors);
+        spec.key("replicas").validate_not_negative(&mut errors);
+        spec.key("minReadySeconds").validate_not_negative(&mut errors);
         if spec.key("selector").is_empty() {
             errors.push(spec.key("selector").required(""));
         }
-        metadata::labels(&spec.key("selector"), &mut errors);
+        metadata::validate_labels(&spec.key("selector"), &mut errors);
         let labels = spec.key("template").key("metadata").key("labels");
         let selector = LabelSelector::from_pairs(object.text_map(&["spec", "selector"]));
         let pairs = object.text_map(&["spec", "template", "metadata", "labels"]);
         if !selector.matches_labels(pairs) {
             errors.push(labels.invalid("`selector` does not match template `labels`"));
         }
-        errors.extend(pod_template::validate(&spec.key("template"), Workload::Service));
+        errors.extend(pod_template::validate(&spec.key("template"), PodOwner::LongRunning));
         errors
     }
 
@@ -54,9 +54,9 @@ impl Strategy for ReplicationController {
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("DESIRED"),
-                Column::shown("CURRENT"),
-                Column::shown("READY"),
+                Column::new("DESIRED"),
+                Column::new("CURRENT"),
+                Column::new("READY"),
                 Column::wide("CONTAINERS"),
                 Column::wide("IMAGES"),
                 Column::wide("SELECTOR"),

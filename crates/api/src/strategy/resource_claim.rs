@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::defaults::{each, fill, inner, spec};
+use super::defaults::{items_mut, map_mut, set_default, spec};
 use crate::object::Object;
 use crate::resource::Strategy;
 
@@ -14,11 +14,11 @@ impl Strategy for ResourceClaim {
         if let Some(spec) = spec(object) {
             default_spec(spec);
         }
-        let status = inner(object.as_map_mut(), "status");
+        let status = map_mut(object.as_map_mut(), "status");
         let devices =
-            status.and_then(|status| inner(status, "allocation")).and_then(|it| inner(it, "devices"));
+            status.and_then(|status| map_mut(status, "allocation")).and_then(|it| map_mut(it, "devices"));
         if let Some(devices) = devices {
-            each(devices, "results").for_each(default_tolerations);
+            items_mut(devices, "results").for_each(default_tolerations);
         }
     }
 }
@@ -28,24 +28,24 @@ pub(crate) struct ResourceClaimTemplate;
 
 impl Strategy for ResourceClaimTemplate {
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object).and_then(|spec| inner(spec, "spec")) {
+        if let Some(spec) = spec(object).and_then(|spec| map_mut(spec, "spec")) {
             default_spec(spec);
         }
     }
 }
 
 fn default_spec(spec: &mut Map<String, Value>) {
-    let Some(devices) = inner(spec, "devices") else { return };
-    for request in each(devices, "requests") {
-        if let Some(exactly) = inner(request, "exactly") {
+    let Some(devices) = map_mut(spec, "devices") else { return };
+    for request in items_mut(devices, "requests") {
+        if let Some(exactly) = map_mut(request, "exactly") {
             default_request(exactly);
         }
-        each(request, "firstAvailable").for_each(default_request);
+        items_mut(request, "firstAvailable").for_each(default_request);
     }
 }
 
 fn default_request(request: &mut Map<String, Value>) {
-    fill(request, "allocationMode", "ExactCount");
+    set_default(request, "allocationMode", "ExactCount");
     let is_counted = request.get("allocationMode") == Some(&Value::from("ExactCount"));
     if is_counted && request.get("count").and_then(Value::as_i64).unwrap_or_default() == 0 {
         request.insert("count".to_owned(), 1.into());
@@ -53,6 +53,6 @@ fn default_request(request: &mut Map<String, Value>) {
     default_tolerations(request);
 }
 
-fn default_tolerations(of: &mut Map<String, Value>) {
-    each(of, "tolerations").for_each(|toleration| fill(toleration, "operator", "Equal"));
+fn default_tolerations(parent: &mut Map<String, Value>) {
+    items_mut(parent, "tolerations").for_each(|toleration| set_default(toleration, "operator", "Equal"));
 }

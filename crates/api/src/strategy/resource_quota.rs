@@ -59,7 +59,7 @@ impl Strategy for ResourceQuota {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("REQUEST"), Column::shown("LIMIT")] }
+        const { &[Column::new("REQUEST"), Column::new("LIMIT")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

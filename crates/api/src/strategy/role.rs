@@ -13,7 +13,7 @@ pub(crate) struct Role;
 /// The strategy of ClusterRoles.
 pub(crate) struct ClusterRole;
 
-const COLUMNS: &[Column] = &[Column::shown("NAME"), Column::shown("CREATED AT")];
+const COLUMNS: &[Column] = &[Column::new("NAME"), Column::new("CREATED AT")];
 
 impl Strategy for Role {
     fn validate_name(&self, name: &str) -> Result<(), String> {
@@ -21,7 +21,7 @@ impl Strategy for Role {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        rules(object, true)
+        validate_rules(object, true)
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -39,7 +39,7 @@ impl Strategy for ClusterRole {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        rules(object, false)
+        validate_rules(object, false)
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -55,7 +55,7 @@ fn cells(role: &Object) -> Vec<String> {
     vec![role.name().to_owned(), role.text(&["metadata", "creationTimestamp"]).to_owned()]
 }
 
-fn rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
+fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for (index, value) in list(role, &["rules"]).enumerate() {
         let rule = FieldRef { path: format!("rules[{index}]"), value };

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::defaults::{each, fill, inner};
+use super::defaults::{items_mut, map_mut, set_default};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::name;
@@ -19,7 +19,7 @@ pub(crate) struct RoleBinding;
 pub(crate) struct ClusterRoleBinding;
 
 const COLUMNS: &[Column] =
-    &[Column::shown("ROLE"), Column::wide("USERS"), Column::wide("GROUPS"), Column::wide("SERVICEACCOUNTS")];
+    &[Column::new("ROLE"), Column::wide("USERS"), Column::wide("GROUPS"), Column::wide("SERVICEACCOUNTS")];
 
 macro_rules! binding {
     ($type:ty, $roles:expr, $scope:expr) => {
@@ -65,12 +65,12 @@ enum Scope {
 
 fn default_groups(binding: &mut Object) {
     let map = binding.as_map_mut();
-    if let Some(role) = inner(map, "roleRef") {
-        fill(role, "apiGroup", GROUP);
+    if let Some(role) = map_mut(map, "roleRef") {
+        set_default(role, "apiGroup", GROUP);
     }
-    for subject in each(map, "subjects") {
+    for subject in items_mut(map, "subjects") {
         if matches!(subject.get("kind").and_then(Value::as_str), Some("User" | "Group")) {
-            fill(subject, "apiGroup", GROUP);
+            set_default(subject, "apiGroup", GROUP);
         }
     }
 }
@@ -90,12 +90,12 @@ fn validate(binding: &Object, roles: &[&str], scope: Scope) -> Vec<FieldError> {
         let group = subject.key("apiGroup");
         if subject.text_of("kind") == "ServiceAccount" {
             subject.key("name").validate_unless_empty(name::dns_subdomain, &mut errors);
-            group.one_of(&[""], &mut errors);
+            group.validate_one_of(&[""], &mut errors);
             if scope == Scope::Cluster && subject.key("namespace").is_empty() {
                 errors.push(subject.key("namespace").required("the namespace of the ServiceAccount"));
             }
         } else {
-            group.one_of(&[GROUP], &mut errors);
+            group.validate_one_of(&[GROUP], &mut errors);
         }
     }
     errors

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
 use super::config_data::{count, decoded_len, validate, validate_update};
-use super::defaults::{fill, made};
+use super::defaults::{ensure_map, set_default};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -17,10 +17,10 @@ pub(crate) struct Secret;
 impl Strategy for Secret {
     fn default_fields(&self, object: &mut Object) {
         let map = object.as_map_mut();
-        fill(map, "type", "Opaque");
+        set_default(map, "type", "Opaque");
         // `stringData` is write-only: it is merged into `data` and takes precedence.
         let Some(Value::Object(texts)) = map.remove("stringData") else { return };
-        if let Some(data) = made(map, "data") {
+        if let Some(data) = ensure_map(map, "data") {
             data.extend(texts.into_iter().map(encoded).collect::<Map<_, _>>());
         }
     }
@@ -28,13 +28,13 @@ impl Strategy for Secret {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = validate(object, &["data"], |_, value| decoded_len(value));
         let data = FieldRef::field(object, "data");
-        required_keys(object, &data, &mut errors);
+        validate_required_keys(object, &data, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "type").immutable(&FieldRef::field(old, "type"), &mut errors);
+        FieldRef::field(new, "type").validate_immutable(&FieldRef::field(old, "type"), &mut errors);
         errors.extend(validate_update(new, old, &["data"]));
         errors
     }
@@ -44,7 +44,7 @@ impl Strategy for Secret {
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("TYPE"), Column::shown("DATA")] }
+        const { &[Column::new("TYPE"), Column::new("DATA")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -58,7 +58,7 @@ fn encoded((key, value): (String, Value)) -> (String, Value) {
 }
 
 /// Checks the keys that the Secret's type requires.
-fn required_keys(object: &Object, data: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_required_keys(object: &Object, data: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let needed: &[&str] = match object.text(&["type"]) {
         "kubernetes.io/tls" => &["tls.crt", "tls.key"],
         "kubernetes.io/dockerconfigjson" => &[".dockerconfigjson"],

@@ -6,7 +6,7 @@ mod validate;
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{each, fill, inner, made, spec};
+use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
 use crate::error::FieldError;
 use crate::name;
 use crate::object::Object;
@@ -21,14 +21,14 @@ impl Strategy for Service {
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {
-        update::carry_over(new, old);
+        update::restore_omitted_fields(new, old);
     }
 
     fn default_fields(&self, object: &mut Object) {
         if let Some(spec) = spec(object) {
-            fill(spec, "type", "ClusterIP");
-            fill(spec, "sessionAffinity", "None");
-            each(spec, "ports").for_each(default_port);
+            set_default(spec, "type", "ClusterIP");
+            set_default(spec, "sessionAffinity", "None");
+            items_mut(spec, "ports").for_each(default_port);
             default_affinity(spec);
             default_policies(spec);
             default_addresses(spec);
@@ -68,26 +68,29 @@ impl Strategy for Service {
 
 /// The default `ipMode` of load balancer addresses is `VIP`.
 fn default_address_modes(service: &mut Object) {
-    let status = inner(service.as_map_mut(), "status");
-    let Some(balancer) = status.and_then(|status| inner(status, "loadBalancer")) else { return };
-    for ingress in each(balancer, "ingress").filter(|ingress| ingress.get("ip").is_some_and(|ip| ip != "")) {
-        fill(ingress, "ipMode", "VIP");
+    let status = map_mut(service.as_map_mut(), "status");
+    let Some(balancer) = status.and_then(|status| map_mut(status, "loadBalancer")) else { return };
+    for ingress in
+        items_mut(balancer, "ingress").filter(|ingress| ingress.get("ip").is_some_and(|ip| ip != ""))
+    {
+        set_default(ingress, "ipMode", "VIP");
     }
 }
 
 fn default_port(port: &mut Map<String, Value>) {
-    fill(port, "protocol", "TCP");
+    set_default(port, "protocol", "TCP");
     let unset = port.get("targetPort").is_none_or(|target| target == 0 || target == "");
-    if let (true, Some(own)) = (unset, port.get("port").cloned()) {
-        port.insert("targetPort".to_owned(), own);
+    if let (true, Some(number)) = (unset, port.get("port").cloned()) {
+        port.insert("targetPort".to_owned(), number);
     }
 }
 
 fn default_affinity(spec: &mut Map<String, Value>) {
     if spec.get("sessionAffinity") == Some(&json!("ClientIP")) {
-        let config = made(spec, "sessionAffinityConfig").and_then(|config| made(config, "clientIP"));
+        let config =
+            ensure_map(spec, "sessionAffinityConfig").and_then(|config| ensure_map(config, "clientIP"));
         if let Some(client) = config {
-            fill(client, "timeoutSeconds", 10_800);
+            set_default(client, "timeoutSeconds", 10_800);
         }
     } else {
         spec.remove("sessionAffinityConfig");
@@ -95,20 +98,20 @@ fn default_affinity(spec: &mut Map<String, Value>) {
 }
 
 fn default_policies(spec: &mut Map<String, Value>) {
-    if is_reached_from_outside(spec) {
-        fill(spec, "externalTrafficPolicy", "Cluster");
+    if is_externally_accessible(spec) {
+        set_default(spec, "externalTrafficPolicy", "Cluster");
     }
     let kind = spec.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
     if kind != "ExternalName" {
-        fill(spec, "internalTrafficPolicy", "Cluster");
+        set_default(spec, "internalTrafficPolicy", "Cluster");
     }
     if kind == "LoadBalancer" {
-        fill(spec, "allocateLoadBalancerNodePorts", true);
+        set_default(spec, "allocateLoadBalancerNodePorts", true);
     }
 }
 
 /// Whether a Service has external addresses or ports. `externalTrafficPolicy` applies to these.
-fn is_reached_from_outside(spec: &Map<String, Value>) -> bool {
+fn is_externally_accessible(spec: &Map<String, Value>) -> bool {
     let external_ips = spec.get("externalIPs").and_then(Value::as_array);
     match spec.get("type").and_then(Value::as_str).unwrap_or_default() {
         "NodePort" | "LoadBalancer" => true,
@@ -122,13 +125,14 @@ fn default_addresses(spec: &mut Map<String, Value>) {
     if spec.get("type") == Some(&json!("ExternalName")) {
         return;
     }
-    fill(spec, "ipFamilyPolicy", "SingleStack");
-    fill(spec, "ipFamilies", json!(["IPv4"]));
+    set_default(spec, "ipFamilyPolicy", "SingleStack");
+    set_default(spec, "ipFamilies", json!(["IPv4"]));
     let first = spec.get("clusterIPs").and_then(|ips| ips.get(0)).and_then(Value::as_str).map(str::to_owned);
-    let own = spec.get("clusterIP").and_then(Value::as_str).filter(|ip| !ip.is_empty()).map(str::to_owned);
-    match (own, first) {
+    let cluster_ip =
+        spec.get("clusterIP").and_then(Value::as_str).filter(|ip| !ip.is_empty()).map(str::to_owned);
+    match (cluster_ip, first) {
         (None, Some(first)) => drop(spec.insert("clusterIP".to_owned(), first.into())),
-        (Some(own), None) => drop(spec.insert("clusterIPs".to_owned(), json!([own]))),
+        (Some(cluster_ip), None) => drop(spec.insert("clusterIPs".to_owned(), json!([cluster_ip]))),
         _ => {}
     }
 }

@@ -8,7 +8,7 @@ pub(crate) struct ServiceAccount;
 
 impl Strategy for ServiceAccount {
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("SECRETS")] }
+        const { &[Column::new("SECRETS")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{each, fill, inner, made, spec};
+use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
 use super::pod_template::{self, number, wide_cells};
 use crate::equality::without_zeros;
 use crate::error::FieldError;
@@ -28,50 +28,50 @@ pub(crate) struct StatefulSet;
 impl Strategy for StatefulSet {
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
-        fill(spec, "replicas", 1);
-        fill(spec, "podManagementPolicy", "OrderedReady");
-        fill(spec, "revisionHistoryLimit", 10);
-        fill(spec, "serviceName", "");
-        if let Some(policy) = made(spec, "persistentVolumeClaimRetentionPolicy") {
-            fill(policy, "whenDeleted", "Retain");
-            fill(policy, "whenScaled", "Retain");
+        set_default(spec, "replicas", 1);
+        set_default(spec, "podManagementPolicy", "OrderedReady");
+        set_default(spec, "revisionHistoryLimit", 10);
+        set_default(spec, "serviceName", "");
+        if let Some(policy) = ensure_map(spec, "persistentVolumeClaimRetentionPolicy") {
+            set_default(policy, "whenDeleted", "Retain");
+            set_default(policy, "whenScaled", "Retain");
         }
         default_update(spec);
         pod_template::default_fields(spec);
-        each(spec, "volumeClaimTemplates").for_each(default_claim);
+        items_mut(spec, "volumeClaimTemplates").for_each(default_claim);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("replicas").not_negative(&mut errors);
-        spec.key("minReadySeconds").not_negative(&mut errors);
+        spec.key("replicas").validate_not_negative(&mut errors);
+        spec.key("minReadySeconds").validate_not_negative(&mut errors);
         spec.key("podManagementPolicy").require_one_of(&["OrderedReady", "Parallel"], &mut errors);
         let strategy = spec.key("updateStrategy");
         strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], &mut errors);
-        strategy.key("rollingUpdate").key("partition").not_negative(&mut errors);
+        strategy.key("rollingUpdate").key("partition").validate_not_negative(&mut errors);
         let value = spec_of_pods(spec.value);
         errors.extend(pod_template::validate_workload(&FieldRef { path: spec.path, value: &value }));
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = pod_template::selector_is_fixed(new, old);
-        let fixed = |object: &Object| {
+        let mut errors = pod_template::validate_selector_unchanged(new, old);
+        let immutable_part = |object: &Object| {
             let mut spec = object.get(&["spec"]).and_then(Value::as_object).cloned().unwrap_or_default();
             MUTABLE.iter().for_each(|field| drop(spec.remove(*field)));
             // Earlier versions stored the templates without defaults.
-            each(&mut spec, "volumeClaimTemplates").for_each(default_claim);
+            items_mut(&mut spec, "volumeClaimTemplates").for_each(default_claim);
             without_zeros("api.apps.v1.StatefulSetSpec", &Value::Object(spec))
         };
-        if fixed(new) != fixed(old) {
+        if immutable_part(new) != immutable_part(old) {
             errors.push(FieldRef::field(new, "spec").forbidden("updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"));
         }
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
-        const { &[Column::shown("READY"), Column::wide("CONTAINERS"), Column::wide("IMAGES")] }
+        const { &[Column::new("READY"), Column::wide("CONTAINERS"), Column::wide("IMAGES")] }
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
@@ -83,13 +83,13 @@ impl Strategy for StatefulSet {
 
 /// Sets the defaults of a claim template, as for a PersistentVolumeClaim.
 fn default_claim(claim: &mut Map<String, Value>) {
-    fill(claim, "apiVersion", "v1");
-    fill(claim, "kind", "PersistentVolumeClaim");
-    if let Some(spec) = made(claim, "spec") {
-        fill(spec, "volumeMode", "Filesystem");
+    set_default(claim, "apiVersion", "v1");
+    set_default(claim, "kind", "PersistentVolumeClaim");
+    if let Some(spec) = ensure_map(claim, "spec") {
+        set_default(spec, "volumeMode", "Filesystem");
     }
-    if let Some(status) = made(claim, "status") {
-        fill(status, "phase", "Pending");
+    if let Some(status) = ensure_map(claim, "status") {
+        set_default(status, "phase", "Pending");
     }
 }
 
@@ -120,16 +120,16 @@ fn spec_of_pods(spec: &Value) -> Value {
 
 /// Sets the default update strategy. A strategy that is set without parameters gets none.
 fn default_update(spec: &mut Map<String, Value>) {
-    let Some(strategy) = made(spec, "updateStrategy") else { return };
+    let Some(strategy) = ensure_map(spec, "updateStrategy") else { return };
     if strategy.get("type").is_none_or(|kind| kind == "") {
-        made(strategy, "rollingUpdate");
+        ensure_map(strategy, "rollingUpdate");
     }
-    fill(strategy, "type", "RollingUpdate");
+    set_default(strategy, "type", "RollingUpdate");
     if strategy.get("type") != Some(&Value::from("RollingUpdate")) {
         return;
     }
-    if let Some(rolling) = inner(strategy, "rollingUpdate") {
-        fill(rolling, "partition", 0);
-        fill(rolling, "maxUnavailable", 1);
+    if let Some(rolling) = map_mut(strategy, "rollingUpdate") {
+        set_default(rolling, "partition", 0);
+        set_default(rolling, "maxUnavailable", 1);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::defaults::fill;
+use super::defaults::set_default;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -18,8 +18,8 @@ pub(crate) struct StorageClass;
 impl Strategy for StorageClass {
     fn default_fields(&self, object: &mut Object) {
         let map = object.as_map_mut();
-        fill(map, "reclaimPolicy", "Delete");
-        fill(map, "volumeBindingMode", "Immediate");
+        set_default(map, "reclaimPolicy", "Delete");
+        set_default(map, "volumeBindingMode", "Immediate");
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
@@ -28,9 +28,9 @@ impl Strategy for StorageClass {
         if provisioner.is_empty() {
             errors.push(provisioner.required(""));
         }
-        FieldRef::field(object, "reclaimPolicy").one_of(&["Delete", "Retain"], &mut errors);
+        FieldRef::field(object, "reclaimPolicy").validate_one_of(&["Delete", "Retain"], &mut errors);
         FieldRef::field(object, "volumeBindingMode")
-            .one_of(&["Immediate", "WaitForFirstConsumer"], &mut errors);
+            .validate_one_of(&["Immediate", "WaitForFirstConsumer"], &mut errors);
         errors
     }
 
@@ -43,33 +43,33 @@ impl Strategy for StorageClass {
             }
         }
         FieldRef::field(new, "volumeBindingMode")
-            .immutable(&FieldRef::field(old, "volumeBindingMode"), &mut errors);
+            .validate_immutable(&FieldRef::field(old, "volumeBindingMode"), &mut errors);
         errors
     }
 
     fn columns(&self) -> &'static [Column] {
         const {
             &[
-                Column::shown("NAME"),
-                Column::shown("PROVISIONER"),
-                Column::shown("RECLAIMPOLICY"),
-                Column::shown("VOLUMEBINDINGMODE"),
-                Column::shown("ALLOWVOLUMEEXPANSION"),
-                Column::shown("AGE"),
+                Column::new("NAME"),
+                Column::new("PROVISIONER"),
+                Column::new("RECLAIMPOLICY"),
+                Column::new("VOLUMEBINDINGMODE"),
+                Column::new("ALLOWVOLUMEEXPANSION"),
+                Column::new("AGE"),
             ]
         }
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
         let mark = if object.annotation(IS_DEFAULT) == Some("true") { " (default)" } else { "" };
-        let grows = object.get(&["allowVolumeExpansion"]) == Some(&Value::Bool(true));
+        let allows_expansion = object.get(&["allowVolumeExpansion"]) == Some(&Value::Bool(true));
         let text = |field: &str| object.text(&[field]).to_owned();
         vec![
             format!("{}{mark}", object.name()),
             text("provisioner"),
             text("reclaimPolicy"),
             text("volumeBindingMode"),
-            grows.to_string(),
+            allows_expansion.to_string(),
             age(object, now),
         ]
     }

@@ -36,25 +36,25 @@ fn admitted(value: &Value) -> Object {
     object
 }
 
-fn shown(errors: &[FieldError]) -> String {
+fn format_errors(errors: &[FieldError]) -> String {
     errors.iter().map(|e| format!("{}: {}\n", e.field, e.message)).collect()
 }
 
 /// The violations of a new object.
-fn refused(value: &Value) -> String {
+fn create_errors(value: &Value) -> String {
     let object = admitted(value);
     let strategy = row(&object).strategy;
-    shown(&[strategy.validate(&object), strategy.validate_create(&object)].concat())
+    format_errors(&[strategy.validate(&object), strategy.validate_create(&object)].concat())
 }
 
 /// The violations of an update.
-fn change_refused(new: &Value, old: &Value) -> String {
+fn update_errors(new: &Value, old: &Value) -> String {
     let old = admitted(old);
     let mut new = object(new);
     let strategy = row(&new).strategy;
     strategy.prepare_update(&mut new, &old);
     strategy.default_fields(&mut new);
-    shown(&strategy.validate_update(&new, &old))
+    format_errors(&strategy.validate_update(&new, &old))
 }
 
 fn pretty(object: &Object) -> String {
@@ -101,9 +101,9 @@ fn every_kind_has_a_cell_for_each_column() {
 /// Strategies only get decoded objects. Should they ever get other ones, they must not panic.
 #[test]
 fn strategies_never_panic() {
-    let odd = [json!("a"), json!(1), json!([1, "a", {}]), json!({"a": "b"}), json!(true), Value::Null];
+    let values = [json!("a"), json!(1), json!([1, "a", {}]), json!({"a": "b"}), json!(true), Value::Null];
     let fields = ["spec", "status", "data", "rules", "subjects", "roleRef", "endpoints", "ports", "metadata"];
-    let deep = [
+    let spec_fields = [
         "containers",
         "template",
         "ports",
@@ -117,17 +117,17 @@ fn strategies_never_panic() {
         "volumeClaimTemplates",
     ];
     for row in resource_table::all() {
-        for value in &odd {
+        for value in &values {
             for field in fields {
-                let mut whole = object(&minimal(row));
-                whole.set(&[field], value.clone());
-                exercise(row, whole);
+                let mut malformed = object(&minimal(row));
+                malformed.set(&[field], value.clone());
+                exercise(row, malformed);
             }
-            for field in deep {
-                let mut whole = object(&minimal(row));
-                whole.set(&["spec", field], value.clone());
-                whole.set(&["spec", "template", "spec", field], value.clone());
-                exercise(row, whole);
+            for field in spec_fields {
+                let mut malformed = object(&minimal(row));
+                malformed.set(&["spec", field], value.clone());
+                malformed.set(&["spec", "template", "spec", field], value.clone());
+                exercise(row, malformed);
             }
         }
     }
@@ -153,7 +153,7 @@ fn examples_are_valid() {
             let row = row(&object);
             let mut errors = crate::metadata::validate(row, &object);
             errors.extend(row.strategy.validate(&object));
-            assert_eq!(shown(&errors), "", "{} {}", object.kind(), object.name());
+            assert_eq!(format_errors(&errors), "", "{} {}", object.kind(), object.name());
             count += 1;
         }
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{fill, inner};
+use super::defaults::{map_mut, set_default};
 
 /// The volume sources and the defaults of their fields.
 const DEFAULTS: [(&str, &[(&str, &str)]); 4] = [
@@ -15,16 +15,16 @@ const DEFAULTS: [(&str, &[(&str, &str)]); 4] = [
 /// Sets the defaults of the volume source in a map.
 pub(super) fn default_fields(volume: &mut Map<String, Value>) {
     for (source, fields) in DEFAULTS {
-        let Some(source) = inner(volume, source) else { continue };
+        let Some(source) = map_mut(volume, source) else { continue };
         for (field, value) in fields {
-            fill(source, field, *value);
+            set_default(source, field, *value);
         }
     }
-    if let Some(disk) = inner(volume, "azureDisk") {
-        fill(disk, "readOnly", json!(false));
+    if let Some(disk) = map_mut(volume, "azureDisk") {
+        set_default(disk, "readOnly", json!(false));
     }
-    if let Some(path) = inner(volume, "hostPath") {
-        fill(path, "type", "");
+    if let Some(path) = map_mut(volume, "hostPath") {
+        set_default(path, "type", "");
     }
 }
 
@@ -37,17 +37,21 @@ mod tests {
     #[test]
     fn every_default_of_the_api_description_is_given() {
         let mut seen = 0;
-        for of in ["Volume", "PersistentVolumeSpec"] {
-            let volume = facts::get(&format!("api.core.v1.{of}")).expect("facts");
+        for type_name in ["Volume", "PersistentVolumeSpec"] {
+            let volume = facts::get(&format!("api.core.v1.{type_name}")).expect("facts");
             for source in &volume.fields {
-                let Some(of) = source.shape.reference().and_then(facts::get) else { continue };
-                let mut given = Map::new();
-                given.insert(source.name.to_owned(), json!({}));
-                default_fields(&mut given);
-                for field in &of.fields {
+                let Some(schema) = source.shape.reference().and_then(facts::get) else { continue };
+                let mut defaulted = Map::new();
+                defaulted.insert(source.name.to_owned(), json!({}));
+                default_fields(&mut defaulted);
+                for field in &schema.fields {
                     let Some(expected) = field.default else { continue };
                     let expected: Value = serde_json::from_str(expected).expect("JSON");
-                    assert_eq!(given[source.name][field.name], expected, "{}.{}", source.name, field.name);
+                    assert_eq!(
+                        defaulted[source.name][field.name], expected,
+                        "{}.{}",
+                        source.name, field.name
+                    );
                     seen += 1;
                 }
             }

@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 /// The remaining number of JSON bytes that a document may expand to.
 pub(super) struct ByteBudget {
-    left: Cell<usize>,
+    remaining: Cell<usize>,
 }
 
 /// The document expands to more than the limit.
@@ -14,13 +14,13 @@ pub(super) struct BudgetExceeded;
 
 impl ByteBudget {
     pub(super) fn new(bytes: usize) -> Self {
-        Self { left: Cell::new(bytes) }
+        Self { remaining: Cell::new(bytes) }
     }
 
     /// Subtracts bytes before they are allocated.
     pub(super) fn take(&self, bytes: usize) -> Result<(), BudgetExceeded> {
-        let left = self.left.get().checked_sub(bytes).ok_or(BudgetExceeded)?;
-        self.left.set(left);
+        let remaining = self.remaining.get().checked_sub(bytes).ok_or(BudgetExceeded)?;
+        self.remaining.set(remaining);
         Ok(())
     }
 }

@@ -3,25 +3,25 @@
 
 use std::cell::{Cell, RefCell};
 
-use crate::check::Place;
+use crate::check::FieldPath;
 
 /// The maximum number of recorded fields.
-pub(super) const MAX_NOTED: usize = 32;
+pub(super) const MAX_RECORDED: usize = 32;
 
 /// Collects the paths of duplicate fields, each once.
 #[derive(Default)]
 pub(super) struct DuplicateFields {
-    noted: Cell<usize>,
+    recorded: Cell<usize>,
     paths: RefCell<Vec<String>>,
 }
 
 impl DuplicateFields {
     /// Records the field at a position.
-    pub(super) fn note(&self, place: &Place<'_>) {
-        let noted = self.noted.get();
-        if noted < MAX_NOTED {
-            self.noted.set(noted + 1);
-            let path = place.path();
+    pub(super) fn record(&self, field: &FieldPath<'_>) {
+        let recorded = self.recorded.get();
+        if recorded < MAX_RECORDED {
+            self.recorded.set(recorded + 1);
+            let path = field.to_text();
             let mut paths = self.paths.borrow_mut();
             if !paths.contains(&path) {
                 paths.push(path);

@@ -7,7 +7,7 @@ use serde_json::{Map, Number, Value};
 
 use super::ParsedValue;
 use super::duplicates::DuplicateFields;
-use crate::check::{Place, Step};
+use crate::check::{FieldPath, PathSegment};
 
 /// Parses a single JSON value.
 ///
@@ -33,20 +33,21 @@ pub fn parse_stream(text: &str) -> impl Iterator<Item = (usize, serde_json::Resu
 impl<'de> serde::Deserialize<'de> for ParsedValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let duplicates = DuplicateFields::default();
-        let value = ValueReader { place: Place::ROOT, duplicates: &duplicates }.deserialize(deserializer)?;
+        let value =
+            ValueReader { path: FieldPath::ROOT, duplicates: &duplicates }.deserialize(deserializer)?;
         Ok(Self { value, duplicates: duplicates.into_paths() })
     }
 }
 
 /// Parses the value at a position.
 struct ValueReader<'a> {
-    place: Place<'a>,
+    path: FieldPath<'a>,
     duplicates: &'a DuplicateFields,
 }
 
 impl ValueReader<'_> {
-    fn below<'b>(&'b self, step: Step<'b>) -> ValueReader<'b> {
-        ValueReader { place: self.place.below(step), duplicates: self.duplicates }
+    fn child<'b>(&'b self, segment: PathSegment<'b>) -> ValueReader<'b> {
+        ValueReader { path: self.path.child(segment), duplicates: self.duplicates }
     }
 }
 
@@ -95,7 +96,7 @@ impl<'de> Visitor<'de> for ValueReader<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut list = Vec::new();
-        while let Some(item) = items.next_element_seed(self.below(Step::Index(list.len())))? {
+        while let Some(item) = items.next_element_seed(self.child(PathSegment::Index(list.len())))? {
             list.push(item);
         }
         Ok(Value::Array(list))
@@ -104,11 +105,11 @@ impl<'de> Visitor<'de> for ValueReader<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
         while let Some(name) = fields.next_key::<String>()? {
-            let below = self.below(Step::Field(&name));
+            let child = self.child(PathSegment::Field(&name));
             if map.contains_key(&name) {
-                self.duplicates.note(&below.place);
+                self.duplicates.record(&child.path);
             }
-            let value = fields.next_value_seed(below)?;
+            let value = fields.next_value_seed(child)?;
             map.insert(name, value);
         }
         Ok(Value::Object(map))
@@ -120,7 +121,7 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::json;
 
-    use super::super::duplicates::MAX_NOTED;
+    use super::super::duplicates::MAX_RECORDED;
     use super::*;
 
     fn read(text: &str) -> ParsedValue {
@@ -135,7 +136,7 @@ mod tests {
         assert_eq!(parsed.value, json!({"a": 2, "b": [{"c": 1}, {"c": null}], "d": {"e/f": {"g": 2}}}));
         assert_eq!(read(r#"{"a": 1, "a": 2, "a": 3}"#).duplicates, ["a"], "once is enough");
         let many: Vec<String> = (0..100).map(|number| format!("\"{number}\": 1, \"{number}\": 2")).collect();
-        assert_eq!(read(&format!("{{{}}}", many.join(","))).duplicates.len(), MAX_NOTED);
+        assert_eq!(read(&format!("{{{}}}", many.join(","))).duplicates.len(), MAX_RECORDED);
     }
 
     #[test]

@@ -52,17 +52,17 @@ impl fmt::Display for YamlError {
 impl std::error::Error for YamlError {}
 
 /// Parses a single document; an empty one is null. It has the type `object_type` unless it names its
-/// kind. Its JSON form may have at most `most_bytes` bytes.
+/// kind. Its JSON form may have at most `max_bytes` bytes.
 ///
 /// # Errors
 /// The line and the reason.
 pub fn parse(
     text: &str,
     object_type: Option<&'static Type>,
-    most_bytes: usize,
+    max_bytes: usize,
 ) -> Result<ParsedValue, YamlError> {
     match node::compose(text)? {
-        Some(root) => convert::to_json(&root, object_type, &ByteBudget::new(most_bytes)),
+        Some(root) => convert::to_json(&root, object_type, &ByteBudget::new(max_bytes)),
         None => Ok(ParsedValue::default()),
     }
 }

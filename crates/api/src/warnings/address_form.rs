@@ -6,39 +6,39 @@ use std::net::IpAddr;
 use crate::field_ref::FieldRef;
 
 /// Warns about an address that is not in canonical form.
-pub(super) fn check_address(at: &FieldRef<'_>, found: &mut Vec<String>) {
-    let text = at.text();
-    if let Some(usual) = usual_address(text).filter(|usual| usual != text) {
-        found.push(format!("{}: {text:?} is usually written {usual:?}", at.path));
+pub(super) fn check_address(field: &FieldRef<'_>, warnings: &mut Vec<String>) {
+    let text = field.text();
+    if let Some(canonical) = canonical_address(text).filter(|canonical| canonical != text) {
+        warnings.push(format!("{}: {text:?} is usually written {canonical:?}", field.path));
     }
 }
 
 /// Warns about a range that is not in canonical form, or that has bits after its prefix.
-pub(super) fn check_range(at: &FieldRef<'_>, found: &mut Vec<String>) {
-    let text = at.text();
-    let Some((address, length)) = split(text) else { return };
+pub(super) fn check_range(field: &FieldRef<'_>, warnings: &mut Vec<String>) {
+    let text = field.text();
+    let Some((address, length)) = parse_cidr(text) else { return };
     let first = first_address(address, length);
     if first == address {
-        let usual = format!("{first}/{length}");
-        if usual != text {
-            found.push(format!("{}: {text:?} is usually written {usual:?}", at.path));
+        let canonical = format!("{first}/{length}");
+        if canonical != text {
+            warnings.push(format!("{}: {text:?} is usually written {canonical:?}", field.path));
         }
         return;
     }
-    let whole = if address.is_ipv4() { 32 } else { 128 };
-    found.push(format!(
+    let address_bits = if address.is_ipv4() { 32 } else { 128 };
+    warnings.push(format!(
         "{}: {text:?} means {:?}; for this one address write {:?}",
-        at.path,
+        field.path,
         format!("{first}/{length}"),
-        format!("{address}/{whole}")
+        format!("{address}/{address_bits}")
     ));
 }
 
-fn usual_address(text: &str) -> Option<String> {
+fn canonical_address(text: &str) -> Option<String> {
     Some(text.parse::<IpAddr>().ok()?.to_canonical().to_string())
 }
 
-fn split(text: &str) -> Option<(IpAddr, u32)> {
+fn parse_cidr(text: &str) -> Option<(IpAddr, u32)> {
     let (address, length) = text.split_once('/')?;
     let (address, length): (IpAddr, u32) = (address.parse().ok()?, length.parse().ok()?);
     (length <= if address.is_ipv4() { 32 } else { 128 }).then_some((address, length))

@@ -5,22 +5,26 @@ use crate::field_ref::FieldRef;
 use crate::quantity::Quantity;
 
 /// Resources that are measured in bytes.
-const IN_BYTES: [&str; 3] = ["memory", "ephemeral-storage", "storage"];
+const BYTE_RESOURCES: [&str; 3] = ["memory", "ephemeral-storage", "storage"];
 const MEBIBYTE: i128 = 1 << 20;
 
 /// Checks the `resources` of a container, a pod or a claim.
-pub(super) fn check_resources(resources: &FieldRef<'_>, found: &mut Vec<String>) {
+pub(super) fn check_resources(resources: &FieldRef<'_>, warnings: &mut Vec<String>) {
     let limits = resources.key("limits");
-    check_amounts(&limits, None, found);
+    check_amounts(&limits, None, warnings);
     // A missing request is defaulted from the limit, which is already reported.
-    check_amounts(&resources.key("requests"), Some(&limits), found);
+    check_amounts(&resources.key("requests"), Some(&limits), warnings);
 }
 
-/// Checks a map of quantities, except for values that `named` also has.
-pub(super) fn check_amounts(amounts: &FieldRef<'_>, named: Option<&FieldRef<'_>>, found: &mut Vec<String>) {
+/// Checks a map of quantities, except for values that `reported` also has.
+pub(super) fn check_amounts(
+    amounts: &FieldRef<'_>,
+    reported: Option<&FieldRef<'_>>,
+    warnings: &mut Vec<String>,
+) {
     for (name, amount) in amounts.entries() {
-        let is_named = named.is_some_and(|named| named.value.get(name) == Some(amount.value));
-        if !IN_BYTES.contains(&name) || is_named {
+        let is_reported = reported.is_some_and(|reported| reported.value.get(name) == Some(amount.value));
+        if !BYTE_RESOURCES.contains(&name) || is_reported {
             continue;
         }
         let text = amount.value.as_str().map_or_else(|| amount.value.to_string(), str::to_owned);
@@ -28,7 +32,7 @@ pub(super) fn check_amounts(amounts: &FieldRef<'_>, named: Option<&FieldRef<'_>>
             continue;
         };
         let advice = advice(&text, bytes.value());
-        found.push(format!("{}: {text:?} is no whole number of bytes{advice}", amount.path));
+        warnings.push(format!("{}: {text:?} is no whole number of bytes{advice}", amount.path));
     }
 }
 

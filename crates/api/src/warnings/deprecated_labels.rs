@@ -14,24 +14,24 @@ const LABELS: [(&str, &str); 8] = [
 ];
 
 /// Warns about a deprecated label at a path.
-pub(super) fn check_label(path: &str, label: &str, found: &mut Vec<String>) {
+pub(super) fn check_label(path: &str, label: &str, warnings: &mut Vec<String>) {
     if let Some((_, successor)) = LABELS.iter().find(|(old, _)| *old == label) {
         let advice = if successor.is_empty() { String::new() } else { format!(": use {successor:?}") };
-        found.push(format!("{path}: the node label {label:?} is deprecated{advice}"));
+        warnings.push(format!("{path}: the node label {label:?} is deprecated{advice}"));
     }
 }
 
 /// Checks a map that selects nodes by label.
-pub(super) fn check_selector(selector: &FieldRef<'_>, found: &mut Vec<String>) {
+pub(super) fn check_selector(selector: &FieldRef<'_>, warnings: &mut Vec<String>) {
     for (label, _) in selector.entries() {
-        check_label(&selector.path, label, found);
+        check_label(&selector.path, label, warnings);
     }
 }
 
 /// Checks the keys of the expressions in the field `name`.
-pub(super) fn check_expressions(term: &FieldRef<'_>, name: &str, found: &mut Vec<String>) {
+pub(super) fn check_expressions(term: &FieldRef<'_>, name: &str, warnings: &mut Vec<String>) {
     for expression in term.items(name) {
         let key = expression.key("key");
-        check_label(&key.path, key.text(), found);
+        check_label(&key.path, key.text(), warnings);
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::field_ref::FieldRef;
 
-pub(super) fn check(container: &FieldRef<'_>, found: &mut Vec<String>) {
+pub(super) fn check(container: &FieldRef<'_>, warnings: &mut Vec<String>) {
     let mut names = BTreeSet::new();
     for variable in container.items("env") {
         let (name, value) = (variable.text_of("name"), variable.text_of("value"));
@@ -17,7 +17,7 @@ pub(super) fn check(container: &FieldRef<'_>, found: &mut Vec<String>) {
         let before = format!("$({name})");
         let extends = value.contains(&before) && value != before && !variable.key("valueFrom").is_set();
         if !extends {
-            found.push(format!(
+            warnings.push(format!(
                 "{}: {name:?} is set twice: the last value counts, and kubectl apply may drop one of them",
                 variable.path
             ));

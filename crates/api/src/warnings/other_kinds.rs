@@ -13,55 +13,55 @@ const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const MOUNT_OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
 const MOUNTABLE_SECRETS: &str = "kubernetes.io/enforce-mountable-secrets";
 
-pub(super) fn check(kind: &str, object: &Object, is_new: bool, found: &mut Vec<String>) {
+pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Vec<String>) {
     let spec = FieldRef::field(object, "spec");
     match kind {
         "Ingress" if is_new && !spec.key("ingressClassName").is_set() => {
-            check_annotation(object, INGRESS_CLASS, "use spec.ingressClassName", found);
+            check_annotation(object, INGRESS_CLASS, "use spec.ingressClassName", warnings);
         }
         "Secret" if object.text(&["type"]) == "kubernetes.io/tls" => {
-            found.extend(tls_secret::read(object).err().map(|error| format!("data: {error}")));
+            warnings.extend(tls_secret::read(object).err().map(|error| format!("data: {error}")));
         }
         "ServiceAccount" => {
-            check_annotation(object, MOUNTABLE_SECRETS, "keep Secrets apart by namespaces", found);
+            check_annotation(object, MOUNTABLE_SECRETS, "keep Secrets apart by namespaces", warnings);
         }
-        "ResourceQuota" => check_quota(&spec.key("hard"), found),
+        "ResourceQuota" => check_quota(&spec.key("hard"), warnings),
         "PersistentVolumeClaim" => {
-            check_annotation(object, STORAGE_CLASS, "use spec.storageClassName", found);
-            byte_fractions::check_resources(&spec.key("resources"), found);
+            check_annotation(object, STORAGE_CLASS, "use spec.storageClassName", warnings);
+            byte_fractions::check_resources(&spec.key("resources"), warnings);
         }
         "StatefulSet" => {
             for claim in spec.items("volumeClaimTemplates") {
-                byte_fractions::check_resources(&claim.key("spec").key("resources"), found);
+                byte_fractions::check_resources(&claim.key("spec").key("resources"), warnings);
             }
         }
-        "PersistentVolume" => check_volume(object, &spec, found),
+        "PersistentVolume" => check_volume(object, &spec, warnings),
         "RuntimeClass" => {
             let selector = FieldRef::field(object, "scheduling").key("nodeSelector");
-            deprecated_labels::check_selector(&selector, found);
+            deprecated_labels::check_selector(&selector, warnings);
         }
         "StorageClass" => {
             for topology in items(object, "allowedTopologies") {
-                deprecated_labels::check_expressions(&topology, "matchLabelExpressions", found);
+                deprecated_labels::check_expressions(&topology, "matchLabelExpressions", warnings);
             }
         }
         "Node" => {
             for range in spec.items("podCIDRs") {
-                address_form::check_range(&range, found);
+                address_form::check_range(&range, warnings);
             }
         }
-        "NetworkPolicy" => check_peers(&spec, found),
+        "NetworkPolicy" => check_peers(&spec, warnings),
         "EndpointSlice" => {
             if is_new && object.text(&["addressType"]) == "FQDN" {
-                found.push("addressType: FQDN is deprecated: nothing goes by it".to_owned());
+                warnings.push("addressType: FQDN is deprecated: nothing goes by it".to_owned());
             }
-            check_addresses(&items(object, "endpoints"), found);
+            check_addresses(&items(object, "endpoints"), warnings);
         }
         "Endpoints" => {
             for subset in items(object, "subsets") {
                 for list in ["addresses", "notReadyAddresses"] {
                     for address in subset.items(list) {
-                        address_form::check_address(&address.key("ip"), found);
+                        address_form::check_address(&address.key("ip"), warnings);
                     }
                 }
             }
@@ -76,27 +76,27 @@ fn items<'a>(object: &'a Object, field: &str) -> Vec<FieldRef<'a>> {
     list.map(|(index, value)| FieldRef { path: format!("{field}[{index}]"), value }).collect()
 }
 
-fn check_annotation(object: &Object, name: &str, advice: &str, found: &mut Vec<String>) {
+fn check_annotation(object: &Object, name: &str, advice: &str, warnings: &mut Vec<String>) {
     if object.annotation(name).is_some() {
-        found.push(format!("metadata.annotations[{name}] is deprecated: {advice}"));
+        warnings.push(format!("metadata.annotations[{name}] is deprecated: {advice}"));
     }
 }
 
-fn check_volume(volume: &Object, spec: &FieldRef<'_>, found: &mut Vec<String>) {
-    check_annotation(volume, STORAGE_CLASS, "use spec.storageClassName", found);
-    check_annotation(volume, MOUNT_OPTIONS, "use spec.mountOptions", found);
+fn check_volume(volume: &Object, spec: &FieldRef<'_>, warnings: &mut Vec<String>) {
+    check_annotation(volume, STORAGE_CLASS, "use spec.storageClassName", warnings);
+    check_annotation(volume, MOUNT_OPTIONS, "use spec.mountOptions", warnings);
     if spec.text_of("persistentVolumeReclaimPolicy") == "Recycle" {
-        found.push(
+        warnings.push(
             "spec.persistentVolumeReclaimPolicy: Recycle is deprecated: use Delete or Retain".to_owned(),
         );
     }
     for term in spec.key("nodeAffinity").key("required").items("nodeSelectorTerms") {
-        deprecated_labels::check_expressions(&term, "matchExpressions", found);
+        deprecated_labels::check_expressions(&term, "matchExpressions", warnings);
     }
 }
 
 /// Warns if a quota allows higher requests than limits.
-fn check_quota(hard: &FieldRef<'_>, found: &mut Vec<String>) {
+fn check_quota(hard: &FieldRef<'_>, warnings: &mut Vec<String>) {
     let amount = |name: &str| hard.value.get(name).and_then(Quantity::from_json);
     for resource in ["cpu", "memory", "ephemeral-storage"] {
         let (requests, limits) = (format!("requests.{resource}"), format!("limits.{resource}"));
@@ -104,23 +104,23 @@ fn check_quota(hard: &FieldRef<'_>, found: &mut Vec<String>) {
         if let (Some(requested), Some(limit)) = (requested, amount(&limits))
             && requested > limit
         {
-            found.push(format!("spec.hard[{limits}] is less than what the quota lets pods request"));
+            warnings.push(format!("spec.hard[{limits}] is less than what the quota lets pods request"));
         }
     }
 }
 
-fn check_peers(spec: &FieldRef<'_>, found: &mut Vec<String>) {
+fn check_peers(spec: &FieldRef<'_>, warnings: &mut Vec<String>) {
     for (rules, peers) in [("ingress", "from"), ("egress", "to")] {
         for peer in spec.items(rules).iter().flat_map(|rule| rule.items(peers)) {
             let block = peer.key("ipBlock");
-            address_form::check_range(&block.key("cidr"), found);
-            block.items("except").iter().for_each(|range| address_form::check_range(range, found));
+            address_form::check_range(&block.key("cidr"), warnings);
+            block.items("except").iter().for_each(|range| address_form::check_range(range, warnings));
         }
     }
 }
 
-fn check_addresses(endpoints: &[FieldRef<'_>], found: &mut Vec<String>) {
+fn check_addresses(endpoints: &[FieldRef<'_>], warnings: &mut Vec<String>) {
     for address in endpoints.iter().flat_map(|endpoint| endpoint.items("addresses")) {
-        address_form::check_address(&address, found);
+        address_form::check_address(&address, warnings);
     }
 }

@@ -21,36 +21,36 @@ const CONTAINER_ANNOTATIONS: [(&str, &str); 2] = [
     ("container.apparmor.security.beta.kubernetes.io/", "appArmorProfile"),
 ];
 
-pub(super) fn check(pod: &PodParts<'_>, found: &mut Vec<String>) {
+pub(super) fn check(pod: &PodParts<'_>, warnings: &mut Vec<String>) {
     let spec = &pod.spec;
-    check_annotations(pod, found);
-    deprecated_labels::check_selector(&spec.key("nodeSelector"), found);
-    check_affinity(&spec.key("affinity"), found);
+    check_annotations(pod, warnings);
+    deprecated_labels::check_selector(&spec.key("nodeSelector"), warnings);
+    check_affinity(&spec.key("affinity"), warnings);
     for constraint in spec.items("topologySpreadConstraints") {
         let key = constraint.key("topologyKey");
-        deprecated_labels::check_label(&key.path, key.text(), found);
-        check_label_selector(&constraint, found);
+        deprecated_labels::check_label(&key.path, key.text(), warnings);
+        check_label_selector(&constraint, warnings);
     }
     for volume in spec.items("volumes") {
-        volume_paths::check(&volume, found);
+        volume_paths::check(&volume, warnings);
         let claim = volume.key("ephemeral").key("volumeClaimTemplate").key("spec");
-        byte_fractions::check_resources(&claim.key("resources"), found);
+        byte_fractions::check_resources(&claim.key("resources"), warnings);
     }
-    check_names(spec, found);
-    byte_fractions::check_amounts(&spec.key("overhead"), None, found);
-    byte_fractions::check_resources(&spec.key("resources"), found);
+    check_names(spec, warnings);
+    byte_fractions::check_amounts(&spec.key("overhead"), None, warnings);
+    byte_fractions::check_resources(&spec.key("resources"), warnings);
     let containers = containers(spec);
     for container in &containers {
-        byte_fractions::check_resources(&container.key("resources"), found);
-        environment_vars::check(container, found);
+        byte_fractions::check_resources(&container.key("resources"), warnings);
+        environment_vars::check(container, warnings);
     }
-    port_overlaps::check(&containers, found);
+    port_overlaps::check(&containers, warnings);
     let grace = spec.key("terminationGracePeriodSeconds");
     if grace.int().is_some_and(|seconds| seconds < 0) {
-        found.push(format!("{}: less than 0 counts as 1", grace.path));
+        warnings.push(format!("{}: less than 0 counts as 1", grace.path));
     }
     for server in spec.key("dnsConfig").items("nameservers") {
-        address_form::check_address(&server, found);
+        address_form::check_address(&server, warnings);
     }
 }
 
@@ -62,25 +62,25 @@ fn containers<'a>(spec: &FieldRef<'a>) -> Vec<FieldRef<'a>> {
 }
 
 /// An annotation is fine if the field is set too: it supports older clusters.
-fn check_annotations(pod: &PodParts<'_>, found: &mut Vec<String>) {
+fn check_annotations(pod: &PodParts<'_>, warnings: &mut Vec<String>) {
     let security = pod.spec.key("securityContext");
     let containers: BTreeMap<&str, FieldRef<'_>> =
         containers(&pod.spec).into_iter().map(|container| (container.text_of("name"), container)).collect();
     for (name, annotation) in pod.metadata.key("annotations").entries() {
-        let of_pod = ANNOTATIONS.iter().find(|(known, _)| *known == name).map(|(_, field)| (*field, ""));
-        let of_container = || {
+        let pod_match = ANNOTATIONS.iter().find(|(known, _)| *known == name).map(|(_, field)| (*field, ""));
+        let container_match = || {
             CONTAINER_ANNOTATIONS.iter().find_map(|(start, field)| Some((*field, name.strip_prefix(start)?)))
         };
-        let Some((field, container)) = of_pod.or_else(of_container) else { continue };
-        let own = containers.get(container).map(|container| container.key("securityContext"));
+        let Some((field, container)) = pod_match.or_else(container_match) else { continue };
+        let container_context = containers.get(container).map(|container| container.key("securityContext"));
         let has_field = |context: &FieldRef<'_>| context.key(field).is_set();
-        if !has_field(&security) && !own.as_ref().is_some_and(has_field) {
-            found.push(format!("{} is deprecated: use {field}", annotation.path));
+        if !has_field(&security) && !container_context.as_ref().is_some_and(has_field) {
+            warnings.push(format!("{} is deprecated: use {field}", annotation.path));
         }
     }
 }
 
-fn check_affinity(affinity: &FieldRef<'_>, found: &mut Vec<String>) {
+fn check_affinity(affinity: &FieldRef<'_>, warnings: &mut Vec<String>) {
     const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
     const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
     let nodes = affinity.key("nodeAffinity");
@@ -90,45 +90,45 @@ fn check_affinity(affinity: &FieldRef<'_>, found: &mut Vec<String>) {
     let requested = preferences.iter().flat_map(|term| term.items("matchExpressions"));
     for value in requested.flat_map(|expression| expression.items("values")) {
         if name::label_value(value.text()).is_err() {
-            found.push(format!("{}: no node has the label value {:?}", value.path, value.text()));
+            warnings.push(format!("{}: no node has the label value {:?}", value.path, value.text()));
         }
     }
     for term in terms.into_iter().chain(preferences) {
-        deprecated_labels::check_expressions(&term, "matchExpressions", found);
+        deprecated_labels::check_expressions(&term, "matchExpressions", warnings);
     }
     for kind in ["podAffinity", "podAntiAffinity"] {
         let pods = affinity.key(kind);
         let preferred = pods.items(PREFERRED).into_iter().map(|term| term.key("podAffinityTerm"));
         for term in pods.items(REQUIRED).into_iter().chain(preferred) {
-            check_label_selector(&term, found);
+            check_label_selector(&term, warnings);
         }
     }
 }
 
-fn check_label_selector(term: &FieldRef<'_>, found: &mut Vec<String>) {
+fn check_label_selector(term: &FieldRef<'_>, warnings: &mut Vec<String>) {
     let selector = term.key("labelSelector");
     if !selector.is_set() {
-        found.push(format!("{}: without one no pod is selected", selector.path));
+        warnings.push(format!("{}: without one no pod is selected", selector.path));
     }
 }
 
 /// Checks `hostAliases` and `imagePullSecrets`, whose items are identified by one field.
-fn check_names(spec: &FieldRef<'_>, found: &mut Vec<String>) {
+fn check_names(spec: &FieldRef<'_>, warnings: &mut Vec<String>) {
     for (list, field) in [("hostAliases", "ip"), ("imagePullSecrets", "name")] {
         let mut names = BTreeSet::new();
         for item in spec.items(list) {
             let name = item.key(field);
             if name.text().is_empty() {
-                found.push(format!("{} is empty", name.path));
+                warnings.push(format!("{} is empty", name.path));
             } else if !names.insert(name.text()) {
-                found.push(format!(
+                warnings.push(format!(
                     "{}: {:?} is there twice, and kubectl apply may drop one of them",
                     name.path,
                     name.text()
                 ));
             }
             if field == "ip" {
-                address_form::check_address(&name, found);
+                address_form::check_address(&name, warnings);
             }
         }
     }

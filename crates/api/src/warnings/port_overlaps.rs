@@ -17,30 +17,31 @@ enum PortBinding<'a> {
     NodeAddress(i64),
 }
 
-pub(super) fn check(containers: &[FieldRef<'_>], found: &mut Vec<String>) {
+pub(super) fn check(containers: &[FieldRef<'_>], warnings: &mut Vec<String>) {
     let ports: Vec<FieldRef<'_>> = containers.iter().flat_map(|container| container.items("ports")).collect();
     let mut bindings: BTreeMap<(i64, &str, PortBinding<'_>), &FieldRef<'_>> = BTreeMap::new();
     let mut names: BTreeMap<&str, &FieldRef<'_>> = BTreeMap::new();
     for port in &ports {
         if !port.text_of("hostIP").is_empty() && host_port(port) == 0 {
-            found.push(format!("{}.hostIP has no meaning without hostPort", port.path));
+            warnings.push(format!("{}.hostIP has no meaning without hostPort", port.path));
         }
         let number = port.key("containerPort").int().unwrap_or_default();
-        let at = |place| (number, protocol(port), place);
-        let overlap =
-            overlaps(port).into_iter().find_map(|(place, how)| Some((bindings.get(&at(place))?, how)));
-        if let Some((other, how)) = overlap {
-            found.push(format!("{}: {how} {}", port.path, other.path));
+        let key = |binding| (number, protocol(port), binding);
+        let overlap = overlaps(port)
+            .into_iter()
+            .find_map(|(binding, conflict)| Some((bindings.get(&key(binding))?, conflict)));
+        if let Some((other, conflict)) = overlap {
+            warnings.push(format!("{}: {conflict} {}", port.path, other.path));
         }
-        for place in port_bindings(port) {
-            bindings.entry(at(place)).or_insert(port);
+        for binding in port_bindings(port) {
+            bindings.entry(key(binding)).or_insert(port);
         }
         let name = port.text_of("name");
         if name.is_empty() {
             continue;
         }
         match names.get(name) {
-            Some(first) => found.push(format!(
+            Some(first) => warnings.push(format!(
                 "{}: the port {name:?} is also {}, which Services and probes use",
                 port.path, first.path
             )),
@@ -52,12 +53,12 @@ pub(super) fn check(containers: &[FieldRef<'_>], found: &mut Vec<String>) {
 /// The bindings by which later ports find this one.
 fn port_bindings<'a>(port: &FieldRef<'a>) -> Vec<PortBinding<'a>> {
     let (number, address) = (host_port(port), port.text_of("hostIP"));
-    let more = match (number, address) {
+    let extra = match (number, address) {
         (0, _) => Some(PortBinding::Pod),
         (_, "") => None,
         _ => Some(PortBinding::NodeAddress(number)),
     };
-    [PortBinding::Anywhere, PortBinding::Node(number, address)].into_iter().chain(more).collect()
+    [PortBinding::Anywhere, PortBinding::Node(number, address)].into_iter().chain(extra).collect()
 }
 
 /// The bindings that conflict with this port, with the kind of conflict; the worst first.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::resource_table;
 
-fn found(plural: &str, value: Value, is_new: bool) -> String {
+fn warning_text(plural: &str, value: Value, is_new: bool) -> String {
     let row = resource_table::resolve(plural).expect("a kind");
     let mut object = Object::from_json(value.to_string().as_bytes()).expect("an object");
     if object.name().is_empty() {
@@ -16,7 +16,7 @@ fn found(plural: &str, value: Value, is_new: bool) -> String {
 }
 
 fn check(plural: &str, value: Value, expected: &Expect) {
-    expected.assert_eq(&found(plural, value, true));
+    expected.assert_eq(&warning_text(plural, value, true));
 }
 
 fn check_container(container: Value, expected: &Expect) {
@@ -220,11 +220,11 @@ fn names_that_are_not_valid_host_names() {
     "#]],
     );
     assert_eq!(
-        found("deployments", json!({"metadata": {"name": "a.b"}}), false),
+        warning_text("deployments", json!({"metadata": {"name": "a.b"}}), false),
         "",
         "it has its name already"
     );
-    assert_eq!(found("configmaps", json!({"metadata": {"name": "a.b"}}), true), "");
+    assert_eq!(warning_text("configmaps", json!({"metadata": {"name": "a.b"}}), true), "");
 }
 
 #[test]
@@ -276,7 +276,7 @@ fn other_kinds() {
         metadata.annotations[kubernetes.io/ingress.class] is deprecated: use spec.ingressClassName
     "#]],
     );
-    assert_eq!(found("ingresses", annotated("kubernetes.io/ingress.class"), false), "");
+    assert_eq!(warning_text("ingresses", annotated("kubernetes.io/ingress.class"), false), "");
     check(
         "serviceaccounts",
         annotated("kubernetes.io/enforce-mountable-secrets"),

@@ -16,25 +16,25 @@ use crate::resource_table;
 const MAX_DEPTH: usize = 16;
 
 /// An object with all fields of the schema table.
-fn filled(of: &Type, inside: &mut Vec<&'static str>) -> Value {
-    if let Some(shape) = &of.scalar {
-        return scalar(of, shape);
+fn sample_object(schema: &Type, ancestors: &mut Vec<&'static str>) -> Value {
+    if let Some(shape) = &schema.scalar {
+        return sample_scalar(schema, shape);
     }
-    let fields = of.fields.iter().filter_map(|field| {
+    let fields = schema.fields.iter().filter_map(|field| {
         let value = match field.shape.reference() {
-            Some(name) if inside.contains(&name) => return None,
+            Some(name) if ancestors.contains(&name) => return None,
             Some(name) => {
-                inside.push(name);
-                let value = shaped(&field.shape, inside);
-                inside.pop();
+                ancestors.push(name);
+                let value = sample_value(&field.shape, ancestors);
+                ancestors.pop();
                 value
             }
-            None => shaped(&field.shape, inside),
+            None => sample_value(&field.shape, ancestors),
         };
         Some((field.name.to_owned(), value))
     });
     let mut object = Value::Object(fields.collect());
-    if let Some(kind) = of.kinds.first() {
+    if let Some(kind) = schema.kinds.first() {
         let slash = if kind.group.is_empty() { "" } else { "/" };
         object["apiVersion"] = format!("{}{slash}{}", kind.group, kind.version).into();
         object["kind"] = kind.kind.into();
@@ -42,11 +42,11 @@ fn filled(of: &Type, inside: &mut Vec<&'static str>) -> Value {
     object
 }
 
-fn shaped(shape: &Shape, inside: &mut Vec<&'static str>) -> Value {
+fn sample_value(shape: &Shape, ancestors: &mut Vec<&'static str>) -> Value {
     match shape {
-        Shape::Type(name) => filled(facts::get(name).expect("a type"), inside),
-        Shape::List(inner) => Value::Array(vec![shaped(inner, inside)]),
-        Shape::Map(inner) => json!({"key": shaped(inner, inside)}),
+        Shape::Type(name) => sample_object(facts::get(name).expect("a type"), ancestors),
+        Shape::List(inner) => Value::Array(vec![sample_value(inner, ancestors)]),
+        Shape::Map(inner) => json!({"key": sample_value(inner, ancestors)}),
         Shape::Scalar(Scalar::String | Scalar::Bytes) => json!(""),
         Shape::Scalar(Scalar::Bool) => json!(true),
         Shape::Scalar(Scalar::Int32 | Scalar::Int64 | Scalar::Double) => json!(1),
@@ -54,20 +54,20 @@ fn shaped(shape: &Shape, inside: &mut Vec<&'static str>) -> Value {
     }
 }
 
-fn scalar(of: &Type, shape: &Shape) -> Value {
-    match of.name.rsplit('.').next() {
+fn sample_scalar(schema: &Type, shape: &Shape) -> Value {
+    match schema.name.rsplit('.').next() {
         Some("Time" | "MicroTime") => json!("2026-01-02T03:04:05Z"),
         Some("Quantity") => json!("1"),
         Some("IntOrString") => json!(1),
-        _ => shaped(shape, &mut Vec::new()),
+        _ => sample_value(shape, &mut Vec::new()),
     }
 }
 
 #[test]
 fn k8s_openapi_has_every_field_of_the_schema() {
     for row in resource_table::all() {
-        let of = facts::of_kind(&row.api_version(), row.kind).expect("facts");
-        let object = filled(of, &mut Vec::new());
+        let schema = facts::of_kind(&row.api_version(), row.kind).expect("facts");
+        let object = sample_object(schema, &mut Vec::new());
         let findings = (row.inspect)(&object).unwrap_or_else(|error| panic!("{}: {error:?}", row.kind));
         let unknown: Vec<&str> = findings.unknown.iter().map(|error| error.field.as_str()).collect();
         assert_eq!(unknown, [""; 0], "{}", row.kind);
@@ -91,9 +91,9 @@ fn schema_has_every_field_of_k8s_openapi() {
     let seen = seen.into_inner();
     assert!(seen.len() > 120, "{} structs", seen.len());
     for (name, fields) in seen {
-        let known = facts::all().iter().filter(|of| of.name.rsplit('.').next() == Some(name));
+        let known = facts::all().iter().filter(|schema| schema.name.rsplit('.').next() == Some(name));
         let known: Vec<BTreeSet<&str>> =
-            known.map(|of| of.fields.iter().map(|field| field.name).collect()).collect();
+            known.map(|schema| schema.fields.iter().map(|field| field.name).collect()).collect();
         assert!(known.contains(&fields), "{name}: {fields:?}\nis none of {known:?}");
     }
 }
@@ -125,7 +125,7 @@ impl<'de> Deserializer<'de> for FieldProbe<'_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         self.seen.borrow_mut().entry(name).or_default().extend(fields);
-        visitor.visit_map(ProbeMapAccess { names: fields, of: self })
+        visitor.visit_map(ProbeMapAccess { names: fields, probe: self })
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -146,11 +146,11 @@ impl<'de> Deserializer<'de> for FieldProbe<'_> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_seq(ProbeSeqAccess { of: Some(self) })
+        visitor.visit_seq(ProbeSeqAccess { probe: Some(self) })
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_map(ProbeMapAccess { names: &["key"], of: self })
+        visitor.visit_map(ProbeMapAccess { names: &["key"], probe: self })
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -181,7 +181,7 @@ impl<'de> Deserializer<'de> for FieldProbe<'_> {
 
 struct ProbeMapAccess<'a> {
     names: &'static [&'static str],
-    of: FieldProbe<'a>,
+    probe: FieldProbe<'a>,
 }
 
 impl<'de> MapAccess<'de> for ProbeMapAccess<'_> {
@@ -199,18 +199,18 @@ impl<'de> MapAccess<'de> for ProbeMapAccess<'_> {
     }
 
     fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, Error> {
-        seed.deserialize(self.of.deeper())
+        seed.deserialize(self.probe.deeper())
     }
 }
 
 struct ProbeSeqAccess<'a> {
-    of: Option<FieldProbe<'a>>,
+    probe: Option<FieldProbe<'a>>,
 }
 
 impl<'de> SeqAccess<'de> for ProbeSeqAccess<'_> {
     type Error = Error;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
-        self.of.take().map(|of| seed.deserialize(of.deeper())).transpose()
+        self.probe.take().map(|probe| seed.deserialize(probe.deeper())).transpose()
     }
 }

@@ -27,40 +27,43 @@ pub(super) fn bytes(number: u32, value: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes a map as a message of a type.
-pub(super) fn message(of: &Type, value: &Value) -> Vec<u8> {
-    let fields = of.fields.iter().filter(|field| !field.numbers.is_empty());
+pub(super) fn message(schema: &Type, value: &Value) -> Vec<u8> {
+    let fields = schema.fields.iter().filter(|field| !field.numbers.is_empty());
     let present = fields.filter_map(|field| Some((field, value.get(field.name)?)));
-    present.flat_map(|(field, value)| along(&field.numbers, &field.shape, value)).collect()
+    present.flat_map(|(field, value)| nested_field(&field.numbers, &field.shape, value)).collect()
 }
 
-fn along(way: &[u32], shape: &Shape, value: &Value) -> Vec<u8> {
-    match way {
+fn nested_field(numbers: &[u32], shape: &Shape, value: &Value) -> Vec<u8> {
+    match numbers {
         [] => Vec::new(),
-        [number] => shaped(*number, shape, value),
-        [number, rest @ ..] => bytes(*number, &along(rest, shape, value)),
+        [number] => encode_field(*number, shape, value),
+        [number, rest @ ..] => bytes(*number, &nested_field(rest, shape, value)),
     }
 }
 
-fn shaped(number: u32, shape: &Shape, value: &Value) -> Vec<u8> {
+fn encode_field(number: u32, shape: &Shape, value: &Value) -> Vec<u8> {
     match shape {
-        Shape::List(inner) => {
-            value.as_array().into_iter().flatten().flat_map(|item| shaped(number, inner, item)).collect()
-        }
+        Shape::List(inner) => value
+            .as_array()
+            .into_iter()
+            .flatten()
+            .flat_map(|item| encode_field(number, inner, item))
+            .collect(),
         Shape::Map(inner) => {
             let entries = value.as_object().into_iter().flatten();
             let entry = |(key, value): (&String, &Value)| {
-                bytes(number, &[bytes(1, key.as_bytes()), shaped(2, inner, value)].concat())
+                bytes(number, &[bytes(1, key.as_bytes()), encode_field(2, inner, value)].concat())
             };
             entries.flat_map(entry).collect()
         }
-        Shape::Type(name) => bytes(number, &typed(name, value)),
-        Shape::Scalar(scalar) => plain(number, *scalar, value),
+        Shape::Type(name) => bytes(number, &encode_type(name, value)),
+        Shape::Scalar(scalar) => encode_scalar(number, *scalar, value),
     }
 }
 
-fn plain(number: u32, of: Scalar, value: &Value) -> Vec<u8> {
+fn encode_scalar(number: u32, scalar: Scalar, value: &Value) -> Vec<u8> {
     let text = value.as_str().unwrap_or_default();
-    match of {
+    match scalar {
         Scalar::String => bytes(number, text.as_bytes()),
         Scalar::Bytes => bytes(number, &STANDARD.decode(text).expect("base64")),
         Scalar::Bool => varint(number, u64::from(value == &Value::Bool(true))),
@@ -74,7 +77,7 @@ fn plain(number: u32, of: Scalar, value: &Value) -> Vec<u8> {
     }
 }
 
-fn typed(name: &str, value: &Value) -> Vec<u8> {
+fn encode_type(name: &str, value: &Value) -> Vec<u8> {
     match (name, value) {
         (facts::QUANTITY, _) => bytes(1, value.as_str().unwrap_or_default().as_bytes()),
         (facts::INT_OR_STRING, Value::String(text)) => [varint(1, 1), bytes(3, text.as_bytes())].concat(),
@@ -87,14 +90,14 @@ fn typed(name: &str, value: &Value) -> Vec<u8> {
         (facts::RAW_EXTENSION | facts::FIELDS_V1 | facts::JSON, _) => bytes(1, value.to_string().as_bytes()),
         _ => match (name.strip_prefix(SCHEMA), value) {
             (Some("OrBool"), Value::Bool(value)) => varint(1, u64::from(*value)),
-            (Some("OrBool"), schema) => bytes(2, &typed(SCHEMA, schema)),
+            (Some("OrBool"), schema) => bytes(2, &encode_type(SCHEMA, schema)),
             (Some("OrArray"), Value::Array(schemas)) => {
-                schemas.iter().flat_map(|schema| bytes(2, &typed(SCHEMA, schema))).collect()
+                schemas.iter().flat_map(|schema| bytes(2, &encode_type(SCHEMA, schema))).collect()
             }
             (Some("OrStringArray"), Value::Array(texts)) => {
                 texts.iter().flat_map(|text| bytes(2, text.as_str().unwrap_or_default().as_bytes())).collect()
             }
-            (Some("OrArray" | "OrStringArray"), schema) => bytes(1, &typed(SCHEMA, schema)),
+            (Some("OrArray" | "OrStringArray"), schema) => bytes(1, &encode_type(SCHEMA, schema)),
             _ => message(facts::get(name).expect("facts"), value),
         },
     }

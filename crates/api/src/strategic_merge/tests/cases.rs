@@ -72,8 +72,8 @@ fn patches_match_the_kubernetes_documentation() {
             json!({"volumes": [{"name": "v"}], "tolerations": [{"key": "a"}]}),
         ),
     ];
-    for (spec, patch, wanted) in cases {
-        assert_eq!(patched(spec, patch.clone()), Ok(wanted), "{patch}");
+    for (spec, patch, expected) in cases {
+        assert_eq!(patched(spec, patch.clone()), Ok(expected), "{patch}");
     }
 }
 
@@ -124,7 +124,7 @@ fn ports_with_the_same_number_are_identified_by_protocol() {
 
 #[test]
 fn scalars_are_added_to_and_deleted_from_lists() {
-    let of = deployment();
+    let object_type = deployment();
     let finalizers = |list: Value| json!({"metadata": {"finalizers": list}});
     for (old, patch, new) in [
         (json!(["a"]), json!({"finalizers": ["a", "b"]}), json!(["a", "b"])),
@@ -136,7 +136,7 @@ fn scalars_are_added_to_and_deleted_from_lists() {
             json!(["c", "a"]),
         ),
     ] {
-        let patched = apply(of, map(finalizers(old)), &map(json!({"metadata": patch})));
+        let patched = apply(object_type, map(finalizers(old)), &map(json!({"metadata": patch})));
         assert_eq!(patched, Ok(map(finalizers(new))), "{patch}");
     }
 }
@@ -144,7 +144,7 @@ fn scalars_are_added_to_and_deleted_from_lists() {
 #[test]
 fn errors_name_the_path() {
     let base = || json!({"containers": [{"name": "a"}]});
-    for (patch, wanted) in [
+    for (patch, expected) in [
         (
             json!({"containers": [{"name": "a"}, {"image": "b"}]}),
             "spec.containers[1]: name: Required value: it tells the items of this list apart",
@@ -172,7 +172,7 @@ fn errors_name_the_path() {
             "spec.$deleteFromPrimitiveList/containers: expected a list",
         ),
     ] {
-        assert_eq!(patched(base(), patch.clone()), Err(wanted.to_owned()), "{patch}");
+        assert_eq!(patched(base(), patch.clone()), Err(expected.to_owned()), "{patch}");
     }
 }
 
@@ -187,15 +187,15 @@ fn applied(before: &Value, live: &Value, after: &Value, patch: Value) -> Value {
     let mut object = service(live);
     object["metadata"] = annotated(before);
     let patch = map(json!({"metadata": annotated(after), "spec": patch}));
-    let facts = facts::of_kind("v1", "Service").expect("facts");
-    let mut patched = apply(facts, map(object), &patch).expect("a patch");
+    let object_type = facts::of_kind("v1", "Service").expect("facts");
+    let mut patched = apply(object_type, map(object), &patch).expect("a patch");
     patched["spec"]["ports"].take()
 }
 
 /// Simulates `kubectl edit`, which sends only the changes.
 fn edited(live: &Value, patch: Value) -> Value {
-    let facts = facts::of_kind("v1", "Service").expect("facts");
-    let mut patched = apply(facts, map(service(live)), &map(json!({"spec": patch}))).expect("a patch");
+    let object_type = facts::of_kind("v1", "Service").expect("facts");
+    let mut patched = apply(object_type, map(service(live)), &map(json!({"spec": patch}))).expect("a patch");
     patched["spec"]["ports"].take()
 }
 
@@ -218,7 +218,7 @@ fn ports_with_the_same_number_follow_the_manifest() {
     // default.
     let mut https = live[1].clone();
     https["protocol"].take();
-    assert_eq!(edited(&live, patch), json!([live[0], strip(https)]));
+    assert_eq!(edited(&live, patch), json!([live[0], without_nulls(https)]));
     // The first port is removed: kubectl only says that one port 443 remains.
     let patch = json!({"$setElementOrder/ports": order, "ports": [delete]});
     assert_eq!(applied(&both, &live, &json!([http, http3]), patch.clone()), json!([live[0], live[2]]));

@@ -2,18 +2,18 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::strategic_merge::items::{self, Identity};
-use crate::strategic_merge::schema::Schema;
+use crate::strategic_merge::item_identity::{self, ItemIdentity};
+use crate::strategic_merge::merge_schema::MergeSchema;
 
 /// Generates a patch from `old` to `new`.
 pub(super) fn between(
     old: &Map<String, Value>,
     new: &Map<String, Value>,
-    schema: Schema,
+    schema: MergeSchema,
 ) -> Map<String, Value> {
     let mut patch = Map::new();
-    for gone in old.keys().filter(|key| !new.contains_key(*key)) {
-        patch.insert(gone.clone(), Value::Null);
+    for removed in old.keys().filter(|key| !new.contains_key(*key)) {
+        patch.insert(removed.clone(), Value::Null);
     }
     for (key, value) in new {
         match (old.get(key), value) {
@@ -32,19 +32,20 @@ pub(super) fn between(
     patch
 }
 
-fn lists(patch: &mut Map<String, Value>, key: &str, old: &[Value], new: &[Value], schema: Schema) {
-    let Some((identity, of_item)) = items::for_list(schema) else {
+fn lists(patch: &mut Map<String, Value>, key: &str, old: &[Value], new: &[Value], schema: MergeSchema) {
+    let Some((identity, item_schema)) = item_identity::for_list(schema) else {
         patch.insert(key.to_owned(), new.into());
         return;
     };
-    let counterpart =
-        |item: &Value, list: &[Value]| list.iter().find(|other| identity.same(other, item)).cloned();
-    let gone: Vec<Value> = old.iter().filter(|item| counterpart(item, new).is_none()).cloned().collect();
+    let counterpart = |item: &Value, list: &[Value]| {
+        list.iter().find(|other| identity.all_keys_equal(other, item)).cloned()
+    };
+    let removed: Vec<Value> = old.iter().filter(|item| counterpart(item, new).is_none()).cloned().collect();
     let mut items: Vec<Value> = Vec::new();
-    let Identity::Keys { merge_key, others } = &identity else {
+    let ItemIdentity::Keys { merge_key, others } = &identity else {
         let added = new.iter().filter(|item| !old.contains(item));
         patch.insert(format!("$setElementOrder/{key}"), new.into());
-        patch.insert(format!("$deleteFromPrimitiveList/{key}"), gone.into());
+        patch.insert(format!("$deleteFromPrimitiveList/{key}"), removed.into());
         patch.insert(key.to_owned(), added.cloned().collect());
         return;
     };
@@ -53,7 +54,7 @@ fn lists(patch: &mut Map<String, Value>, key: &str, old: &[Value], new: &[Value]
         let keys = keys.filter_map(|key| Some((key.to_owned(), item.get(key)?.clone())));
         Value::Object(keys.collect())
     };
-    for item in gone {
+    for item in removed {
         let mut item = named(&item);
         item["$patch"] = json!("delete");
         items.push(item);
@@ -66,7 +67,7 @@ fn lists(patch: &mut Map<String, Value>, key: &str, old: &[Value], new: &[Value]
         if before != *item {
             let before = before.as_object().cloned().unwrap_or_default();
             let mut change = named(item);
-            let between = between(&before, after, of_item);
+            let between = between(&before, after, item_schema);
             change.as_object_mut().expect("a map").extend(between);
             items.push(change);
         }

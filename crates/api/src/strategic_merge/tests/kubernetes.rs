@@ -19,9 +19,9 @@ fn patches_match_the_kubernetes_library() {
         let mut take = |key: &str| case.remove(key).unwrap_or_default();
         let (name, patch, expected) = (take("kind"), map(take("patch")), take("result"));
         let (api_version, kind) = name.as_str().and_then(|name| name.rsplit_once('/')).expect("a kind");
-        let facts = facts::of_kind(api_version, kind).expect("a kind of Kubernetes");
-        let patched = apply(facts, map(take("object")), &patch).map(Value::Object);
-        assert_eq!(patched.map(settled), Ok(settled(expected)), "{line}");
+        let object_type = facts::of_kind(api_version, kind).expect("a kind of Kubernetes");
+        let patched = apply(object_type, map(take("object")), &patch).map(Value::Object);
+        assert_eq!(patched.map(normalize), Ok(normalize(expected)), "{line}");
         compared += 1;
     }
     assert!(compared >= 200, "only {compared} cases");
@@ -29,7 +29,7 @@ fn patches_match_the_kubernetes_library() {
 
 /// The object as the API stores it: without the nulls and directives that the library leaves in some
 /// places, and without the defaults of a Service's ports.
-fn settled(value: Value) -> Value {
+fn normalize(value: Value) -> Value {
     match value {
         Value::Object(map) => {
             let (port, is_port) = (map.get("port").cloned(), map.contains_key("port"));
@@ -41,9 +41,9 @@ fn settled(value: Value) -> Value {
             let kept = map.into_iter().filter(|(field, value)| {
                 !value.is_null() && !field.starts_with('$') && !is_default(field, value)
             });
-            Value::Object(kept.map(|(field, value)| (field, settled(value))).collect())
+            Value::Object(kept.map(|(field, value)| (field, normalize(value))).collect())
         }
-        Value::Array(items) => items.into_iter().map(settled).collect(),
+        Value::Array(items) => items.into_iter().map(normalize).collect(),
         other => other,
     }
 }

@@ -121,15 +121,15 @@ impl MetricValue {
 /// Converts a list from `autoscaling/v2` to `autoscaling/v1`.
 pub(super) fn to_v1(list: &[Value], part: MetricValue) -> Value {
     let converted = list.iter().map(|metric| {
-        let mut older = json!({"type": metric["type"]});
+        let mut v1 = json!({"type": metric["type"]});
         for (source, fields) in part.sources() {
-            let Some(newer) = metric.get(source) else { continue };
+            let Some(v2) = metric.get(source) else { continue };
             let found = fields
                 .iter()
-                .filter_map(|(name, path)| Some(((*name).to_owned(), newer.pointer(path)?.clone())));
-            older[source] = Value::Object(found.collect());
+                .filter_map(|(name, path)| Some(((*name).to_owned(), v2.pointer(path)?.clone())));
+            v1[source] = Value::Object(found.collect());
         }
-        older
+        v1
     });
     converted.collect()
 }
@@ -138,14 +138,14 @@ pub(super) fn to_v1(list: &[Value], part: MetricValue) -> Value {
 pub(super) fn from_v1(list: &Value, part: MetricValue) -> Vec<Value> {
     let list = list.as_array().into_iter().flatten();
     list.map(|metric| {
-        let mut newer = json!({"type": metric.get("type")});
+        let mut v2 = json!({"type": metric.get("type")});
         for (source, fields) in part.sources() {
-            let Some(older) = metric.get(source) else { continue };
+            let Some(v1) = metric.get(source) else { continue };
             let mut map = json!({});
             for (name, path) in *fields {
                 // The older version has a value of zero next to a target average.
                 let is_filler = |value: &Value| matches!(part, MetricValue::Target) && value == "0";
-                let value = older.get(name).filter(|value| !value.is_null() && !is_filler(value));
+                let value = v1.get(name).filter(|value| !value.is_null() && !is_filler(value));
                 if let Some(value) = value {
                     put(&mut map, path, value.clone());
                 }
@@ -154,9 +154,9 @@ pub(super) fn from_v1(list: &Value, part: MetricValue) -> Vec<Value> {
                 let kind = target_type(target);
                 target["type"] = kind.into();
             }
-            newer[source] = map;
+            v2[source] = map;
         }
-        newer
+        v2
     })
     .collect()
 }
@@ -175,33 +175,33 @@ fn put(map: &mut Value, path: &str, value: Value) {
 }
 
 /// The CPU utilisation target, for which the older version has a field.
-pub(super) fn processor_target(percent: Value) -> Value {
+pub(super) fn cpu_target_metric(percent: Value) -> Value {
     json!({"type": "Resource", "resource": {"name": "cpu",
         "target": {"type": "Utilization", "averageUtilization": percent}}})
 }
 
 /// The current CPU utilisation.
-pub(super) fn processor_current(percent: Value) -> Value {
+pub(super) fn cpu_current_metric(percent: Value) -> Value {
     json!({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": percent}}})
 }
 
 /// The target CPU utilisation, and all other metrics.
-pub(super) fn split_processor(metrics: &Value) -> (Option<Value>, Vec<Value>) {
+pub(super) fn split_cpu_target(metrics: &Value) -> (Option<Value>, Vec<Value>) {
     let all = metrics.as_array().cloned().unwrap_or_default();
-    let (processor, others): (Vec<Value>, Vec<Value>) = all
+    let (cpu, others): (Vec<Value>, Vec<Value>) = all
         .into_iter()
-        .partition(|metric| use_of_processor(metric, "/resource/target/averageUtilization").is_some());
-    let first = processor.first();
-    (first.and_then(|metric| use_of_processor(metric, "/resource/target/averageUtilization")), others)
+        .partition(|metric| cpu_utilization(metric, "/resource/target/averageUtilization").is_some());
+    let first = cpu.first();
+    (first.and_then(|metric| cpu_utilization(metric, "/resource/target/averageUtilization")), others)
 }
 
 /// The current CPU utilisation.
-pub(super) fn processor_use(metrics: &Value) -> Option<Value> {
+pub(super) fn current_cpu_utilization(metrics: &Value) -> Option<Value> {
     let all = metrics.as_array()?;
-    all.iter().rev().find_map(|metric| use_of_processor(metric, "/resource/current/averageUtilization"))
+    all.iter().rev().find_map(|metric| cpu_utilization(metric, "/resource/current/averageUtilization"))
 }
 
-fn use_of_processor(metric: &Value, path: &str) -> Option<Value> {
-    let is_processor = metric["type"] == "Resource" && metric["resource"]["name"] == "cpu";
-    metric.pointer(path).filter(|_| is_processor).cloned()
+fn cpu_utilization(metric: &Value, path: &str) -> Option<Value> {
+    let is_cpu = metric["type"] == "Resource" && metric["resource"]["name"] == "cpu";
+    metric.pointer(path).filter(|_| is_cpu).cloned()
 }

@@ -9,8 +9,8 @@ use crate::object::Object;
 use crate::well_known::INGRESS_CLASS;
 
 /// Sequences that are not allowed in a path, because parsers interpret them differently.
-const BAD_SEQUENCES: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];
-const BAD_ENDS: [&str; 2] = ["/..", "/."];
+const INVALID_SEQUENCES: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];
+const INVALID_SUFFIXES: [&str; 2] = ["/..", "/."];
 
 /// All violations of an Ingress.
 pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
@@ -23,10 +23,10 @@ pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
         errors.push(spec.invalid("either `defaultBackend` or `rules` must be specified"));
     }
     if default.is_set() {
-        backend(&default, &mut errors);
+        validate_backend(&default, &mut errors);
     }
     for rule in &rules {
-        rule_host(&rule.key("host"), &mut errors);
+        validate_rule_host(&rule.key("host"), &mut errors);
         let http = rule.key("http");
         let paths = http.items("paths");
         if http.is_set() && paths.is_empty() {
@@ -35,7 +35,7 @@ pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
         paths.iter().for_each(|path| validate_path(path, &mut errors));
     }
     for tls in spec.items("tls") {
-        tls.items("hosts").iter().for_each(|host| name_or_wildcard(host, &mut errors));
+        tls.items("hosts").iter().for_each(|host| validate_host(host, &mut errors));
         tls.key("secretName").validate_unless_empty(name::dns_subdomain, &mut errors);
     }
     errors
@@ -51,17 +51,17 @@ pub(super) fn class_annotation(object: &Object) -> Vec<FieldError> {
     vec![annotation.invalid("must match `ingressClassName` when both are specified")]
 }
 
-fn rule_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_rule_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if host.is_empty() {
         return;
     }
     if host.text().parse::<IpAddr>().is_ok() {
         errors.push(host.invalid("must be a DNS name, not an IP address"));
     }
-    name_or_wildcard(host, errors);
+    validate_host(host, errors);
 }
 
-fn name_or_wildcard(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if host.text().contains('*') {
         host.validate(name::wildcard_dns_subdomain, errors);
     } else {
@@ -71,32 +71,32 @@ fn name_or_wildcard(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 
 fn validate_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let kind = path.key("pathType");
-    let own = path.key("path");
+    let path_field = path.key("path");
     match kind.text() {
         "" => return errors.push(kind.required("pathType must be specified")),
-        "Exact" | "Prefix" => exact_or_prefix(&own, errors),
-        "ImplementationSpecific" if own.is_empty() => {}
-        "ImplementationSpecific" => absolute(&own, errors),
-        _ => kind.one_of(&["Exact", "ImplementationSpecific", "Prefix"], errors),
+        "Exact" | "Prefix" => validate_exact_or_prefix(&path_field, errors),
+        "ImplementationSpecific" if path_field.is_empty() => {}
+        "ImplementationSpecific" => require_absolute(&path_field, errors),
+        _ => kind.validate_one_of(&["Exact", "ImplementationSpecific", "Prefix"], errors),
     }
-    backend(&path.key("backend"), errors);
+    validate_backend(&path.key("backend"), errors);
 }
 
-fn exact_or_prefix(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    absolute(path, errors);
-    let found = BAD_SEQUENCES.iter().filter(|bad| path.text().contains(*bad));
+fn validate_exact_or_prefix(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    require_absolute(path, errors);
+    let found = INVALID_SEQUENCES.iter().filter(|bad| path.text().contains(*bad));
     errors.extend(found.map(|bad| path.invalid(&format!("must not contain '{bad}'"))));
-    let found = BAD_ENDS.iter().filter(|bad| path.text().ends_with(*bad));
+    let found = INVALID_SUFFIXES.iter().filter(|bad| path.text().ends_with(*bad));
     errors.extend(found.map(|bad| path.invalid(&format!("cannot end with '{bad}'"))));
 }
 
-fn absolute(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn require_absolute(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if !path.text().starts_with('/') {
         errors.push(path.invalid("must be an absolute path"));
     }
 }
 
-fn backend(backend: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_backend(backend: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (service, resource) = (backend.key("service"), backend.key("resource"));
     match (service.is_set(), resource.is_set()) {
         (true, true) => errors.push(backend.invalid("cannot set both resource and service backends")),
@@ -109,15 +109,15 @@ fn backend(backend: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         }
         (true, false) => {
             service.key("name").require(name::dns1035_label, errors);
-            port(backend, &service.key("port"), errors);
+            validate_port(backend, &service.key("port"), errors);
         }
     }
 }
 
-fn port(backend: &FieldRef<'_>, port: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_port(backend: &FieldRef<'_>, port: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (number, name) = (port.key("number"), port.key("name"));
     match (number.int().is_some_and(|number| number != 0), !name.is_empty()) {
-        (true, false) => number.port(errors),
+        (true, false) => number.validate_port(errors),
         (false, true) => name.validate(name::port_name, errors),
         (true, true) => errors.push(backend.invalid("cannot set both port name & port number")),
         (false, false) => errors.push(backend.required("port name or number is required")),

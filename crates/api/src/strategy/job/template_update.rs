@@ -15,7 +15,7 @@ use crate::pod::condition;
 /// The scheduling fields of a pod spec.
 const PLACEMENT: [&str; 3] = ["nodeSelector", "tolerations", "schedulingGates"];
 
-const FIXED_WHILE_SUSPENDED: &str = "field is immutable; while a Job is suspended, its template's labels, annotations, \
+const IMMUTABLE_WHILE_SUSPENDED: &str = "field is immutable; while a Job is suspended, its template's labels, annotations, \
     nodeSelector, nodeAffinity, tolerations, schedulingGates and containers' resources may change";
 
 /// Whether the template of this Job may change: the Job is suspended and has no pods.
@@ -34,18 +34,18 @@ pub(super) fn validate(
     is_allowed: bool,
     errors: &mut Vec<FieldError>,
 ) {
-    let fixed = |template: &Value| {
-        let template = if is_allowed { fixed_part(template) } else { template.clone() };
+    let immutable_part = |template: &Value| {
+        let template = if is_allowed { without_mutable_fields(template) } else { template.clone() };
         without_zeros("api.core.v1.PodTemplateSpec", &template)
     };
-    if fixed(new.value) == fixed(old.value) {
+    if immutable_part(new.value) == immutable_part(old.value) {
         return;
     }
-    errors.push(new.invalid(if is_allowed { FIXED_WHILE_SUSPENDED } else { "field is immutable" }));
+    errors.push(new.invalid(if is_allowed { IMMUTABLE_WHILE_SUSPENDED } else { "field is immutable" }));
 }
 
 /// The template without the fields that may change while the Job is suspended.
-fn fixed_part(template: &Value) -> Value {
+fn without_mutable_fields(template: &Value) -> Value {
     let mut template = template.clone();
     remove(template.pointer_mut("/metadata"), &["labels", "annotations"]);
     remove(template.pointer_mut("/spec"), &PLACEMENT);

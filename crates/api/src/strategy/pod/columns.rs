@@ -9,9 +9,9 @@ use crate::resource::Column;
 use crate::time;
 
 pub(super) const COLUMNS: &[Column] = &[
-    Column::shown("READY"),
-    Column::shown("STATUS"),
-    Column::shown("RESTARTS"),
+    Column::new("READY"),
+    Column::new("STATUS"),
+    Column::new("RESTARTS"),
     Column::wide("IP"),
     Column::wide("NODE"),
     Column::wide("NOMINATED NODE"),
@@ -24,7 +24,7 @@ pub(super) fn cells(pod: &Object, now: i64) -> Vec<String> {
     vec![
         format!("{}/{}", summary.ready, summary.total),
         summary.reason,
-        summary.restarts.shown(now),
+        summary.restarts.to_cell(now),
         or_none(pod.text(&["status", "podIP"])),
         or_none(pod.text(&["spec", "nodeName"])),
         or_none(pod.text(&["status", "nominatedNodeName"])),
@@ -48,7 +48,7 @@ impl RestartSummary {
         }
     }
 
-    fn shown(&self, now: i64) -> String {
+    fn to_cell(&self, now: i64) -> String {
         if self.count == 0 || self.last.is_empty() {
             return self.count.to_string();
         }
@@ -69,21 +69,21 @@ impl StatusSummary {
         let mut summary = Self {
             ready: 0,
             total: list(pod, &["spec", "containers"]).count() + sidecars,
-            reason: first_reason(pod),
+            reason: pod_reason(pod),
             restarts: RestartSummary::default(),
         };
-        let initializing = summary.init_containers(pod);
+        let initializing = summary.add_init_containers(pod);
         let initialized = condition(pod, "Initialized").is_some_and(is_true);
         if !initializing || initialized {
             summary.restarts = sidecar_restarts(pod);
-            summary.containers(pod);
+            summary.add_containers(pod);
         }
-        summary.deletion(pod);
+        summary.apply_deletion(pod);
         summary
     }
 
     /// Evaluates the init containers and returns whether one is not finished.
-    fn init_containers(&mut self, pod: &Object) -> bool {
+    fn add_init_containers(&mut self, pod: &Object) -> bool {
         let total = list(pod, &["spec", "initContainers"]).count();
         for (index, status) in list(pod, &["status", "initContainerStatuses"]).enumerate() {
             self.restarts.add(status);
@@ -101,7 +101,7 @@ impl StatusSummary {
         false
     }
 
-    fn containers(&mut self, pod: &Object) {
+    fn add_containers(&mut self, pod: &Object) {
         let mut running = false;
         let statuses: Vec<&Value> = list(pod, &["status", "containerStatuses"]).collect();
         for status in statuses.into_iter().rev() {
@@ -110,7 +110,7 @@ impl StatusSummary {
             if let Some(waiting) = waiting {
                 waiting.clone_into(&mut self.reason);
             } else if let Some(terminated) = status.pointer("/state/terminated") {
-                self.reason = ended("", terminated);
+                self.reason = termination_reason("", terminated);
             } else if status.get("ready") == Some(&Value::Bool(true))
                 && status.pointer("/state/running").is_some()
             {
@@ -125,7 +125,7 @@ impl StatusSummary {
         }
     }
 
-    fn deletion(&mut self, pod: &Object) {
+    fn apply_deletion(&mut self, pod: &Object) {
         if !pod.is_terminating() {
             return;
         }
@@ -137,27 +137,27 @@ impl StatusSummary {
     }
 }
 
-fn first_reason(pod: &Object) -> String {
+fn pod_reason(pod: &Object) -> String {
     let gated = condition(pod, "PodScheduled").is_some_and(|c| reason(c) == "SchedulingGated");
-    let said = pod.text(&["status", "reason"]);
+    let status_reason = pod.text(&["status", "reason"]);
     let phase = crate::pod::phase(pod);
-    match (gated, said) {
+    match (gated, status_reason) {
         (true, _) => "SchedulingGated",
         (false, "") => phase,
-        (false, said) => said,
+        (false, status_reason) => status_reason,
     }
     .to_owned()
 }
 
 fn init_reason(status: &Value) -> Option<String> {
     if let Some(terminated) = status.pointer("/state/terminated") {
-        return Some(ended("Init:", terminated));
+        return Some(termination_reason("Init:", terminated));
     }
     let waiting = status.pointer("/state/waiting").map(reason)?;
     (!waiting.is_empty() && waiting != "PodInitializing").then(|| format!("Init:{waiting}"))
 }
 
-fn ended(prefix: &str, terminated: &Value) -> String {
+fn termination_reason(prefix: &str, terminated: &Value) -> String {
     let signal = terminated.get("signal").and_then(Value::as_i64).unwrap_or_default();
     match reason(terminated) {
         "" if signal != 0 => format!("{prefix}Signal:{signal}"),

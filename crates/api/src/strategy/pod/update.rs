@@ -14,7 +14,7 @@ use crate::object::Object;
 const FORBIDDEN: &str = "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
 /// Restores fields that the server set after creation and that a manifest does not contain.
-pub(super) fn carry_over(new: &mut Object, old: &Object) {
+pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
     for field in [
         "nodeName",
         "serviceAccountName",
@@ -35,39 +35,39 @@ pub(super) fn carry_over(new: &mut Object, old: &Object) {
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let (new, old) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
-    for lists in ["containers", "initContainers"] {
-        if new.items(lists).len() != old.items(lists).len() {
-            errors.push(new.forbidden(&format!("pod updates may not add or remove {lists}")));
+    for field in ["containers", "initContainers"] {
+        if new.items(field).len() != old.items(field).len() {
+            errors.push(new.forbidden(&format!("pod updates may not add or remove {field}")));
             return errors;
         }
     }
-    deadline(&new, &old, &mut errors);
-    tolerations(&new, &old, &mut errors);
-    gates(&new, &old, &mut errors);
+    validate_deadline(&new, &old, &mut errors);
+    validate_tolerations(&new, &old, &mut errors);
+    validate_gates(&new, &old, &mut errors);
     let is_gated = !old.key("schedulingGates").is_empty();
     if is_gated {
         gated::validate(&new, &old, &mut errors);
     }
-    let is_least_grace = old.key("terminationGracePeriodSeconds").int().is_some_and(|grace| grace < 0)
+    let fixes_negative_grace = old.key("terminationGracePeriodSeconds").int().is_some_and(|grace| grace < 0)
         && new.key("terminationGracePeriodSeconds").int() == Some(1);
-    let fixed = |spec: &FieldRef<'_>| {
-        let mut spec = fixed(spec);
+    let immutable_part = |spec: &FieldRef<'_>| {
+        let mut spec = immutable_part(spec);
         if is_gated {
             gated::remove(&mut spec);
         }
-        if is_least_grace {
+        if fixes_negative_grace {
             spec.remove("terminationGracePeriodSeconds");
         }
         without_zeros("api.core.v1.PodSpec", &Value::Object(spec))
     };
-    let changed = changed_fields(&fixed(&new), &fixed(&old));
+    let changed = changed_fields(&immutable_part(&new), &immutable_part(&old));
     if !changed.is_empty() {
         errors.push(new.forbidden(&format!("{FORBIDDEN}; changed: {}", changed.join(", "))));
     }
     errors
 }
 
-fn deadline(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_deadline(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (new, old) = (new.key("activeDeadlineSeconds"), old.key("activeDeadlineSeconds"));
     let Some(before) = old.int() else { return };
     if new.int().is_none_or(|after| after > before) {
@@ -76,8 +76,8 @@ fn deadline(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>
 }
 
 /// Existing tolerations must stay; only their duration may change.
-fn tolerations(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let timeless = |spec: &FieldRef<'_>| -> Vec<Value> {
+fn validate_tolerations(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let without_seconds = |spec: &FieldRef<'_>| -> Vec<Value> {
         let all = spec.items("tolerations");
         let mut all: Vec<Value> =
             all.iter().map(|it| without_zeros("api.core.v1.Toleration", it.value)).collect();
@@ -86,15 +86,15 @@ fn tolerations(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldErr
         }
         all
     };
-    let kept = timeless(new);
-    if timeless(old).iter().any(|toleration| !kept.contains(toleration)) {
+    let kept = without_seconds(new);
+    if without_seconds(old).iter().any(|toleration| !kept.contains(toleration)) {
         let why = "existing toleration can not be modified except its tolerationSeconds";
         errors.push(new.key("tolerations").forbidden(why));
     }
 }
 
 /// Gates can only be removed.
-fn gates(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_gates(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let before = old.items("schedulingGates");
     for gate in new.items("schedulingGates") {
         let name = gate.key("name");
@@ -106,13 +106,13 @@ fn gates(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// The immutable part of the spec.
-fn fixed(spec: &FieldRef<'_>) -> Map<String, Value> {
+fn immutable_part(spec: &FieldRef<'_>) -> Map<String, Value> {
     let mut spec = spec.map().cloned().unwrap_or_default();
     for field in ["activeDeadlineSeconds", "schedulingGates", "tolerations"] {
         spec.remove(field);
     }
-    for lists in ["containers", "initContainers"] {
-        let list = spec.get_mut(lists).and_then(Value::as_array_mut);
+    for field in ["containers", "initContainers"] {
+        let list = spec.get_mut(field).and_then(Value::as_array_mut);
         for container in list.into_iter().flatten().filter_map(Value::as_object_mut) {
             container.remove("image");
             // The pull policy defaults from the image's tag.

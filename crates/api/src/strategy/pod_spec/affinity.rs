@@ -1,33 +1,33 @@
 //! Validates preferred node affinity, pod affinity and pod anti-affinity.
 
-use super::scheduling::node_requirement;
+use super::scheduling::validate_node_requirement;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::name;
-use crate::strategy::pod_template::label_selector;
+use crate::strategy::pod_template::validate_label_selector;
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 pub(super) fn validate(affinity: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for preferred in affinity.key("nodeAffinity").items(PREFERRED) {
-        weight(&preferred, errors);
+        validate_weight(&preferred, errors);
         for expression in preferred.key("preference").items("matchExpressions") {
-            node_requirement(&expression, errors);
+            validate_node_requirement(&expression, errors);
         }
     }
     for kind in ["podAffinity", "podAntiAffinity"].map(|kind| affinity.key(kind)) {
         for required in kind.items(REQUIRED) {
-            term(&required, errors);
+            validate_term(&required, errors);
         }
         for preferred in kind.items(PREFERRED) {
-            weight(&preferred, errors);
-            term(&preferred.key("podAffinityTerm"), errors);
+            validate_weight(&preferred, errors);
+            validate_term(&preferred.key("podAffinityTerm"), errors);
         }
     }
 }
 
-fn weight(preferred: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_weight(preferred: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let weight = preferred.key("weight");
     let number = weight.int().unwrap_or_default();
     if !(1..=100).contains(&number) {
@@ -37,9 +37,9 @@ fn weight(preferred: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// Validates a pod affinity term: its selector and topology key.
-fn term(term: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    label_selector(&term.key("labelSelector"), errors);
-    label_selector(&term.key("namespaceSelector"), errors);
+fn validate_term(term: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_label_selector(&term.key("labelSelector"), errors);
+    validate_label_selector(&term.key("namespaceSelector"), errors);
     for namespace in term.items("namespaces") {
         namespace.validate(name::dns_label, errors);
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::validate::security_context;
+use super::validate::validate_security_context;
 use super::volumes::not_found;
 use super::{env, probes, resources, restart};
 use crate::error::FieldError;
@@ -46,22 +46,22 @@ fn validate_container<'a>(
     names: &mut BTreeSet<&'a str>,
     errors: &mut Vec<FieldError>,
 ) {
-    let own = container.key("name");
-    own.require(name::dns_label, errors);
-    if !own.text().is_empty() && !names.insert(own.text()) {
-        errors.push(own.duplicate());
+    let name_field = container.key("name");
+    name_field.require(name::dns_label, errors);
+    if !name_field.text().is_empty() && !names.insert(name_field.text()) {
+        errors.push(name_field.duplicate());
     }
-    image(&container.key("image"), errors);
-    container.key("imagePullPolicy").one_of(&["Always", "IfNotPresent", "Never"], errors);
-    container.key("terminationMessagePolicy").one_of(&["File", "FallbackToLogsOnError"], errors);
-    ports(container, errors);
+    validate_image(&container.key("image"), errors);
+    container.key("imagePullPolicy").validate_one_of(&["Always", "IfNotPresent", "Never"], errors);
+    container.key("terminationMessagePolicy").validate_one_of(&["File", "FallbackToLogsOnError"], errors);
+    validate_ports(container, errors);
     env::validate(container, errors);
-    mounts(container, volumes, errors);
+    validate_mounts(container, volumes, errors);
     resources::validate(&container.key("resources"), errors);
-    security_context(&container.key("securityContext"), errors);
+    validate_security_context(&container.key("securityContext"), errors);
 }
 
-fn image(image: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_image(image: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let text = image.text();
     if text.is_empty() {
         errors.push(image.required(""));
@@ -70,36 +70,36 @@ fn image(image: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn ports(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_ports(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let mut names = BTreeSet::new();
     for port in container.items("ports") {
-        let own = port.key("name");
-        if !own.is_empty() {
-            own.validate(name::port_name, errors);
-            if !names.insert(own.text()) {
-                errors.push(own.duplicate());
+        let name_field = port.key("name");
+        if !name_field.is_empty() {
+            name_field.validate(name::port_name, errors);
+            if !names.insert(name_field.text()) {
+                errors.push(name_field.duplicate());
             }
         }
         let number = port.key("containerPort");
         match number.int() {
             None | Some(0) => errors.push(number.required("")),
-            Some(_) => number.port(errors),
+            Some(_) => number.validate_port(errors),
         }
         if port.key("hostPort").int() != Some(0) {
-            port.key("hostPort").port(errors);
+            port.key("hostPort").validate_port(errors);
         }
         port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
     }
 }
 
-fn mounts(container: &FieldRef<'_>, volumes: &BTreeSet<&str>, errors: &mut Vec<FieldError>) {
+fn validate_mounts(container: &FieldRef<'_>, volumes: &BTreeSet<&str>, errors: &mut Vec<FieldError>) {
     let mut paths = BTreeSet::new();
     for mount in container.items("volumeMounts") {
-        let own = mount.key("name");
-        if own.is_empty() {
-            errors.push(own.required(""));
-        } else if !volumes.contains(own.text()) {
-            errors.push(not_found(&own));
+        let name_field = mount.key("name");
+        if name_field.is_empty() {
+            errors.push(name_field.required(""));
+        } else if !volumes.contains(name_field.text()) {
+            errors.push(not_found(&name_field));
         }
         let path = mount.key("mountPath");
         if path.is_empty() {
@@ -107,17 +107,17 @@ fn mounts(container: &FieldRef<'_>, volumes: &BTreeSet<&str>, errors: &mut Vec<F
         } else if !paths.insert(path.text()) {
             errors.push(path.invalid("must be unique"));
         }
-        sub_path(&mount.key("subPath"), errors);
+        validate_sub_path(&mount.key("subPath"), errors);
         let expression = mount.key("subPathExpr");
         if !expression.is_empty() && !mount.key("subPath").is_empty() {
             errors.push(expression.invalid("subPathExpr and subPath are mutually exclusive"));
         }
-        sub_path(&expression, errors);
+        validate_sub_path(&expression, errors);
     }
 }
 
 /// Validates a relative path without `..`.
-pub(super) fn sub_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_sub_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if path.text().starts_with('/') {
         errors.push(path.invalid("must be a relative path"));
     }

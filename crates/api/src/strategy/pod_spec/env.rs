@@ -16,7 +16,7 @@ const FIELDS: [&str; 9] = [
     "status.podIP",
     "status.podIPs",
 ];
-const AMOUNTS: [&str; 6] = [
+const RESOURCES: [&str; 6] = [
     "limits.cpu",
     "limits.ephemeral-storage",
     "limits.memory",
@@ -31,15 +31,15 @@ pub(super) fn validate(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         variable.key("name").require(name::env_name, errors);
         let from = variable.key("valueFrom");
         if from.is_set() {
-            value_from(&variable, &from, errors);
+            validate_value_from(&variable, &from, errors);
         }
     }
     for source in container.items("envFrom") {
-        env_from(&source, errors);
+        validate_env_from(&source, errors);
     }
 }
 
-fn value_from(variable: &FieldRef<'_>, from: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_value_from(variable: &FieldRef<'_>, from: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let given: Vec<&str> = SOURCES.into_iter().filter(|source| from.key(source).is_set()).collect();
     match given.as_slice() {
         [] => errors.push(from.invalid(
@@ -54,15 +54,15 @@ fn value_from(variable: &FieldRef<'_>, from: &FieldRef<'_>, errors: &mut Vec<Fie
     for source in given {
         let reference = from.key(source);
         match source {
-            "fieldRef" => field_ref(&reference, errors),
-            "resourceFieldRef" => amount_ref(&reference, errors),
-            "configMapKeyRef" | "secretKeyRef" => key_ref(&reference, errors),
+            "fieldRef" => validate_field_ref(&reference, errors),
+            "resourceFieldRef" => validate_resource_ref(&reference, errors),
+            "configMapKeyRef" | "secretKeyRef" => validate_key_ref(&reference, errors),
             _ => {}
         }
     }
 }
 
-fn field_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_field_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let path = reference.key("fieldPath");
     let subscripted = ["metadata.labels['", "metadata.annotations['"]
         .iter()
@@ -74,22 +74,22 @@ fn field_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn amount_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_resource_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let resource = reference.key("resource");
-    let huge = resource.text().contains(".hugepages-");
+    let is_huge_pages = resource.text().contains(".hugepages-");
     if resource.is_empty() {
         errors.push(resource.required(""));
-    } else if !huge && !AMOUNTS.contains(&resource.text()) {
-        errors.push(resource.not_supported(&AMOUNTS));
+    } else if !is_huge_pages && !RESOURCES.contains(&resource.text()) {
+        errors.push(resource.not_supported(&RESOURCES));
     }
 }
 
-fn key_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_key_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     reference.key("name").require(name::dns_subdomain, errors);
     reference.key("key").require(name::config_key, errors);
 }
 
-fn env_from(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_env_from(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let prefix = source.key("prefix");
     if !prefix.is_empty() {
         prefix.validate(name::env_name, errors);

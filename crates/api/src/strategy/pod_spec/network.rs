@@ -1,6 +1,6 @@
 //! Validates the network fields of a pod: host network, DNS configuration and host aliases.
 
-use super::Workload;
+use super::PodOwner;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::{address, name};
@@ -12,7 +12,7 @@ const MAX_SEARCHES: usize = 32;
 const MAX_SEARCH_CHARACTERS: usize = 2048;
 
 /// On the host network, container ports must equal host ports. A template may leave this to its pods.
-pub(super) fn host_network(spec: &FieldRef<'_>, workload: Workload, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_host_network(spec: &FieldRef<'_>, owner: PodOwner, errors: &mut Vec<FieldError>) {
     if !spec.key("hostNetwork").is_true() {
         return;
     }
@@ -20,8 +20,8 @@ pub(super) fn host_network(spec: &FieldRef<'_>, workload: Workload, errors: &mut
         for port in container.items("ports") {
             let host = port.key("hostPort");
             let number = host.int().unwrap_or_default();
-            let counts = number != 0 || matches!(workload, Workload::Pod);
-            if counts && number != port.key("containerPort").int().unwrap_or_default() {
+            let must_match = number != 0 || matches!(owner, PodOwner::Pod);
+            if must_match && number != port.key("containerPort").int().unwrap_or_default() {
                 errors.push(host.invalid("must match `containerPort` when `hostNetwork` is true"));
             }
         }
@@ -29,7 +29,7 @@ pub(super) fn host_network(spec: &FieldRef<'_>, workload: Workload, errors: &mut
 }
 
 /// Validates `dnsConfig`. It must have a nameserver if the DNS policy is `None`.
-pub(super) fn dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let config = spec.key("dnsConfig");
     let servers = config.key("nameservers");
     if spec.text_of("dnsPolicy") == "None" {
@@ -45,8 +45,8 @@ pub(super) fn dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if given.len() > MAX_NAMESERVERS {
         errors.push(servers.invalid(&format!("must not have more than {MAX_NAMESERVERS} nameservers")));
     }
-    given.iter().for_each(|server| ip(server, errors));
-    searches(&config, errors);
+    given.iter().for_each(|server| validate_ip(server, errors));
+    validate_searches(&config, errors);
     for option in config.items("options") {
         if option.key("name").is_empty() {
             errors.push(option.required("must not be empty"));
@@ -54,7 +54,7 @@ pub(super) fn dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn searches(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_searches(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let all = config.key("searches");
     let given = config.items("searches");
     if given.len() > MAX_SEARCHES {
@@ -76,15 +76,15 @@ fn searches(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// Validates the additional entries of /etc/hosts.
-pub(super) fn host_aliases(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_host_aliases(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for alias in spec.items("hostAliases") {
-        ip(&alias.key("ip"), errors);
+        validate_ip(&alias.key("ip"), errors);
         for host in alias.items("hostnames") {
             host.validate(name::dns_subdomain, errors);
         }
     }
 }
 
-fn ip(at: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    errors.extend(address::any(at.text()).err().map(|why| at.invalid(&why)));
+fn validate_ip(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    errors.extend(address::ip_address(field.text()).err().map(|why| field.invalid(&why)));
 }

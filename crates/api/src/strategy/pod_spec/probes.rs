@@ -3,7 +3,7 @@
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 
-const KINDS: [&str; 5] = ["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
+const HANDLER_TYPES: [&str; 5] = ["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
 
 /// Validates the probes and handlers of a regular container or sidecar.
 pub(super) fn validate_container(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
@@ -26,7 +26,7 @@ fn validate_probe(probe: &FieldRef<'_>, name: &str, errors: &mut Vec<FieldError>
     for field in
         ["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"]
     {
-        probe.key(field).not_negative(errors);
+        probe.key(field).validate_not_negative(errors);
     }
     let threshold = probe.key("successThreshold");
     if name != "readinessProbe" && threshold.int().is_some_and(|n| n != 1) {
@@ -36,12 +36,12 @@ fn validate_probe(probe: &FieldRef<'_>, name: &str, errors: &mut Vec<FieldError>
     if name == "readinessProbe" && grace.is_set() {
         errors.push(grace.invalid("must not be set for readinessProbes"));
     } else {
-        grace.at_least(1, errors);
+        grace.validate_at_least(1, errors);
     }
 }
 
 fn validate_handler(handler: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let given: Vec<&str> = KINDS.into_iter().filter(|kind| handler.key(kind).is_set()).collect();
+    let given: Vec<&str> = HANDLER_TYPES.into_iter().filter(|kind| handler.key(kind).is_set()).collect();
     if given.is_empty() {
         errors.push(handler.required("must specify a handler type"));
     }
@@ -52,18 +52,18 @@ fn validate_handler(handler: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let action = handler.key(kind);
     match *kind {
         "exec" if action.items("command").is_empty() => errors.push(action.key("command").required("")),
-        "httpGet" => http(&action, errors),
-        "tcpSocket" => action.key("port").port_or_name(errors),
-        "grpc" => action.key("port").port(errors),
+        "httpGet" => validate_http_get(&action, errors),
+        "tcpSocket" => action.key("port").validate_port_or_name(errors),
+        "grpc" => action.key("port").validate_port(errors),
         _ => {}
     }
 }
 
-fn http(action: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_http_get(action: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if action.key("path").is_empty() {
         errors.push(action.key("path").required(""));
     }
-    action.key("port").port_or_name(errors);
+    action.key("port").validate_port_or_name(errors);
     action.key("scheme").require_one_of(&["HTTP", "HTTPS"], errors);
     for header in action.items("httpHeaders") {
         if header.key("name").is_empty() {

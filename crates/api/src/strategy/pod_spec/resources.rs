@@ -11,30 +11,30 @@ use crate::quantity::Quantity;
 pub(super) fn validate(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (requests, limits) = (resources.key("requests"), resources.key("limits"));
     for list in [&limits, &requests] {
-        amounts(list, errors);
+        validate_amounts(list, errors);
     }
     for (resource, request) in requests.entries() {
         let limit = limits.key(resource);
-        let (Some(requested), Some(most)) = (quantity(&request), quantity(&limit)) else { continue };
+        let (Some(requested), Some(max)) = (quantity(&request), quantity(&limit)) else { continue };
         let native = is_native(resource) && !resource.starts_with("hugepages-");
-        match requested.partial_cmp(&most) {
+        match requested.partial_cmp(&max) {
             Some(Ordering::Greater) => errors.push(FieldError::invalid(
                 requests.path.clone(),
                 format!(
-                    "Invalid value: {}: must be less than or equal to {resource} limit of {most}",
+                    "Invalid value: {}: must be less than or equal to {resource} limit of {max}",
                     request.value
                 ),
             )),
             Some(Ordering::Less) if !native => errors.push(FieldError::invalid(
                 requests.path.clone(),
-                format!("Invalid value: {}: must be equal to {resource} limit of {most}", request.value),
+                format!("Invalid value: {}: must be equal to {resource} limit of {max}", request.value),
             )),
             _ => {}
         }
     }
 }
 
-fn amounts(list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_amounts(list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for (resource, amount) in list.entries() {
         if let Err(why) = name::qualified(resource) {
             errors.push(amount.invalid(&why));

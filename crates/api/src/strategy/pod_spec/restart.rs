@@ -11,7 +11,7 @@ const MAX_EXIT_CODES: usize = 255;
 /// and has no rules.
 pub(super) fn validate(container: &FieldRef<'_>, init: bool, errors: &mut Vec<FieldError>) {
     let policy = container.key("restartPolicy");
-    policy.one_of(&POLICIES, errors);
+    policy.validate_one_of(&POLICIES, errors);
     let rules = container.key("restartPolicyRules");
     if rules.is_empty() {
         return;
@@ -43,7 +43,7 @@ fn validate_rule(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn too_many(list: &FieldRef<'_>, count: usize, most: usize) -> FieldError {
-    let message = format!("Too many: {count}: must have at most {most} items");
+fn too_many(list: &FieldRef<'_>, count: usize, max: usize) -> FieldError {
+    let message = format!("Too many: {count}: must have at most {max} items");
     FieldError::new("FieldValueTooMany", list.path.clone(), message)
 }

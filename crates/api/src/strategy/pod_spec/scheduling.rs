@@ -7,7 +7,7 @@ use crate::field_ref::FieldRef;
 use crate::{metadata, name};
 
 pub(super) fn validate(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    metadata::labels(&spec.key("nodeSelector"), errors);
+    metadata::validate_labels(&spec.key("nodeSelector"), errors);
     for toleration in spec.items("tolerations") {
         validate_toleration(&toleration, errors);
     }
@@ -19,16 +19,16 @@ pub(super) fn validate(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     for term in required.items("nodeSelectorTerms") {
         for expression in term.items("matchExpressions") {
-            node_requirement(&expression, errors);
+            validate_node_requirement(&expression, errors);
         }
     }
     affinity::validate(&spec.key("affinity"), errors);
-    gates(&spec.items("schedulingGates"), errors);
-    spread(&spec.items("topologySpreadConstraints"), errors);
+    validate_gates(&spec.items("schedulingGates"), errors);
+    validate_topology_spread(&spec.items("topologySpreadConstraints"), errors);
 }
 
 /// Gates must have unique, qualified names.
-fn gates(gates: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
+fn validate_gates(gates: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
     for (index, gate) in gates.iter().enumerate() {
         let name = gate.text_of("name");
         if let Err(why) = name::qualified(name) {
@@ -41,7 +41,7 @@ fn gates(gates: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
     }
 }
 
-fn spread(constraints: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
+fn validate_topology_spread(constraints: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
     for (i, constraint) in constraints.iter().enumerate() {
         let skew = constraint.key("maxSkew");
         let number = skew.int().unwrap_or_default();
@@ -79,7 +79,7 @@ fn validate_toleration(toleration: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
     } else {
         key.validate(name::qualified, errors);
     }
-    operator.one_of(&["Equal", "Exists"], errors);
+    operator.validate_one_of(&["Equal", "Exists"], errors);
     let value = toleration.key("value");
     if operator.text() == "Exists" && !value.is_empty() {
         errors.push(operator.invalid("value must be empty when `operator` is 'Exists'"));
@@ -87,13 +87,13 @@ fn validate_toleration(toleration: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
         value.validate(name::label_value, errors);
     }
     let effect = toleration.key("effect");
-    effect.one_of(&["NoSchedule", "PreferNoSchedule", "NoExecute"], errors);
+    effect.validate_one_of(&["NoSchedule", "PreferNoSchedule", "NoExecute"], errors);
     if toleration.key("tolerationSeconds").is_set() && effect.text() != "NoExecute" {
         errors.push(effect.invalid("effect must be 'NoExecute' when `tolerationSeconds` is set"));
     }
 }
 
-pub(super) fn node_requirement(expression: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_node_requirement(expression: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     expression.key("key").require(name::qualified, errors);
     let operator = expression.key("operator");
     operator.require_one_of(&["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"], errors);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::containers::sub_path;
+use super::containers::validate_sub_path;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::name;
@@ -15,17 +15,17 @@ const PROJECTED: [&str; 6] =
 pub(super) fn validate<'a>(spec: &FieldRef<'a>, errors: &mut Vec<FieldError>) -> BTreeSet<&'a str> {
     let mut names = BTreeSet::new();
     for volume in spec.items("volumes") {
-        let own = volume.key("name");
-        own.require(name::dns_label, errors);
-        if !own.text().is_empty() && !names.insert(own.text()) {
-            errors.push(own.duplicate());
+        let name_field = volume.key("name");
+        name_field.require(name::dns_label, errors);
+        if !name_field.text().is_empty() && !names.insert(name_field.text()) {
+            errors.push(name_field.duplicate());
         }
-        source(&volume, errors);
+        validate_source(&volume, errors);
     }
     names
 }
 
-fn source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let sources: Vec<(&str, FieldRef<'_>)> = volume
         .map()
         .into_iter()
@@ -41,34 +41,34 @@ fn source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     let Some((kind, source)) = sources.first() else { return };
     match *kind {
-        "hostPath" => host_path(source, errors),
-        "configMap" => items(source, "name", errors),
-        "secret" => items(source, "secretName", errors),
-        "persistentVolumeClaim" => needs_text(&source.key("claimName"), errors),
+        "hostPath" => validate_host_path(source, errors),
+        "configMap" => validate_key_items(source, "name", errors),
+        "secret" => validate_key_items(source, "secretName", errors),
+        "persistentVolumeClaim" => require_non_empty(&source.key("claimName"), errors),
         "downwardAPI" => {
-            mode(&source.key("defaultMode"), errors);
-            downward_items(source, errors);
+            validate_mode(&source.key("defaultMode"), errors);
+            validate_downward_items(source, errors);
         }
-        "projected" => projected(source, errors),
-        "emptyDir" => medium(&source.key("medium"), errors),
+        "projected" => validate_projected(source, errors),
+        "emptyDir" => validate_medium(&source.key("medium"), errors),
         _ => {}
     }
 }
 
-fn needs_text(at: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    if at.is_empty() {
-        errors.push(at.required(""));
+fn require_non_empty(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    if field.is_empty() {
+        errors.push(field.required(""));
     }
 }
 
 /// Huge pages may have a size, as in `HugePages-2Mi`.
-fn medium(medium: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_medium(medium: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if !medium.text().starts_with("HugePages-") {
-        medium.one_of(&["HugePages", "Memory"], errors);
+        medium.validate_one_of(&["HugePages", "Memory"], errors);
     }
 }
 
-fn host_path(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_host_path(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let path = source.key("path");
     if path.is_empty() {
         errors.push(path.required(""));
@@ -77,27 +77,27 @@ fn host_path(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     let kinds =
         ["BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket"];
-    source.key("type").one_of(&kinds, errors);
+    source.key("type").validate_one_of(&kinds, errors);
 }
 
-fn items(source: &FieldRef<'_>, name_field: &str, errors: &mut Vec<FieldError>) {
-    needs_text(&source.key(name_field), errors);
-    mode(&source.key("defaultMode"), errors);
+fn validate_key_items(source: &FieldRef<'_>, name_field: &str, errors: &mut Vec<FieldError>) {
+    require_non_empty(&source.key(name_field), errors);
+    validate_mode(&source.key("defaultMode"), errors);
     for item in source.items("items") {
-        needs_text(&item.key("key"), errors);
-        needs_text(&item.key("path"), errors);
-        local_path(&item.key("path"), errors);
-        mode(&item.key("mode"), errors);
+        require_non_empty(&item.key("key"), errors);
+        require_non_empty(&item.key("path"), errors);
+        validate_local_path(&item.key("path"), errors);
+        validate_mode(&item.key("mode"), errors);
     }
 }
 
 /// As in Kubernetes, errors about an item name the source.
-fn downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for item in source.items("items") {
         let item = FieldRef { path: source.path.clone(), value: item.value };
         let path = item.key("path");
-        needs_text(&path, errors);
-        local_path(&path, errors);
+        require_non_empty(&path, errors);
+        validate_local_path(&path, errors);
         match (item.key("fieldRef").is_set(), item.key("resourceFieldRef").is_set()) {
             (true, true) => {
                 // Kubernetes shows this word instead of the value.
@@ -108,26 +108,26 @@ fn downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
             (false, false) => errors.push(item.required("one of fieldRef and resourceFieldRef is required")),
             _ => {}
         }
-        mode(&item.key("mode"), errors);
+        validate_mode(&item.key("mode"), errors);
     }
 }
 
-fn projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    mode(&volume.key("defaultMode"), errors);
+fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_mode(&volume.key("defaultMode"), errors);
     for source in volume.items("sources") {
         for kind in ["secret", "configMap"] {
-            let of_kind = source.key(kind);
-            if of_kind.is_set() {
-                items(&of_kind, "name", errors);
+            let projection = source.key(kind);
+            if projection.is_set() {
+                validate_key_items(&projection, "name", errors);
             }
         }
-        downward_items(&source.key("downwardAPI"), errors);
+        validate_downward_items(&source.key("downwardAPI"), errors);
         let token = source.key("serviceAccountToken");
         if token.is_set() {
             // As in Kubernetes, the error names the volume and not the source.
             let path = FieldRef { path: volume.key("path").path, value: token.key("path").value };
-            needs_text(&path, errors);
-            local_path(&path, errors);
+            require_non_empty(&path, errors);
+            validate_local_path(&path, errors);
         }
         if PROJECTED.into_iter().filter(|kind| source.key(kind).is_set()).count() > 1 {
             errors.push(source.forbidden("may not specify more than 1 volume type per source"));
@@ -136,15 +136,15 @@ fn projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// Validates the path of a file in a volume. It must not collide with the agent's own files.
-fn local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    sub_path(path, errors);
+fn validate_local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_sub_path(path, errors);
     // The other rule has already reported a folder `..`.
     if path.text().starts_with("..") && !path.text().starts_with("../") {
         errors.push(path.invalid("must not start with '..'"));
     }
 }
 
-fn mode(mode: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_mode(mode: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if mode.int().is_some_and(|bits| !(0..=0o777).contains(&bits)) {
         let why = "must be a number between 0 and 0777 (octal), both inclusive";
         errors.push(mode.invalid(why));
@@ -152,6 +152,6 @@ fn mode(mode: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// The error for a reference to something that does not exist.
-pub(super) fn not_found(at: &FieldRef<'_>) -> FieldError {
-    FieldError::new("FieldValueNotFound", at.path.clone(), format!("Not found: {}", at.value))
+pub(super) fn not_found(field: &FieldRef<'_>) -> FieldError {
+    FieldError::new("FieldValueNotFound", field.path.clone(), format!("Not found: {}", field.value))
 }

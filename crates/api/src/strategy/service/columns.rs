@@ -8,21 +8,21 @@ use crate::resource::Column;
 use crate::selector::LabelSelector;
 
 pub(super) const COLUMNS: &[Column] = &[
-    Column::shown("TYPE"),
-    Column::shown("CLUSTER-IP"),
-    Column::shown("EXTERNAL-IP"),
-    Column::shown("PORT(S)"),
+    Column::new("TYPE"),
+    Column::new("CLUSTER-IP"),
+    Column::new("EXTERNAL-IP"),
+    Column::new("PORT(S)"),
     Column::wide("SELECTOR"),
 ];
 
 pub(super) fn cells(service: &Object) -> Vec<String> {
     let kind = service.text(&["spec", "type"]);
-    let own = list(service, &["spec", "clusterIPs"]).next().and_then(Value::as_str);
-    let own = own.unwrap_or_else(|| service.text(&["spec", "clusterIP"]));
+    let cluster_ip = list(service, &["spec", "clusterIPs"]).next().and_then(Value::as_str);
+    let cluster_ip = cluster_ip.unwrap_or_else(|| service.text(&["spec", "clusterIP"]));
     let selector = LabelSelector::from_pairs(service.text_map(&["spec", "selector"]));
     vec![
         kind.to_owned(),
-        or_none(own),
+        or_none(cluster_ip),
         external(service, kind),
         or_none(&list(service, &["spec", "ports"]).map(port).collect::<Vec<_>>().join(",")),
         or_none(&selector.to_string()),
@@ -55,6 +55,9 @@ fn external(service: &Object, kind: &str) -> String {
 fn port(port: &Value) -> String {
     let number = |field: &str| port.get(field).and_then(Value::as_i64).filter(|n| *n > 0);
     let protocol = port.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
-    let own = number("port").unwrap_or_default();
-    number("nodePort").map_or_else(|| format!("{own}/{protocol}"), |node| format!("{own}:{node}/{protocol}"))
+    let service_port = number("port").unwrap_or_default();
+    number("nodePort").map_or_else(
+        || format!("{service_port}/{protocol}"),
+        |node| format!("{service_port}:{node}/{protocol}"),
+    )
 }

@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 
-use super::is_reached_from_outside;
+use super::is_externally_accessible;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
-use crate::strategy::defaults::each;
+use crate::strategy::defaults::items_mut;
 
 fn kind(object: &Object) -> &str {
     match object.text(&["spec", "type"]) {
@@ -15,16 +15,16 @@ fn kind(object: &Object) -> &str {
     }
 }
 
-fn is_exposed(object: &Object) -> bool {
+fn has_node_ports(object: &Object) -> bool {
     matches!(kind(object), "NodePort" | "LoadBalancer")
 }
 
 /// Restores allocated fields that the update omits, and removes those that the new type does not have.
-pub(super) fn carry_over(new: &mut Object, old: &Object) {
-    let is_reached = |service: &Object| {
-        service.get(&["spec"]).and_then(Value::as_object).is_some_and(is_reached_from_outside)
+pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
+    let is_accessible = |service: &Object| {
+        service.get(&["spec"]).and_then(Value::as_object).is_some_and(is_externally_accessible)
     };
-    if is_reached(old) && !is_reached(new) {
+    if is_accessible(old) && !is_accessible(new) {
         new.remove(&["spec", "externalTrafficPolicy"]);
     }
     let (new_kind, old_kind) = (kind(new).to_owned(), kind(old).to_owned());
@@ -39,10 +39,10 @@ pub(super) fn carry_over(new: &mut Object, old: &Object) {
             keep(new, old, field);
         }
     }
-    if is_exposed(new) && is_exposed(old) {
+    if has_node_ports(new) && has_node_ports(old) {
         keep_node_ports(new, old);
         keep(new, old, "healthCheckNodePort");
-    } else if !is_exposed(new) && is_exposed(old) {
+    } else if !has_node_ports(new) && has_node_ports(old) {
         drop_node_ports(new, old);
     }
 }
@@ -69,7 +69,7 @@ fn drop_allocated(new: &mut Object, old: &Object) {
 fn drop_node_ports(new: &mut Object, old: &Object) {
     let given: Vec<Value> = ports(old).filter_map(|port| port.get("nodePort").cloned()).collect();
     if let Some(spec) = new.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) {
-        for port in each(spec, "ports") {
+        for port in items_mut(spec, "ports") {
             if port.get("nodePort").is_some_and(|port| given.contains(port)) {
                 port.remove("nodePort");
             }
@@ -86,7 +86,7 @@ fn keep_node_ports(new: &mut Object, old: &Object) {
     };
     let taken: Vec<Value> = ports(new).filter_map(|port| port.get("nodePort").cloned()).collect();
     let Some(spec) = new.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) else { return };
-    for port in each(spec, "ports") {
+    for port in items_mut(spec, "ports") {
         if port.get("nodePort").is_some_and(|number| number != 0) {
             continue;
         }
@@ -106,12 +106,13 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let (new_ip, old_ip) =
         (FieldRef::field(new, "spec").key("clusterIP"), FieldRef::field(old, "spec").key("clusterIP"));
-    let leaves = kind(new) == "ExternalName" || kind(old) == "ExternalName";
-    if !leaves && !old_ip.is_empty() && new_ip.value != old_ip.value {
+    let is_external_name = kind(new) == "ExternalName" || kind(old) == "ExternalName";
+    if !is_external_name && !old_ip.is_empty() && new_ip.value != old_ip.value {
         let ips = FieldRef::field(new, "spec").key("clusterIPs");
-        let shown = serde_json::json!([new_ip.text()]);
+        let reported = serde_json::json!([new_ip.text()]);
         errors.push(
-            FieldRef { path: format!("{}[0]", ips.path), value: &shown }.invalid("may not change once set"),
+            FieldRef { path: format!("{}[0]", ips.path), value: &reported }
+                .invalid("may not change once set"),
         );
     }
     errors

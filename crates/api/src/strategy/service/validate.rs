@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use super::is_reached_from_outside;
+use super::is_externally_accessible;
 use crate::address::non_special;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -20,44 +20,44 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
     let spec = FieldRef::field(object, "spec");
     let mut errors = Vec::new();
     spec.key("type").require_one_of(&TYPES, &mut errors);
-    addresses(&spec, &mut errors);
-    ports(&spec, &mut errors);
-    metadata::labels(&spec.key("selector"), &mut errors);
+    validate_addresses(&spec, &mut errors);
+    validate_ports(&spec, &mut errors);
+    metadata::validate_labels(&spec.key("selector"), &mut errors);
     spec.key("sessionAffinity").require_one_of(&["ClientIP", "None"], &mut errors);
     let timeout = spec.key("sessionAffinityConfig").key("clientIP").key("timeoutSeconds");
     if timeout.int().is_some_and(|seconds| !(1..=86_400).contains(&seconds)) {
         errors.push(timeout.invalid("must be greater than 0 and less than 86400"));
     }
-    policies(&spec, &mut errors);
+    validate_policies(&spec, &mut errors);
     errors
 }
 
-fn is_exposed(spec: &FieldRef<'_>) -> bool {
+fn has_node_ports(spec: &FieldRef<'_>) -> bool {
     matches!(spec.text_of("type"), "NodePort" | "LoadBalancer")
 }
 
-fn addresses(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_addresses(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let kind = spec.text_of("type");
-    let own = spec.key("clusterIP");
+    let cluster_ip = spec.key("clusterIP");
     if kind == "ExternalName" {
         spec.key("externalName").require(name::absolute_dns_subdomain, errors);
-        if !matches!(own.text(), "" | "None") {
-            errors.push(own.forbidden("may not be set when `type` is 'ExternalName'"));
+        if !matches!(cluster_ip.text(), "" | "None") {
+            errors.push(cluster_ip.forbidden("may not be set when `type` is 'ExternalName'"));
         }
         return;
     }
-    match own.text() {
+    match cluster_ip.text() {
         "" => {}
-        "None" if is_exposed(spec) => {
-            errors.push(own.invalid(&format!("may not be set to 'None' for {kind} services")));
+        "None" if has_node_ports(spec) => {
+            errors.push(cluster_ip.invalid(&format!("may not be set to 'None' for {kind} services")));
         }
         "None" => {}
         text if text.parse::<IpAddr>().is_err() => {
-            errors.push(own.invalid("must be empty, 'None', or a valid IP address"));
+            errors.push(cluster_ip.invalid("must be empty, 'None', or a valid IP address"));
         }
         _ => {
             let first = spec.items("clusterIPs");
-            if first.first().is_some_and(|first| first.text() != own.text()) {
+            if first.first().is_some_and(|first| first.text() != cluster_ip.text()) {
                 errors.push(spec.key("clusterIPs").invalid("first value must match `clusterIP`"));
             }
         }
@@ -67,21 +67,21 @@ fn addresses(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn ports(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_ports(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let all = spec.items("ports");
-    let needless = spec.text_of("type") == "ExternalName" || spec.text_of("clusterIP") == "None";
-    if all.is_empty() && !needless {
+    let ports_are_optional = spec.text_of("type") == "ExternalName" || spec.text_of("clusterIP") == "None";
+    if all.is_empty() && !ports_are_optional {
         errors.push(spec.key("ports").required(""));
     }
     let (mut names, mut seen, mut node_ports) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for port in &all {
-        port_name(port, all.len() > 1, &mut names, errors);
+        validate_port_name(port, all.len() > 1, &mut names, errors);
         let protocol = port.text_of("protocol");
-        port_numbers(port, errors);
+        validate_port_numbers(port, errors);
         let number = port.key("port").int().unwrap_or_default();
         if !seen.insert((number, protocol)) {
-            let shown = serde_json::json!({"port": number, "protocol": protocol});
-            errors.push(FieldRef { path: port.path.clone(), value: &shown }.duplicate());
+            let reported = serde_json::json!({"port": number, "protocol": protocol});
+            errors.push(FieldRef { path: port.path.clone(), value: &reported }.duplicate());
         }
         let node_port = port.key("nodePort");
         let requested = node_port.int().unwrap_or_default();
@@ -102,44 +102,45 @@ fn ports(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn port_name<'a>(
+fn validate_port_name<'a>(
     port: &FieldRef<'a>,
     needed: bool,
     names: &mut BTreeSet<&'a str>,
     errors: &mut Vec<FieldError>,
 ) {
-    let own = port.key("name");
-    if own.is_empty() {
+    let name_field = port.key("name");
+    if name_field.is_empty() {
         if needed {
-            errors.push(own.required(""));
+            errors.push(name_field.required(""));
         }
         return;
     }
-    own.validate(name::dns_label, errors);
-    if !names.insert(own.text()) {
-        errors.push(own.duplicate());
+    name_field.validate(name::dns_label, errors);
+    if !names.insert(name_field.text()) {
+        errors.push(name_field.duplicate());
     }
 }
 
-fn port_numbers(port: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_port_numbers(port: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let number = port.key("port");
     match number.int() {
         None => errors.push(number.required("")),
-        Some(_) => number.port(errors),
+        Some(_) => number.validate_port(errors),
     }
     port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
-    port.key("targetPort").port_or_name(errors);
+    port.key("targetPort").validate_port_or_name(errors);
 }
 
-fn policies(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_policies(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let external = spec.key("externalTrafficPolicy");
-    if !external.is_empty() && !spec.map().is_some_and(is_reached_from_outside) {
+    if !external.is_empty() && !spec.map().is_some_and(is_externally_accessible) {
         errors.push(external.invalid("may only be set for externally-accessible services"));
     }
-    external.one_of(&["Cluster", "Local"], errors);
-    spec.key("internalTrafficPolicy").one_of(&["Cluster", "Local"], errors);
-    spec.key("ipFamilyPolicy").one_of(&["SingleStack", "PreferDualStack", "RequireDualStack"], errors);
+    external.validate_one_of(&["Cluster", "Local"], errors);
+    spec.key("internalTrafficPolicy").validate_one_of(&["Cluster", "Local"], errors);
+    spec.key("ipFamilyPolicy")
+        .validate_one_of(&["SingleStack", "PreferDualStack", "RequireDualStack"], errors);
     for family in spec.items("ipFamilies") {
-        family.one_of(&["IPv4", "IPv6"], errors);
+        family.validate_one_of(&["IPv4", "IPv6"], errors);
     }
 }

@@ -19,12 +19,8 @@ fn pod(status: Value, extra: Value) -> Value {
         "metadata": {"name": "web", "namespace": "b", "creationTimestamp": "2026-11-24T09:55:00Z"},
         "spec": {"nodeName": "n1", "containers": [{"name": "a"}, {"name": "b"}]}, "status": status});
     for (path, value) in extra.as_object().into_iter().flatten() {
-        *pod.pointer_mut(path.rsplit_once('/').expect("a path").0).expect("a parent") = {
-            let mut parent =
-                pod.pointer(path.rsplit_once('/').expect("a path").0).cloned().expect("a parent");
-            parent[path.rsplit_once('/').expect("a path").1] = value.clone();
-            parent
-        };
+        let (parent, field) = path.rsplit_once('/').expect("a path");
+        pod.pointer_mut(parent).expect("a parent")[field] = value.clone();
     }
     pod
 }
@@ -113,7 +109,7 @@ fn pod_status_matches_kubectl() {
     .assert_eq(&table(&pods[1..3], true));
 }
 
-fn named(api_version: &str, kind: &str, rest: Value) -> Value {
+fn manifest(api_version: &str, kind: &str, rest: Value) -> Value {
     let mut object = json!({"apiVersion": api_version, "kind": kind,
         "metadata": {"name": "a", "namespace": "b", "creationTimestamp": "2026-11-22T08:00:00Z"}});
     object.as_object_mut().expect("a map").extend(rest.as_object().expect("a map").clone());
@@ -145,16 +141,17 @@ fn workloads() {
         a | 2/3 | 2d2h | a,c | b:1,d:2"#]],
         ),
     ] {
-        expected.assert_eq(&table(&[named("apps/v1", kind, json!({"spec": spec, "status": status}))], true));
+        expected
+            .assert_eq(&table(&[manifest("apps/v1", kind, json!({"spec": spec, "status": status}))], true));
     }
     let status = json!({"desiredNumberScheduled": 2, "currentNumberScheduled": 2, "numberReady": 1});
-    let daemon_set = named("apps/v1", "DaemonSet", json!({"spec": spec, "status": status}));
+    let daemon_set = manifest("apps/v1", "DaemonSet", json!({"spec": spec, "status": status}));
     expect![[r#"
         NAME | DESIRED | CURRENT | READY | UP-TO-DATE | AVAILABLE | NODE SELECTOR | AGE
         a | 2 | 2 | 1 | 0 | 0 | disk=ssd | 2d2h"#]]
     .assert_eq(&table(&[daemon_set], false));
     let job = |status: Value| {
-        named("batch/v1", "Job", json!({"spec": {"completions": 2, "parallelism": 1}, "status": status}))
+        manifest("batch/v1", "Job", json!({"spec": {"completions": 2, "parallelism": 1}, "status": status}))
     };
     let jobs = [
         job(json!({})),
@@ -174,7 +171,7 @@ fn workloads() {
 
 #[test]
 fn services_and_slices() {
-    let service = |spec: Value| named("v1", "Service", json!({"spec": spec}));
+    let service = |spec: Value| manifest("v1", "Service", json!({"spec": spec}));
     let services = [
         service(
             json!({"type": "ClusterIP", "clusterIP": "10.43.0.1", "ports": [{"port": 443, "protocol": "TCP"}]}),
@@ -193,7 +190,7 @@ fn services_and_slices() {
         a | LoadBalancer | 10.43.0.3 | <pending> | <none> | 2d2h | <none>
         a | ExternalName | <none> | example.com | <none> | 2d2h | <none>"#]]
     .assert_eq(&table(&services, true));
-    let slice = named(
+    let slice = manifest(
         "discovery.k8s.io/v1",
         "EndpointSlice",
         json!({"addressType": "IPv4", "ports": [{"port": 80}, {"name": "x"}],
@@ -204,7 +201,7 @@ fn services_and_slices() {
         a | IPv4 | 80,* | 10.42.0.1,10.42.0.2,10.42.0.3 + 1 more... | 2d2h
         a | IPv4 | <unset> | <unset> | 2d2h"#]]
     .assert_eq(&table(
-        &[slice, named("discovery.k8s.io/v1", "EndpointSlice", json!({"addressType": "IPv4"}))],
+        &[slice, manifest("discovery.k8s.io/v1", "EndpointSlice", json!({"addressType": "IPv4"}))],
         false,
     ));
 }
@@ -212,7 +209,7 @@ fn services_and_slices() {
 #[test]
 fn nodes_and_namespaces() {
     let node = |spec: Value, ready: &str| {
-        let mut node = named(
+        let mut node = manifest(
             "v1",
             "Node",
             json!({"spec": spec, "status": {"conditions": [{"type": "Ready", "status": ready}],
@@ -231,22 +228,25 @@ fn nodes_and_namespaces() {
         &[
             node(json!({}), "True"),
             node(json!({"unschedulable": true}), "Unknown"),
-            named("v1", "Node", json!({})),
+            manifest("v1", "Node", json!({})),
         ],
         true,
     ));
-    let mut leaving = named("v1", "Namespace", json!({"status": {"phase": "Active"}}));
-    leaving["metadata"]["deletionTimestamp"] = json!("x");
+    let mut terminating = manifest("v1", "Namespace", json!({"status": {"phase": "Active"}}));
+    terminating["metadata"]["deletionTimestamp"] = json!("x");
     expect![[r#"
         NAME | STATUS | AGE
         a | Active | 2d2h
         a | Terminating | 2d2h"#]]
-    .assert_eq(&table(&[named("v1", "Namespace", json!({"status": {"phase": "Active"}})), leaving], false));
+    .assert_eq(&table(
+        &[manifest("v1", "Namespace", json!({"status": {"phase": "Active"}})), terminating],
+        false,
+    ));
 }
 
 #[test]
 fn events_secrets_and_rbac() {
-    let event = named(
+    let event = manifest(
         "v1",
         "Event",
         json!({"type": "Warning", "reason": "BackOff", "message": "Back-off\n", "count": 3,
@@ -262,12 +262,12 @@ fn events_secrets_and_rbac() {
         LAST SEEN | TYPE | REASON | OBJECT | MESSAGE | SUBOBJECT | SOURCE | FIRST SEEN | COUNT | NAME
         60s | Warning | BackOff | pod/web | Back-off | spec.containers{a} | agent, n1 | 60m | 3 | a"#]]
     .assert_eq(&table(&[event], true));
-    let secret = named("v1", "Secret", json!({"type": "Opaque", "data": {"a": "Z2VoZWlt", "b": ""}}));
+    let secret = manifest("v1", "Secret", json!({"type": "Opaque", "data": {"a": "Z2VoZWlt", "b": ""}}));
     expect![[r#"
         NAME | TYPE | DATA | AGE
         a | Opaque | 2 | 2d2h"#]]
     .assert_eq(&table(&[secret], true));
-    let binding = named(
+    let binding = manifest(
         "rbac.authorization.k8s.io/v1",
         "RoleBinding",
         json!({"roleRef": {"kind": "ClusterRole", "name": "view"},
@@ -280,8 +280,8 @@ fn events_secrets_and_rbac() {
     expect![[r#"
         NAME | CREATED AT
         a | 2026-11-22T08:00:00Z"#]]
-    .assert_eq(&table(&[named("rbac.authorization.k8s.io/v1", "Role", json!({}))], true));
-    let ingress = named(
+    .assert_eq(&table(&[manifest("rbac.authorization.k8s.io/v1", "Role", json!({}))], true));
+    let ingress = manifest(
         "networking.k8s.io/v1",
         "Ingress",
         json!({"spec": {"ingressClassName": "x", "rules": [{"host": "c.b"}, {}, {"host": "a.b"}, {"host": "d"}, {"host": "e"}],
@@ -294,8 +294,8 @@ fn events_secrets_and_rbac() {
 }
 
 #[test]
-fn the_rest() {
-    let autoscaler = named(
+fn other_kinds() {
+    let autoscaler = manifest(
         "autoscaling/v2",
         "HorizontalPodAutoscaler",
         json!({"spec": {"minReplicas": 1, "maxReplicas": 4,
@@ -308,7 +308,7 @@ fn the_rest() {
     .assert_eq(&table(&[autoscaler], false));
     let targets = |metrics: Value, current: Value| {
         let autoscaler = json!({"spec": {"metrics": metrics}, "status": {"currentMetrics": current}});
-        let row = table(&[named("autoscaling/v2", "HorizontalPodAutoscaler", autoscaler)], false);
+        let row = table(&[manifest("autoscaling/v2", "HorizontalPodAutoscaler", autoscaler)], false);
         row.lines().last().and_then(|row| row.split(" | ").nth(2)).unwrap_or_default().to_owned()
     };
     let memory =
@@ -322,7 +322,7 @@ fn the_rest() {
         targets(json!([external, memory, object, {}]), Value::Null),
         "<unknown>/30 (avg), memory: <unknown>/200Mi + 2 more..."
     );
-    let endpoints = named(
+    let endpoints = manifest(
         "v1",
         "Endpoints",
         json!({"subsets": [{"addresses": [{"ip": "10.0.0.1"}, {"ip": "10.0.0.2"}], "ports": [{"port": 80}, {"port": 81}]}]}),
@@ -331,7 +331,7 @@ fn the_rest() {
         NAME | ENDPOINTS | AGE
         a | 10.0.0.1:80,10.0.0.1:81,10.0.0.2:80 + 1 more... | 2d2h"#]]
     .assert_eq(&table(&[endpoints], false));
-    let policy = named(
+    let policy = manifest(
         "networking.k8s.io/v1",
         "NetworkPolicy",
         json!({"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}),
@@ -340,7 +340,7 @@ fn the_rest() {
         NAME | POD-SELECTOR | AGE
         a | a=b | 2d2h"#]]
     .assert_eq(&table(&[policy], false));
-    let quota = named(
+    let quota = manifest(
         "v1",
         "ResourceQuota",
         json!({"status": {"hard": {"limits.cpu": "4", "pods": "5", "cpu": "2"}, "used": {"pods": "3", "cpu": "500m"}}}),
@@ -349,12 +349,12 @@ fn the_rest() {
         NAME | REQUEST | LIMIT | AGE
         a | cpu: 500m/2, pods: 3/5 | limits.cpu: 0/4 | 2d2h"#]]
     .assert_eq(&table(&[quota], false));
-    let budget = named("policy/v1", "PodDisruptionBudget", json!({"spec": {"maxUnavailable": "25%"}}));
+    let budget = manifest("policy/v1", "PodDisruptionBudget", json!({"spec": {"maxUnavailable": "25%"}}));
     expect![[r#"
         NAME | MIN AVAILABLE | MAX UNAVAILABLE | ALLOWED DISRUPTIONS | AGE
         a | N/A | 25% | 0 | 2d2h"#]]
     .assert_eq(&table(&[budget], false));
-    let claim = named(
+    let claim = manifest(
         "v1",
         "PersistentVolumeClaim",
         json!({"spec": {"volumeName": "v", "storageClassName": "fast"},
@@ -364,7 +364,7 @@ fn the_rest() {
         NAME | STATUS | VOLUME | CAPACITY | ACCESS MODES | STORAGECLASS | VOLUMEATTRIBUTESCLASS | AGE
         a | Bound | v | 1Gi | RWO,ROX | fast | <unset> | 2d2h"#]]
     .assert_eq(&table(&[claim], false));
-    let mut class = named(
+    let mut class = manifest(
         "storage.k8s.io/v1",
         "StorageClass",
         json!({"provisioner": "x", "reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}),
@@ -378,5 +378,5 @@ fn the_rest() {
     expect![[r#"
         NAME | VALUE | GLOBAL-DEFAULT | AGE | PREEMPTIONPOLICY
         a | 7 | false | 2d2h | Never"#]]
-    .assert_eq(&table(&[named("scheduling.k8s.io/v1", "PriorityClass", class)], false));
+    .assert_eq(&table(&[manifest("scheduling.k8s.io/v1", "PriorityClass", class)], false));
 }

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::{admitted, change_refused, object, pretty, row};
+use super::{admitted, object, pretty, row, update_errors};
 
 #[test]
 fn pod_defaults_match_kubernetes() {
@@ -240,7 +240,7 @@ fn a_service_keeps_its_address_and_node_ports_over_an_update() {
     expect![[r#"
         spec.clusterIPs[0]: Invalid value: ["10.43.0.10"]: may not change once set
     "#]]
-    .assert_eq(&change_refused(&other, &service("NodePort", true)));
+    .assert_eq(&update_errors(&other, &service("NodePort", true)));
 }
 
 #[test]

@@ -3,14 +3,14 @@
 
 use serde_json::{Value, json};
 
-use super::{admitted, change_refused, object, row};
+use super::{admitted, object, row, update_errors};
 
 /// The value at `path` after defaulting.
 fn defaulted(value: &Value, path: &str) -> Value {
     admitted(value).into_value().pointer(path).cloned().unwrap_or_default()
 }
 
-fn named(api_version: &str, kind: &str, spec: &Value) -> Value {
+fn manifest(api_version: &str, kind: &str, spec: &Value) -> Value {
     json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": "a", "namespace": "b", "uid": "u"}, "spec": spec})
 }
 
@@ -24,7 +24,7 @@ fn jobs() {
     let job = |spec: Value| {
         let mut whole = json!({"template": template()});
         whole.as_object_mut().expect("a map").extend(spec.as_object().expect("a map").clone());
-        let mut spec = defaulted(&named("batch/v1", "Job", &whole), "/spec");
+        let mut spec = defaulted(&manifest("batch/v1", "Job", &whole), "/spec");
         for field in ["template", "selector"] {
             spec.as_object_mut().expect("a map").remove(field);
         }
@@ -55,7 +55,7 @@ fn jobs() {
 #[test]
 fn cron_job_templates_get_no_job_defaults() {
     let spec = json!({"schedule": "@daily", "jobTemplate": {"spec": {"template": template()}}});
-    let found = defaulted(&named("batch/v1", "CronJob", &spec), "/spec");
+    let found = defaulted(&manifest("batch/v1", "CronJob", &spec), "/spec");
     let fields: Vec<&String> = found["jobTemplate"]["spec"].as_object().expect("a map").keys().collect();
     assert_eq!(fields, ["template"]);
     assert_eq!(found.pointer("/jobTemplate/spec/template/spec/dnsPolicy"), Some(&json!("ClusterFirst")));
@@ -68,16 +68,16 @@ fn cron_job_templates_get_no_job_defaults() {
 #[test]
 fn workloads_default_to_the_labels_of_their_template() {
     let spec = json!({"template": template()});
-    let controller = named("v1", "ReplicationController", &spec);
+    let controller = manifest("v1", "ReplicationController", &spec);
     assert_eq!(defaulted(&controller, "/metadata/labels"), json!({"app": "x"}));
     assert_eq!(defaulted(&controller, "/spec/selector"), json!({"app": "x"}));
     let job = json!({"app": "x", "batch.kubernetes.io/controller-uid": "u", "batch.kubernetes.io/job-name": "a",
         "controller-uid": "u", "job-name": "a"});
-    assert_eq!(defaulted(&named("batch/v1", "Job", &spec), "/metadata/labels"), job);
+    assert_eq!(defaulted(&manifest("batch/v1", "Job", &spec), "/metadata/labels"), job);
     for (version, kind) in [("v1", "ReplicationController"), ("batch/v1", "Job")] {
-        let mut own = named(version, kind, &spec);
-        own["metadata"]["labels"] = json!({"mine": "y"});
-        assert_eq!(defaulted(&own, "/metadata/labels"), json!({"mine": "y"}), "{kind}");
+        let mut labeled = manifest(version, kind, &spec);
+        labeled["metadata"]["labels"] = json!({"mine": "y"});
+        assert_eq!(defaulted(&labeled, "/metadata/labels"), json!({"mine": "y"}), "{kind}");
     }
 }
 
@@ -85,7 +85,7 @@ fn workloads_default_to_the_labels_of_their_template() {
 fn volumes_and_their_drivers() {
     let spec =
         json!({"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"}});
-    let volume = named("v1", "PersistentVolume", &spec);
+    let volume = manifest("v1", "PersistentVolume", &spec);
     let expected = json!({"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
         "hostPath": {"path": "/a", "type": ""}, "persistentVolumeReclaimPolicy": "Retain", "volumeMode": "Filesystem"});
     assert_eq!(defaulted(&volume, "/spec"), expected);
@@ -93,14 +93,14 @@ fn volumes_and_their_drivers() {
     let driver = json!({"attachRequired": true, "fsGroupPolicy": "ReadWriteOnceWithFSType", "podInfoOnMount": false,
         "requiresRepublish": false, "seLinuxMount": false, "storageCapacity": false,
         "volumeLifecycleModes": ["Persistent"]});
-    assert_eq!(defaulted(&named("storage.k8s.io/v1", "CSIDriver", &json!({})), "/spec"), driver);
+    assert_eq!(defaulted(&manifest("storage.k8s.io/v1", "CSIDriver", &json!({})), "/spec"), driver);
 }
 
 #[test]
 fn autoscalers() {
     let scaled = |behavior: Value| {
         let spec = json!({"maxReplicas": 3, "scaleTargetRef": {"kind": "Deployment", "name": "a"}, "behavior": behavior});
-        defaulted(&named("autoscaling/v2", "HorizontalPodAutoscaler", &spec), "/spec")
+        defaulted(&manifest("autoscaling/v2", "HorizontalPodAutoscaler", &spec), "/spec")
     };
     assert_eq!(scaled(Value::Null).get("behavior"), None, "who says nothing gets nothing");
     let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
@@ -142,7 +142,7 @@ fn webhooks_and_policies() {
     let rule = json!({"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["*"], "resources": ["*"]});
     let spec =
         json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "true"}]});
-    let policy = named("admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", &spec);
+    let policy = manifest("admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", &spec);
     let mut matched = rule.clone();
     matched["scope"] = json!("*");
     let expected = json!({"failurePolicy": "Fail", "validations": [{"expression": "true"}], "matchConstraints": {
@@ -151,7 +151,7 @@ fn webhooks_and_policies() {
 }
 
 #[test]
-fn the_rest() {
+fn other_kinds() {
     for (api_version, kind, given, expected) in [
         ("flowcontrol.apiserver.k8s.io/v1", "FlowSchema", json!({}), json!({"matchingPrecedence": 1000})),
         (
@@ -183,7 +183,7 @@ fn the_rest() {
                 "allocationMode": "ExactCount", "tolerations": [{"key": "k", "operator": "Equal"}]}}]}}),
         ),
     ] {
-        assert_eq!(defaulted(&named(api_version, kind, &given), "/spec"), expected, "{kind}");
+        assert_eq!(defaulted(&manifest(api_version, kind, &given), "/spec"), expected, "{kind}");
     }
     let mut node = object(&json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"},
         "status": {"capacity": {"cpu": "4"}}}));
@@ -195,7 +195,7 @@ fn the_rest() {
 fn stateful_sets() {
     let set = |strategy: Value| {
         let spec = json!({"selector": {"matchLabels": {"app": "x"}}, "template": template(), "updateStrategy": strategy});
-        defaulted(&named("apps/v1", "StatefulSet", &spec), "/spec")
+        defaulted(&manifest("apps/v1", "StatefulSet", &spec), "/spec")
     };
     let usual = set(Value::Null);
     let rolling = json!({"type": "RollingUpdate", "rollingUpdate": {"partition": 0, "maxUnavailable": 1}});
@@ -209,7 +209,7 @@ fn pod_level_limits_default_the_requests_to_those_of_the_containers() {
     let container = json!({"name": "a", "image": "b:1", "resources": {"requests": {"cpu": "1500m"}}});
     let request = |resources: Value| {
         let spec = json!({"containers": [container], "resources": resources});
-        defaulted(&named("v1", "Pod", &spec), "/spec/resources/requests")
+        defaulted(&manifest("v1", "Pod", &spec), "/spec/resources/requests")
     };
     let limits = json!({"cpu": "2", "memory": "1G"});
     assert_eq!(request(json!({"limits": limits})), json!({"cpu": "1500m", "memory": "1G"}));
@@ -231,7 +231,7 @@ fn latest_images_are_always_pulled() {
     ] {
         let spec = json!({"containers": [{"name": "a", "image": image}]});
         assert_eq!(
-            defaulted(&named("v1", "Pod", &spec), "/spec/containers/0/imagePullPolicy"),
+            defaulted(&manifest("v1", "Pod", &spec), "/spec/containers/0/imagePullPolicy"),
             policy,
             "{image}"
         );
@@ -243,7 +243,7 @@ fn latest_images_are_always_pulled() {
 fn empty_strings_get_defaults() {
     let spec = json!({"restartPolicy": "", "containers": [{"name": "a", "image": "b:1", "imagePullPolicy": "",
         "ports": [{"containerPort": 80, "protocol": ""}]}]});
-    let pod = defaulted(&named("v1", "Pod", &spec), "/spec");
+    let pod = defaulted(&manifest("v1", "Pod", &spec), "/spec");
     let container = &pod["containers"][0];
     assert_eq!(
         (&pod["restartPolicy"], &container["imagePullPolicy"], &container["ports"][0]["protocol"]),
@@ -258,7 +258,7 @@ fn template_of_a_suspended_job_may_change_as_in_kubernetes() {
         for (path, value) in change.as_object().expect("a map") {
             *template.pointer_mut(path).unwrap_or_else(|| panic!("{path}")) = value.clone();
         }
-        named("batch/v1", "Job", &json!({"suspend": suspend, "template": template}))
+        manifest("batch/v1", "Job", &json!({"suspend": suspend, "template": template}))
     };
     let container = json!({"name": "a", "image": "b:1", "resources": {"requests": {"cpu": "1"}}});
     let affinity = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
@@ -267,19 +267,19 @@ fn template_of_a_suspended_job_may_change_as_in_kubernetes() {
         "tolerations": [{"operator": "Exists"}], "schedulingGates": [{"name": "x.io/a"}], "affinity": affinity});
     let allowed = json!({"/metadata": {"labels": {"app": "y"}, "annotations": {"a": "b"}}, "/spec": spec});
     let plain = json!({});
-    assert_eq!(change_refused(&job(true, allowed.clone()), &job(true, plain.clone())), "");
+    assert_eq!(update_errors(&job(true, allowed.clone()), &job(true, plain.clone())), "");
     assert_eq!(
-        change_refused(&job(false, allowed.clone()), &job(true, plain.clone())),
+        update_errors(&job(false, allowed.clone()), &job(true, plain.clone())),
         "",
         "also as it starts"
     );
-    let running = change_refused(&job(false, allowed), &job(false, plain.clone()));
+    let running = update_errors(&job(false, allowed), &job(false, plain.clone()));
     assert!(
         running.starts_with("spec.template: Invalid value: ") && running.ends_with(": field is immutable\n")
     );
     let image = json!({"/spec/containers/0/image": "c:1"});
-    let refused = change_refused(&job(true, image), &job(true, plain));
-    assert!(refused.ends_with(
+    let errors = update_errors(&job(true, image), &job(true, plain));
+    assert!(errors.ends_with(
         "field is immutable; while a Job is suspended, its template's labels, annotations, nodeSelector, nodeAffinity, \
          tolerations, schedulingGates and containers' resources may change\n"
     ));

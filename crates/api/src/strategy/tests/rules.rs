@@ -3,7 +3,7 @@
 mod config_data;
 mod container_restart;
 mod custom_resource_definition;
-mod empty_texts;
+mod empty_strings;
 mod endpoint_slice;
 mod endpoints;
 mod event;
@@ -33,7 +33,7 @@ fn pod(spec: Value) -> Value {
     json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "b"}, "spec": spec})
 }
 
-fn named(api_version: &str, kind: &str, rest: Value) -> Value {
+fn manifest(api_version: &str, kind: &str, rest: Value) -> Value {
     let mut object =
         json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": "a", "namespace": "b"}});
     object.as_object_mut().expect("a map").extend(rest.as_object().expect("a map").clone());

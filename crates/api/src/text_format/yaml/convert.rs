@@ -13,7 +13,7 @@ use super::super::duplicates::DuplicateFields;
 use super::YamlError;
 use super::node::{MappingEntry, Node, Scalar};
 use super::scalar::{PlainScalar, is_yaml_1_1_only, resolve};
-use crate::check::{Place, Step};
+use crate::check::{FieldPath, PathSegment};
 use crate::facts::{self, Shape, Type};
 use crate::text_file::{explain_stray_character, has_stray_space};
 
@@ -30,7 +30,7 @@ pub(super) fn to_json(
     let converter = Converter { budget, duplicates: &duplicates };
     let value = converter.value(
         root,
-        &Place::ROOT,
+        &FieldPath::ROOT,
         object_type.map_or(ExpectedType::Anything, ExpectedType::Fields),
     )?;
     Ok(ParsedValue { value, duplicates: duplicates.into_paths() })
@@ -106,7 +106,7 @@ impl ExpectedType {
     }
 
     /// Whether the value is a map or a list.
-    fn has_parts(self) -> bool {
+    fn is_collection(self) -> bool {
         matches!(self, Self::Fields(_) | Self::Items(_) | Self::List(_) | Self::Map(_))
     }
 }
@@ -117,7 +117,7 @@ struct Converter<'a> {
 }
 
 impl Converter<'_> {
-    fn value(&self, node: &Node, place: &Place<'_>, expected: ExpectedType) -> Result<Value, YamlError> {
+    fn value(&self, node: &Node, path: &FieldPath<'_>, expected: ExpectedType) -> Result<Value, YamlError> {
         match node.target() {
             Node::Scalar(scalar) => {
                 self.budget.take(scalar.text.len()).map_err(too_large)?;
@@ -131,14 +131,14 @@ impl Converter<'_> {
                 let mut list = Vec::new();
                 for (index, item) in items.iter().enumerate() {
                     self.budget.take(1).map_err(too_large)?;
-                    list.push(self.value(item, &place.below(Step::Index(index)), expected.item())?);
+                    list.push(self.value(item, &path.child(PathSegment::Index(index)), expected.item())?);
                 }
                 Ok(Value::Array(list))
             }
             Node::Mapping(entries) => {
                 self.budget.take(2).map_err(too_large)?;
                 let mut map = Map::new();
-                self.fill(&mut map, entries, place, expected.with_kind(entries))?;
+                self.fill(&mut map, entries, path, expected.with_kind(entries))?;
                 Ok(Value::Object(map))
             }
             Node::Shared(_) => unreachable!("a target is behind every anchor"),
@@ -150,24 +150,24 @@ impl Converter<'_> {
         &self,
         map: &mut Map<String, Value>,
         entries: &[MappingEntry],
-        place: &Place<'_>,
+        path: &FieldPath<'_>,
         expected: ExpectedType,
     ) -> Result<(), YamlError> {
         for entry in entries.iter().filter(|entry| !entry.is_merge) {
-            let below = place.below(Step::Field(&entry.key));
+            let child = path.child(PathSegment::Field(&entry.key));
             if map.contains_key(&entry.key) {
-                self.duplicates.note(&below);
+                self.duplicates.record(&child);
             }
-            self.add(map, entry, &below, expected)?;
+            self.add(map, entry, &child, expected)?;
         }
         for entry in entries.iter().filter(|entry| entry.is_merge) {
             match entry.value.target() {
                 Node::Sequence(sources) => {
                     for source in sources {
-                        self.merge(map, source, entry.line, place, expected)?;
+                        self.merge(map, source, entry.line, path, expected)?;
                     }
                 }
-                _ => self.merge(map, &entry.value, entry.line, place, expected)?,
+                _ => self.merge(map, &entry.value, entry.line, path, expected)?,
             }
         }
         Ok(())
@@ -178,14 +178,14 @@ impl Converter<'_> {
         map: &mut Map<String, Value>,
         source: &Node,
         line: usize,
-        place: &Place<'_>,
+        path: &FieldPath<'_>,
         expected: ExpectedType,
     ) -> Result<(), YamlError> {
         let Node::Mapping(entries) = source.target() else {
             return Err(YamlError::new(line, "<<: expected a map, or a list of maps, to merge"));
         };
         let mut merged = Map::new();
-        self.fill(&mut merged, entries, place, expected)?;
+        self.fill(&mut merged, entries, path, expected)?;
         for (key, value) in merged {
             map.entry(key).or_insert(value);
         }
@@ -196,11 +196,11 @@ impl Converter<'_> {
         &self,
         map: &mut Map<String, Value>,
         entry: &MappingEntry,
-        place: &Place<'_>,
+        path: &FieldPath<'_>,
         expected: ExpectedType,
     ) -> Result<(), YamlError> {
         self.budget.take(entry.key.len() + 4).map_err(too_large)?;
-        let value = self.value(&entry.value, place, expected.field(&entry.key))?;
+        let value = self.value(&entry.value, path, expected.field(&entry.key))?;
         map.insert(entry.key.clone(), value);
         Ok(())
     }
@@ -212,7 +212,7 @@ fn too_large(_: BudgetExceeded) -> YamlError {
 
 fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlError> {
     let text = scalar.text.as_str();
-    let wrong = |why: String| Err(YamlError::new(scalar.line, why));
+    let error = |why: String| Err(YamlError::new(scalar.line, why));
     let resolved = match scalar.tag.as_deref().map(|tag| tag.trim_start_matches("tag:yaml.org,2002:")) {
         None if !scalar.is_plain => return Ok(text.into()),
         None => resolve(text),
@@ -221,7 +221,7 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
             return match bytes.and_then(|bytes| String::from_utf8(bytes).ok()) {
                 Some(decoded) => Ok(decoded.into()),
                 None => {
-                    wrong("!!binary: expected a text in base64; leave the tag out to keep the base64".into())
+                    error("!!binary: expected a text in base64; leave the tag out to keep the base64".into())
                 }
             };
         }
@@ -235,16 +235,16 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
                 PlainScalar::Text => false,
             };
             if !fits {
-                return wrong(format!("{text:?} is no !!{tag}"));
+                return error(format!("{text:?} is no !!{tag}"));
             }
             resolved
         }
         // `!!str`, and tags of other applications.
         Some(_) => return Ok(text.into()),
     };
-    if expected.has_parts() && matches!(resolved, PlainScalar::Text) && has_stray_space(text) {
+    if expected.is_collection() && matches!(resolved, PlainScalar::Text) && has_stray_space(text) {
         let why = explain_stray_character(text).unwrap_or_default();
-        return wrong(format!("{text:?} is one word: {why}"));
+        return error(format!("{text:?} is one word: {why}"));
     }
     let stays_text = match expected {
         ExpectedType::Text => is_yaml_1_1_only(text),
@@ -258,7 +258,7 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
         PlainScalar::Integer(value) => value.into(),
         PlainScalar::Float(value) => match float(value, expected) {
             Some(number) => number.into(),
-            None => return wrong(format!("JSON has no number {text}: put it in quotes to mean the text")),
+            None => return error(format!("JSON has no number {text}: put it in quotes to mean the text")),
         },
         PlainScalar::Text => text.into(),
     })

@@ -16,7 +16,7 @@ use crate::text_file::{explain_stray_character, has_stray_space};
 const MAX_LEVELS: usize = 128;
 
 /// The advice for a valid but unusual syntax on which the parser panics.
-const PANIC: &str = "write a blank between a tag (`!…`) and a comma";
+const PARSER_PANIC_HINT: &str = "write a blank between a tag (`!…`) and a comma";
 
 /// A node of the document tree.
 #[derive(Debug)]
@@ -67,15 +67,15 @@ type NodeWithDepth = (Node, usize);
 
 /// Parses the only document of a text; `None` if it has none.
 pub(super) fn compose(text: &str) -> Result<Option<Node>, YamlError> {
-    let text = without_last_blanks(text.trim_start_matches('\u{feff}'));
+    let text = trim_blank_last_line(text.trim_start_matches('\u{feff}'));
     let quotes = EscapedQuotes::new(text);
     // The parser panics if a block scalar ends without a line end.
-    let is_open = !quotes.text.ends_with(['\n', '\r']);
-    let line_end: &[u8] = if is_open { b"\n" } else { b"" };
+    let lacks_line_end = !quotes.text.ends_with(['\n', '\r']);
+    let line_end: &[u8] = if lacks_line_end { b"\n" } else { b"" };
     let mut parser = Parser::new();
     parser.set_encoding(Encoding::Utf8);
     parser.set_input(BufReader::new(quotes.text.as_bytes().chain(line_end)));
-    let added_line_end = is_open.then_some(quotes.text.len() as u64 + 1);
+    let added_line_end = lacks_line_end.then_some(quotes.text.len() as u64 + 1);
     let mut composer = TreeComposer { quotes: &quotes, parser, added_line_end, anchors: HashMap::new() };
     loop {
         match composer.next()?.data {
@@ -99,8 +99,8 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, YamlError> {
 }
 
 /// Removes trailing white space from a last line that contains nothing else.
-fn without_last_blanks(text: &str) -> &str {
-    let last = text.rfind('\n').map_or(0, |at| at + 1);
+fn trim_blank_last_line(text: &str) -> &str {
+    let last = text.rfind('\n').map_or(0, |index| index + 1);
     if text[last..].trim_matches([' ', '\t']).is_empty() { &text[..last] } else { text }
 }
 
@@ -118,7 +118,7 @@ impl TreeComposer<'_> {
         let parser = &mut self.parser;
         // After a panic the parser is not used again, so no broken state is observed.
         catch_unwind(AssertUnwindSafe(|| parser.parse()))
-            .map_err(|_| YamlError::new(0, PANIC))?
+            .map_err(|_| YamlError::new(0, PARSER_PANIC_HINT))?
             .map_err(|error| explain(&self.quotes.text, &error))
     }
 
@@ -210,11 +210,11 @@ fn check_level(level: usize, line: usize) -> Result<(), YamlError> {
 }
 
 fn line_of(event: &Event) -> usize {
-    number(event.start_mark.line)
+    line_number(event.start_mark.line)
 }
 
 /// Converts a line number that starts at 0.
-fn number(line: u64) -> usize {
+fn line_number(line: u64) -> usize {
     usize::try_from(line).unwrap_or(usize::MAX).saturating_add(1)
 }
 
@@ -222,18 +222,20 @@ fn number(line: u64) -> usize {
 fn explain(text: &str, error: &libyaml_safer::Error) -> YamlError {
     let problem = error.problem();
     let Some(mark) = error.problem_mark() else {
-        let found =
-            text.lines().enumerate().find_map(|(at, line)| Some((at, line.chars().find(is_forbidden)?)));
+        let found = text
+            .lines()
+            .enumerate()
+            .find_map(|(index, line)| Some((index, line.chars().find(is_forbidden)?)));
         return match found {
-            Some((at, letter)) => {
+            Some((index, letter)) => {
                 let code = u32::from(letter);
                 let fix = format!("write U+{code:04X} as \"\\u{code:04x}\" in double quotes");
-                YamlError::new(at + 1, format!("{problem}: {fix}"))
+                YamlError::new(index + 1, format!("{problem}: {fix}"))
             }
             None => YamlError::new(0, problem),
         };
     };
-    let line = number(mark.line);
+    let line = line_number(mark.line);
     // The parser may report an error only after it has started the next line.
     let near = text.lines().skip(line.saturating_sub(2)).take(2);
     let hint = near.clone().find_map(explain_stray_character).or_else(|| {

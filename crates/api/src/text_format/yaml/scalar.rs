@@ -81,7 +81,7 @@ fn integer(word: &str) -> Option<Number> {
 mod tests {
     use super::*;
 
-    fn told(word: &str) -> String {
+    fn describe(word: &str) -> String {
         match resolve(word) {
             PlainScalar::Null => "null".to_owned(),
             PlainScalar::Bool(value) => value.to_string(),
@@ -132,7 +132,7 @@ mod tests {
             ("-9223372036854775809", "-9.223372036854776e18"),
             ("99999999999999999999", "1e20"),
         ] {
-            assert_eq!(told(word), value, "{word}");
+            assert_eq!(describe(word), value, "{word}");
         }
     }
 

@@ -6,14 +6,14 @@ use serde_json::json;
 use super::*;
 use crate::facts;
 
-const MOST: usize = 3 << 20;
+const MAX_BYTES: usize = 3 << 20;
 
 fn read(text: &str) -> serde_json::Value {
-    parse(text, None, MOST).unwrap_or_else(|error| panic!("{text}: {error}")).value
+    parse(text, None, MAX_BYTES).unwrap_or_else(|error| panic!("{text}: {error}")).value
 }
 
-fn refusal(text: &str) -> String {
-    parse(text, None, MOST).expect_err(text).to_string()
+fn parse_error(text: &str) -> String {
+    parse(text, None, MAX_BYTES).expect_err(text).to_string()
 }
 
 #[test]
@@ -83,7 +83,10 @@ spec: {ports: [{name: on, port: 0_80, targetPort: on}, {port: 81, targetPort: 01
 fn lists_and_bodies_without_a_kind_are_typed() {
     let map = "{metadata: {name: a}, immutable: yes, data: {a: yes}}";
     let value = json!({"metadata": {"name": "a"}, "immutable": true, "data": {"a": "yes"}});
-    assert_eq!(parse(map, facts::of_kind("v1", "ConfigMap"), MOST).map(|it| it.value), Ok(value.clone()));
+    assert_eq!(
+        parse(map, facts::of_kind("v1", "ConfigMap"), MAX_BYTES).map(|it| it.value),
+        Ok(value.clone())
+    );
     let list = format!("{{apiVersion: v1, kind: ConfigMapList, items: [{map}]}}");
     assert_eq!(read(&list)["items"], json!([value]));
     let list = "{apiVersion: v1, kind: List, items: [{apiVersion: v1, kind: ConfigMap, immutable: no, data: {a: no}}]}";
@@ -112,7 +115,7 @@ f: 'end\'
         json!({"a": "it's", "b": r"it\'s", "c": r"it\'s", "d": r"\'\'", "e'": "it\\'s\n", "f": r"end\"})
     );
     assert_eq!(read("a: it\\"), json!({"a": "it\\"}));
-    assert_eq!(refusal("a: \"\\q\""), "found unknown escape character at line 1");
+    assert_eq!(parse_error("a: \"\\q\""), "found unknown escape character at line 1");
 }
 
 #[test]
@@ -132,14 +135,14 @@ fn documents_may_end_without_a_line_end() {
         assert_eq!(read(text), json!({"a": value}), "{text:?}");
     }
     for text in ["a: \"\\", "a: \"b\\\\\\", "a: 'b", "a: [b", "a: {b"] {
-        assert!(parse(text, None, MOST).is_err(), "{text}");
+        assert!(parse(text, None, MAX_BYTES).is_err(), "{text}");
     }
 }
 
 #[test]
 fn duplicate_fields_are_reported_and_the_last_one_wins() {
     let text = "{a: 1, a: 2, b: [{c: 1}, {c: 1, c: null}], d: {e/f: {}, e/f: {g: 1, g: 2}}}";
-    let parsed = parse(text, None, MOST).expect("YAML");
+    let parsed = parse(text, None, MAX_BYTES).expect("YAML");
     assert_eq!(parsed.duplicates, ["a", "b[1].c", "d.e/f", "d.e/f.g"]);
     assert_eq!(parsed.value, json!({"a": 2, "b": [{"c": 1}, {"c": null}], "d": {"e/f": {"g": 2}}}));
 }
@@ -176,11 +179,11 @@ fn errors_name_the_line() {
             "\"name:\\u{a0}web\" is one word: it has a non-breaking space (U+00A0): write a space at line 4",
         ),
     ] {
-        assert_eq!(refusal(text), output, "{text}");
+        assert_eq!(parse_error(text), output, "{text}");
     }
-    assert_eq!(refusal("[!a,b]"), "write a blank between a tag (`!…`) and a comma");
+    assert_eq!(parse_error("[!a,b]"), "write a blank between a tag (`!…`) and a comma");
     let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
-    assert_eq!(refusal(&deep), "more than 128 lists and maps within each other at line 1");
+    assert_eq!(parse_error(&deep), "more than 128 lists and maps within each other at line 1");
 }
 
 #[test]
@@ -196,13 +199,14 @@ fn size_of_aliases_is_checked_before_expansion() {
         format!("l0: &l0 [1, 2, 3]\n{nested}"),
         merged,
     ] {
-        assert!(parse(&bomb, None, MOST).expect_err("too large").is_too_large);
+        assert!(parse(&bomb, None, MAX_BYTES).expect_err("too large").is_too_large);
     }
     assert_eq!(parse("[&a xx, *a]", None, 12).map(|it| it.value), Ok(json!(["xx", "xx"])));
     assert!(parse("[&a xx, *a]", None, 11).is_err());
     let chain: String = (1..10_000).map(|level| format!("- &a{level} [*a{}]\n", level - 1)).collect();
     assert!(
-        refusal(&format!("- &a0 x\n{chain}")).starts_with("more than 128 lists and maps within each other")
+        parse_error(&format!("- &a0 x\n{chain}"))
+            .starts_with("more than 128 lists and maps within each other")
     );
 }
 
@@ -243,11 +247,11 @@ proptest! {
     #[test]
     fn written_yaml_round_trips(value in value()) {
         let text = to_string(&value);
-        prop_assert_eq!(parse(&text, None, MOST).map(|it| it.value), Ok(value), "{}", text);
+        prop_assert_eq!(parse(&text, None, MAX_BYTES).map(|it| it.value), Ok(value), "{}", text);
     }
 
     #[test]
     fn parsing_any_text_never_panics(text in "[a-z0-9{}\\[\\],:&*!'\"\\\\|>%@#?<~. \t\n-]{0,60}") {
-        let _ = parse(&text, facts::of_kind("v1", "Pod"), MOST);
+        let _ = parse(&text, facts::of_kind("v1", "Pod"), MAX_BYTES);
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn validate(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<
         let why = "only additions to spec.nodeSelector are allowed (no mutations or deletions)";
         errors.push(selector.invalid(why));
     }
-    affinity(&required(new), &required(old), errors);
+    validate_affinity(&required_affinity(new), &required_affinity(old), errors);
 }
 
 /// Removes the fields that [`validate`] checks from a spec.
@@ -27,13 +27,13 @@ pub(super) fn remove(spec: &mut Map<String, Value>) {
     }
 }
 
-fn required<'a>(spec: &FieldRef<'a>) -> FieldRef<'a> {
+fn required_affinity<'a>(spec: &FieldRef<'a>) -> FieldRef<'a> {
     spec.key("affinity").key("nodeAffinity").key(REQUIRED)
 }
 
 /// Terms are alternatives, so an additional one would allow more nodes. Additional requirements in a
 /// term allow fewer.
-fn affinity(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_affinity(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let (after, before) = (new.items("nodeSelectorTerms"), old.items("nodeSelectorTerms"));
     if !before.is_empty() && after.len() != before.len() {
         let why = "no additions/deletions to non-empty NodeSelectorTerms list are allowed";

@@ -3,8 +3,8 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::refused;
-use super::{named, pod};
+use super::super::create_errors;
+use super::{manifest, pod};
 
 fn containers(main: Value, init: Value) -> Value {
     let container = |name: &str, rest: Value| {
@@ -19,10 +19,10 @@ fn containers(main: Value, init: Value) -> Value {
 fn containers_may_have_restart_policies() {
     for policy in ["Always", "Never", "OnFailure"] {
         let spec = containers(json!({"restartPolicy": policy}), json!({"restartPolicy": policy}));
-        assert_eq!(refused(&pod(spec.clone())), "", "{policy}");
+        assert_eq!(create_errors(&pod(spec.clone())), "", "{policy}");
         let template = json!({"metadata": {"labels": {"app": "a"}}, "spec": spec});
         let spec = json!({"selector": {"matchLabels": {"app": "a"}}, "template": template});
-        assert_eq!(refused(&named("apps/v1", "Deployment", json!({"spec": spec}))), "", "{policy}");
+        assert_eq!(create_errors(&manifest("apps/v1", "Deployment", json!({"spec": spec}))), "", "{policy}");
     }
 }
 
@@ -31,7 +31,7 @@ fn rules_for_exit_codes_need_a_policy() {
     let rule = |operator: &str, values: &[i32]| json!({"action": "Restart", "exitCodes": {"operator": operator, "values": values}});
     let good =
         json!({"restartPolicy": "Never", "restartPolicyRules": [rule("In", &[42]), rule("NotIn", &[0, 1])]});
-    assert_eq!(refused(&pod(containers(good.clone(), good.clone()))), "");
+    assert_eq!(create_errors(&pod(containers(good.clone(), good.clone()))), "");
     let mut sidecar = good;
     sidecar["restartPolicy"] = "Always".into();
     let without = json!({"restartPolicyRules": [rule("Near", &[1]), {"action": "Ignore"}]});
@@ -42,12 +42,12 @@ fn rules_for_exit_codes_need_a_policy() {
         spec.containers[0].restartPolicyRules[1].action: Unsupported value: "Ignore": supported values: "Restart"
         spec.containers[0].restartPolicyRules[1].exitCodes: Required value: must be specified
     "#]]
-    .assert_eq(&refused(&pod(containers(without, sidecar))));
+    .assert_eq(&create_errors(&pod(containers(without, sidecar))));
     let many = json!({"restartPolicy": "Never", "restartPolicyRules": vec![rule("In", &[1; 256]); 21]});
-    let refused = refused(&pod(containers(many, json!({}))));
-    assert_eq!(refused.lines().count(), 22, "{refused}");
+    let errors = create_errors(&pod(containers(many, json!({}))));
+    assert_eq!(errors.lines().count(), 22, "{errors}");
     assert!(
-        refused
+        errors
             .starts_with("spec.containers[0].restartPolicyRules: Too many: 21: must have at most 20 items\n")
     );
 }

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
+use super::super::create_errors;
 
 #[test]
 fn custom_resource_definitions() {
@@ -14,5 +14,5 @@ fn custom_resource_definitions() {
         metadata.name: Invalid value: "x": must be spec.names.plural+"."+spec.group: boats.a.io
         spec.versions: Invalid value: []: must have exactly one version marked as storage version
     "#]]
-    .assert_eq(&refused(&definition));
+    .assert_eq(&create_errors(&definition));
 }

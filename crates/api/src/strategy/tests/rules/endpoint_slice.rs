@@ -3,12 +3,12 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
-use super::named;
+use super::super::create_errors;
+use super::manifest;
 
 #[test]
 fn endpoint_slices() {
-    let slice = named(
+    let slice = manifest(
         "discovery.k8s.io/v1",
         "EndpointSlice",
         json!({"addressType": "IPv4", "ports": [{"port": 80}, {"port": 70000}],
@@ -21,7 +21,7 @@ fn endpoint_slices() {
         ports[1].name: Duplicate value: ""
         ports[1].port: Invalid value: 70000: must be between 1 and 65535, inclusive
     "#]]
-    .assert_eq(&refused(&slice));
+    .assert_eq(&create_errors(&slice));
 }
 
 #[test]
@@ -31,9 +31,9 @@ fn only_the_masters_may_listen_on_loopback() {
             "metadata": {"name": "a", "namespace": namespace, "labels": {"kubernetes.io/service-name": "kubernetes"}},
             "endpoints": [{"addresses": ["127.0.0.1"]}, {"addresses": ["169.254.169.254"]}]})
     };
-    assert_eq!(refused(&slice("default")), "");
+    assert_eq!(create_errors(&slice("default")), "");
     expect![[r#"
         endpoints[0].addresses[0]: Invalid value: "127.0.0.1": may not be in the loopback range (127.0.0.0/8, ::1/128)
         endpoints[1].addresses[0]: Invalid value: "169.254.169.254": may not be in the link-local range (169.254.0.0/16, 224.0.0.0/24, fe80::/10, ff02::/10)
-    "#]].assert_eq(&refused(&slice("other")));
+    "#]].assert_eq(&create_errors(&slice("other")));
 }

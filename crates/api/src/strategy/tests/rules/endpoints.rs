@@ -3,13 +3,13 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::{admitted, refused};
-use super::named;
+use super::super::{admitted, create_errors};
+use super::manifest;
 
 #[test]
 fn endpoints() {
-    let of = |subsets| named("v1", "Endpoints", json!({"subsets": subsets}));
-    let wrong = json!([{}, {"addresses": [{"ip": "127.0.0.1"}, {"ip": "x", "hostname": "A.b"}, {}],
+    let with_subsets = |subsets| manifest("v1", "Endpoints", json!({"subsets": subsets}));
+    let invalid = json!([{}, {"addresses": [{"ip": "127.0.0.1"}, {"ip": "x", "hostname": "A.b"}, {}],
         "ports": [{"port": 0}, {"name": "a", "port": 1, "protocol": "tcp"}]}]);
     expect![[r#"
         subsets[0]: Required value: must specify `addresses` or `notReadyAddresses`
@@ -21,9 +21,9 @@ fn endpoints() {
         subsets[1].ports[0].port: Invalid value: 0: must be between 1 and 65535, inclusive
         subsets[1].ports[1].protocol: Unsupported value: "tcp": supported values: "SCTP", "TCP", "UDP"
     "#]]
-    .assert_eq(&refused(&of(wrong)));
-    let fine = of(json!([{"notReadyAddresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 80}]}]));
-    assert_eq!(refused(&fine), "");
+    .assert_eq(&create_errors(&with_subsets(invalid)));
+    let valid = with_subsets(json!([{"notReadyAddresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 80}]}]));
+    assert_eq!(create_errors(&valid), "");
     let port = json!({"port": 80, "protocol": "TCP"});
-    assert_eq!(admitted(&fine).get(&["subsets"]).expect("subsets")[0]["ports"][0], port);
+    assert_eq!(admitted(&valid).get(&["subsets"]).expect("subsets")[0]["ports"][0], port);
 }

@@ -3,12 +3,12 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
-use super::named;
+use super::super::create_errors;
+use super::manifest;
 
 #[test]
 fn events() {
-    let event = named(
+    let event = manifest(
         "v1",
         "Event",
         json!({"involvedObject": {"kind": "Pod", "namespace": "elsewhere", "name": "a"}}),
@@ -16,9 +16,12 @@ fn events() {
     expect![[r#"
         involvedObject.namespace: Invalid value: "elsewhere": does not match event.namespace
     "#]]
-    .assert_eq(&refused(&event));
-    let mut reported =
-        named("v1", "Event", json!({"eventTime": "2026-11-24T10:00:00.000000Z", "reason": "x".repeat(129)}));
+    .assert_eq(&create_errors(&event));
+    let mut reported = manifest(
+        "v1",
+        "Event",
+        json!({"eventTime": "2026-11-24T10:00:00.000000Z", "reason": "x".repeat(129)}),
+    );
     expect![[r#"
         involvedObject.namespace: Invalid value: "": does not match event.namespace
         reportingComponent: Required value
@@ -26,11 +29,11 @@ fn events() {
         action: Required value
         reason: Invalid value: "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx": can have at most 128 characters
     "#]]
-    .assert_eq(&refused(&reported));
+    .assert_eq(&create_errors(&reported));
     reported["involvedObject"] = json!({"kind": "Pod", "namespace": "elsewhere", "name": "a"});
     reported["reason"] = "Started".into();
     for field in ["reportingComponent", "reportingInstance", "action"] {
         reported[field] = "x".into();
     }
-    assert_eq!(refused(&reported), "", "such an event may be told of anywhere");
+    assert_eq!(create_errors(&reported), "", "such an event may be told of anywhere");
 }

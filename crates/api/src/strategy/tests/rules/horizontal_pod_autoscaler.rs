@@ -3,12 +3,12 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
-use super::named;
+use super::super::create_errors;
+use super::manifest;
 
 #[test]
 fn horizontal_pod_autoscalers() {
-    let autoscaler = named(
+    let autoscaler = manifest(
         "autoscaling/v2",
         "HorizontalPodAutoscaler",
         json!({"spec": {"minReplicas": 3, "maxReplicas": 2,
@@ -18,5 +18,5 @@ fn horizontal_pod_autoscalers() {
         spec.scaleTargetRef.name: Required value
         spec.maxReplicas: Invalid value: 2: must be greater than or equal to `minReplicas`
     "#]]
-    .assert_eq(&refused(&autoscaler));
+    .assert_eq(&create_errors(&autoscaler));
 }

@@ -3,16 +3,16 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{change_refused, refused};
-use super::named;
+use super::super::{create_errors, update_errors};
+use super::manifest;
 
 #[test]
 fn ingresses() {
     let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
     let ingress = |metadata: Value, spec: Value| {
-        let mut ingress = named("networking.k8s.io/v1", "Ingress", json!({"spec": spec}));
+        let mut ingress = manifest("networking.k8s.io/v1", "Ingress", json!({"spec": spec}));
         ingress["metadata"]["annotations"] = metadata;
-        refused(&ingress)
+        create_errors(&ingress)
     };
     let paths = json!([
         {"path": "x", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {}}}},
@@ -64,10 +64,10 @@ fn deprecated_class_annotation_may_stay() {
     let ingress = |class: Option<&str>| {
         let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
         let spec = json!({"ingressClassName": class, "defaultBackend": backend});
-        let mut ingress = named("networking.k8s.io/v1", "Ingress", json!({"spec": spec}));
+        let mut ingress = manifest("networking.k8s.io/v1", "Ingress", json!({"spec": spec}));
         ingress["metadata"]["annotations"] = json!({"kubernetes.io/ingress.class": "nginx"});
         ingress
     };
-    assert_eq!(change_refused(&ingress(Some("xebec")), &ingress(None)), "");
-    assert!(refused(&ingress(Some("xebec"))).contains("must match `ingressClassName`"));
+    assert_eq!(update_errors(&ingress(Some("xebec")), &ingress(None)), "");
+    assert!(create_errors(&ingress(Some("xebec"))).contains("must match `ingressClassName`"));
 }

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::super::{admitted, object, row, shown};
-use super::named;
+use super::super::{admitted, format_errors, object, row};
+use super::manifest;
 
 fn job(suspend: bool, status: Value, fields: Value) -> Value {
     let mut spec = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "b:1"}]});
     spec.as_object_mut().expect("a map").extend(fields.as_object().expect("a map").clone());
-    named(
+    manifest(
         "batch/v1",
         "Job",
         json!({"spec": {"suspend": suspend, "template": {"spec": spec}}, "status": status}),
@@ -20,7 +20,7 @@ fn changed(old: &Value, fields: Value) -> String {
     let (old, mut new) = (admitted(old), object(&job(true, json!({}), fields)));
     let strategy = row(&new).strategy;
     strategy.default_fields(&mut new);
-    shown(&strategy.validate_update(&new, &old))
+    format_errors(&strategy.validate_update(&new, &old))
 }
 
 #[test]
@@ -43,8 +43,8 @@ fn scheduling_of_a_job_may_change_only_while_it_has_no_pods() {
         (json!({"startTime": started, "active": 1, "conditions": suspended}), false),
         (json!({"startTime": started, "conditions": suspended}), true),
     ] {
-        let refused = changed(&job(true, status.clone(), json!({})), elsewhere.clone());
-        assert_eq!(refused.is_empty(), is_allowed, "{status}: {refused}");
+        let errors = changed(&job(true, status.clone(), json!({})), elsewhere.clone());
+        assert_eq!(errors.is_empty(), is_allowed, "{status}: {errors}");
     }
     assert!(changed(&job(false, json!({}), json!({})), elsewhere).ends_with(": field is immutable\n"));
 }

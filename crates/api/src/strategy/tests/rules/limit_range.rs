@@ -3,13 +3,13 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::{admitted, refused};
-use super::named;
+use super::super::{admitted, create_errors};
+use super::manifest;
 
 #[test]
 fn limit_ranges() {
-    let range = |limits| named("v1", "LimitRange", json!({"spec": {"limits": limits}}));
-    let wrong = json!([
+    let range = |limits| manifest("v1", "LimitRange", json!({"spec": {"limits": limits}}));
+    let invalid = json!([
         {"type": "Container", "min": {"cpu": "2"}, "max": {"cpu": "1"}, "default": {"cpu": "3"}},
         {"type": "Pod", "default": {"cpu": "1"}}, {"type": "Pod"}]);
     expect![[r#"
@@ -19,7 +19,7 @@ fn limit_ranges() {
         spec.limits[1].default: Forbidden: may not be specified when `type` is 'Pod'
         spec.limits[2].type: Duplicate value: "Pod"
     "#]]
-    .assert_eq(&refused(&range(wrong)));
+    .assert_eq(&create_errors(&range(invalid)));
     let created =
         admitted(&range(json!([{"type": "Container", "max": {"cpu": "2"}, "min": {"memory": "1Mi"}}])));
     let expected = json!([{"type": "Container", "max": {"cpu": "2"}, "min": {"memory": "1Mi"},

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
+use super::super::create_errors;
 
 #[test]
 fn pod_security_levels_are_validated() {
@@ -14,6 +14,6 @@ fn pod_security_levels_are_validated() {
     expect![[r#"
         metadata.labels[pod-security.kubernetes.io/enforce]: Invalid value: "strict": must be one of privileged, baseline, restricted
     "#]]
-    .assert_eq(&refused(&namespace("strict")));
-    assert_eq!(refused(&namespace("restricted")), "");
+    .assert_eq(&create_errors(&namespace("strict")));
+    assert_eq!(create_errors(&namespace("restricted")), "");
 }

@@ -3,12 +3,12 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
-use super::named;
+use super::super::create_errors;
+use super::manifest;
 
 #[test]
 fn network_policies() {
-    let policy = named(
+    let policy = manifest(
         "networking.k8s.io/v1",
         "NetworkPolicy",
         json!({"spec": {"podSelector": {}, "policyTypes": ["Sideways"],
@@ -21,5 +21,5 @@ fn network_policies() {
         spec.ingress[0].from[1]: Forbidden: may not specify both ipBlock and another peer
         spec.ingress[0].from[1].ipBlock.cidr: Required value
     "#]]
-    .assert_eq(&refused(&policy));
+    .assert_eq(&create_errors(&policy));
 }

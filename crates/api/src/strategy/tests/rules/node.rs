@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
+use super::super::create_errors;
 
 #[test]
 fn nodes() {
@@ -13,7 +13,7 @@ fn nodes() {
         spec.taints[1]: Duplicate value: {"effect":"NoSchedule","key":"a","value":"x"}
         spec.taints[2].key: Required value
         spec.taints[2].effect: Unsupported value: "Maybe": supported values: "NoSchedule", "PreferNoSchedule", "NoExecute"
-    "#]].assert_eq(&refused(&node));
+    "#]].assert_eq(&create_errors(&node));
 }
 
 #[test]
@@ -29,5 +29,5 @@ fn pod_ranges() {
         spec.podCIDRs[6]: Invalid value: "nonsense": must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)
         spec.podCIDR: Invalid value: "10.42.1.0/+1": must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)
     "#]]
-    .assert_eq(&refused(&node));
+    .assert_eq(&create_errors(&node));
 }

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
+use super::super::create_errors;
 use super::pod;
 
 #[test]
@@ -16,7 +16,7 @@ fn valid_pod_is_accepted() {
         "volumes": [{"name": "v", "emptyDir": {}}, {"name": "s", "secret": {"secretName": "x"}}],
         "tolerations": [{"operator": "Exists"}]}),
     );
-    assert_eq!(refused(&pod), "");
+    assert_eq!(create_errors(&pod), "");
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn a_pod_without_containers() {
     expect![[r#"
         spec.containers: Required value
     "#]]
-    .assert_eq(&refused(&pod(json!({}))));
+    .assert_eq(&create_errors(&pod(json!({}))));
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn containers_that_break_every_rule() {
         spec.tolerations[0].operator: Invalid value: "Exists": value must be empty when `operator` is 'Exists'
         spec.tolerations[1].operator: Invalid value: "": operator must be Exists when `key` is empty, which means "match all values and all keys"
         spec.tolerations[2].effect: Unsupported value: "Never": supported values: "NoSchedule", "PreferNoSchedule", "NoExecute"
-    "#]].assert_eq(&refused(&pod));
+    "#]].assert_eq(&create_errors(&pod));
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn probes_and_environment_that_break_every_rule() {
         spec.containers[0].readinessProbe.terminationGracePeriodSeconds: Invalid value: 1: must not be set for readinessProbes
         spec.containers[0].startupProbe.tcpSocket.port: Invalid value: "Not A Port": must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)
         spec.containers[0].lifecycle.preStop.exec.command: Required value
-    "#]].assert_eq(&refused(&pod));
+    "#]].assert_eq(&create_errors(&pod));
 }
 
 #[test]
@@ -116,8 +116,9 @@ fn affinities_need_terms_and_weights() {
         "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": ""}],
             "preferredDuringSchedulingIgnoredDuringExecution": [
                 {"weight": 101, "podAffinityTerm": {"topologyKey": "kubernetes.io/hostname"}}]}});
-    let refused = refused(&pod(json!({"affinity": affinity, "containers": [{"name": "a", "image": "b"}]})));
-    let short: Vec<&str> = refused.lines().map(|line| line.split(" must ").next().unwrap_or(line)).collect();
+    let errors =
+        create_errors(&pod(json!({"affinity": affinity, "containers": [{"name": "a", "image": "b"}]})));
+    let short: Vec<&str> = errors.lines().map(|line| line.split(" must ").next().unwrap_or(line)).collect();
     expect![[r#"
         spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight: Invalid value: 0:
         spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].preference.matchExpressions[0].operator: Unsupported value: "Near": supported values: "In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"

@@ -3,13 +3,13 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
-use super::named;
+use super::super::create_errors;
+use super::manifest;
 
 #[test]
 fn budgets_have_one_number_or_percentage() {
-    let budget = |spec| named("policy/v1", "PodDisruptionBudget", json!({"spec": spec}));
-    let wrong = json!({"minAvailable": "101%", "maxUnavailable": -1, "unhealthyPodEvictionPolicy": "Maybe",
+    let budget = |spec| manifest("policy/v1", "PodDisruptionBudget", json!({"spec": spec}));
+    let invalid = json!({"minAvailable": "101%", "maxUnavailable": -1, "unhealthyPodEvictionPolicy": "Maybe",
         "selector": {"matchExpressions": [{"key": "a", "operator": "Near"}]}});
     expect![[r#"
         spec: Invalid value: {"maxUnavailable":-1,"minAvailable":"101%","selector":{"matchExpressions":[{"key":"a","operator":"Near"}]},"unhealthyPodEvictionPolicy":"Maybe"}: minAvailable and maxUnavailable cannot be both set
@@ -18,6 +18,6 @@ fn budgets_have_one_number_or_percentage() {
         spec.selector.matchExpressions[0].operator: Unsupported value: "Near": supported values: "In", "NotIn", "Exists", "DoesNotExist"
         spec.unhealthyPodEvictionPolicy: Unsupported value: "Maybe": supported values: "AlwaysAllow", "IfHealthyBudget"
     "#]]
-    .assert_eq(&refused(&budget(wrong)));
-    assert_eq!(refused(&budget(json!({"maxUnavailable": "25%", "selector": {}}))), "");
+    .assert_eq(&create_errors(&budget(invalid)));
+    assert_eq!(create_errors(&budget(json!({"maxUnavailable": "25%", "selector": {}}))), "");
 }

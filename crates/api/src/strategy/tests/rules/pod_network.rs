@@ -3,15 +3,15 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::refused;
-use super::{named, pod};
+use super::super::create_errors;
+use super::{manifest, pod};
 
 /// The messages are those of `pkg/apis/core/validation` in Kubernetes 1.35.
 #[test]
 fn network_and_spread_of_pods() {
     let containers = json!([{"name": "a", "image": "b"}]);
     let dns = |policy: &str, config: Value| {
-        refused(&pod(json!({"containers": containers, "dnsPolicy": policy, "dnsConfig": config})))
+        create_errors(&pod(json!({"containers": containers, "dnsPolicy": policy, "dnsConfig": config})))
     };
     let good = json!({"nameservers": ["10.0.0.1", "fd00::1"], "searches": ["a.test.", ".", "_tcp.b_c"],
         "options": [{"name": "ndots", "value": "2"}]});
@@ -58,13 +58,13 @@ fn network_and_spread_of_pods() {
         spec.hostAliases[0].hostnames[1]: Invalid value: "A": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')
         spec.hostAliases[1].ip: Invalid value: "": must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)
     "#]];
-    output.assert_eq(&refused(&pod(spec.clone())));
+    output.assert_eq(&create_errors(&pod(spec.clone())));
     // A template may leave the host ports to its pods.
-    let set = named(
+    let set = manifest(
         "apps/v1",
         "DaemonSet",
         json!({"spec": {"selector": {"matchLabels": {"app": "b"}},
         "template": {"metadata": {"labels": {"app": "b"}}, "spec": spec}}}),
     );
-    output.assert_eq(&refused(&set).replace("spec.template.spec.", "spec."));
+    output.assert_eq(&create_errors(&set).replace("spec.template.spec.", "spec."));
 }

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{change_refused, refused};
+use super::super::{create_errors, update_errors};
 use super::pod;
 
 #[test]
@@ -12,7 +12,7 @@ fn mutable_fields_of_a_pod() {
         "tolerations": [{"key": "a", "operator": "Exists"}]}));
     let new = pod(json!({"containers": [{"name": "a", "image": "b:2"}], "activeDeadlineSeconds": 5,
         "tolerations": [{"key": "a", "operator": "Exists"}, {"key": "b", "operator": "Exists"}]}));
-    assert_eq!(change_refused(&new, &old), "");
+    assert_eq!(update_errors(&new, &old), "");
     let new = pod(
         json!({"containers": [{"name": "a", "image": "b:1", "command": ["x"]}], "restartPolicy": "Never",
         "activeDeadlineSeconds": 20}),
@@ -21,7 +21,7 @@ fn mutable_fields_of_a_pod() {
         spec.activeDeadlineSeconds: Invalid value: 20: must be less than or equal to previous value 10
         spec.tolerations: Forbidden: existing toleration can not be modified except its tolerationSeconds
         spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative); changed: spec.containers, spec.restartPolicy
-    "#]].assert_eq(&change_refused(&new, &old));
+    "#]].assert_eq(&update_errors(&new, &old));
 }
 
 fn with_container(mut spec: Value) -> Value {
@@ -31,7 +31,7 @@ fn with_container(mut spec: Value) -> Value {
 
 /// The violations of an update of a few fields.
 fn changed(old: Value, new: Value) -> String {
-    change_refused(&with_container(new), &with_container(old))
+    update_errors(&with_container(new), &with_container(old))
 }
 
 #[test]
@@ -55,11 +55,11 @@ fn toleration_seconds_may_change() {
 #[test]
 fn negative_grace_periods_may_become_one_second() {
     let grace = |seconds: i64| json!({"terminationGracePeriodSeconds": seconds});
-    assert_eq!(refused(&with_container(grace(-1))), "");
+    assert_eq!(create_errors(&with_container(grace(-1))), "");
     assert_eq!(changed(grace(-1), grace(1)), "");
     for (old, new) in [(-1, 2), (5, 1)] {
-        let refused = changed(grace(old), grace(new));
-        assert!(refused.ends_with("changed: spec.terminationGracePeriodSeconds\n"), "{old} {new}: {refused}");
+        let errors = changed(grace(old), grace(new));
+        assert!(errors.ends_with("changed: spec.terminationGracePeriodSeconds\n"), "{old} {new}: {errors}");
     }
 }
 
@@ -82,7 +82,7 @@ fn scheduling_gates_can_only_be_removed() {
         spec.schedulingGates[2]: Duplicate value: "a"
         spec.nodeName: Forbidden: cannot be set until all schedulingGates have been cleared
     "#]]
-    .assert_eq(&refused(&with_container(
+    .assert_eq(&create_errors(&with_container(
         json!({"nodeName": "n1", "schedulingGates": [{"name": "a"}, {"name": "a b"}, {"name": "a"}]}),
     )));
 }
@@ -105,8 +105,8 @@ fn node_selection_of_a_gated_pod_may_narrow() {
     let mut released = new;
     released["schedulingGates"] = json!([]);
     assert_eq!(changed(old.clone(), released.clone()), "", "together with the last gate");
-    let refused = changed(released, old);
-    assert!(refused.ends_with("changed: spec.affinity, spec.nodeSelector\n"), "{refused}");
+    let errors = changed(released, old);
+    assert!(errors.ends_with("changed: spec.affinity, spec.nodeSelector\n"), "{errors}");
 }
 
 #[test]

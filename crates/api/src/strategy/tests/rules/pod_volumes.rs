@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
+use super::super::create_errors;
 use super::pod;
 
 #[test]
@@ -42,5 +42,5 @@ fn file_paths_stay_inside_the_volume() {
         spec.volumes[3].projected.path: Invalid value: "../token": must not contain '..'
         spec.containers[0].volumeMounts[0].subPathExpr: Invalid value: "y": subPathExpr and subPath are mutually exclusive
     "#]]
-    .assert_eq(&refused(&pod));
+    .assert_eq(&create_errors(&pod));
 }

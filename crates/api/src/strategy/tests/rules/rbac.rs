@@ -3,13 +3,13 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{admitted, change_refused, refused};
-use super::named;
+use super::super::{admitted, create_errors, update_errors};
+use super::manifest;
 use crate::pod::list;
 
 #[test]
 fn rbac() {
-    let role = named(
+    let role = manifest(
         "rbac.authorization.k8s.io/v1",
         "Role",
         json!({"rules": [{"verbs": []}, {"verbs": ["get"], "nonResourceURLs": ["/x"]}]}),
@@ -20,9 +20,9 @@ fn rbac() {
         rules[0].resources: Required value: resource rules must supply at least one resource
         rules[1].nonResourceURLs: Invalid value: ["/x"]: namespaced rules cannot apply to non-resource URLs
     "#]]
-    .assert_eq(&refused(&role));
+    .assert_eq(&create_errors(&role));
     let binding = |role: &str| {
-        named(
+        manifest(
             "rbac.authorization.k8s.io/v1",
             "RoleBinding",
             json!({"roleRef": {"kind": role, "name": "a"},
@@ -34,7 +34,7 @@ fn rbac() {
         subjects[0].name: Required value
         subjects[2].kind: Unsupported value: "Robot": supported values: "ServiceAccount", "User", "Group"
     "#]]
-    .assert_eq(&refused(&binding("Deployment")));
+    .assert_eq(&create_errors(&binding("Deployment")));
     let cluster = |subjects| {
         json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": "a"},
             "roleRef": {"kind": "ClusterRole", "name": "a"}, "subjects": subjects})
@@ -42,11 +42,14 @@ fn rbac() {
     expect![[r#"
         subjects[0].namespace: Required value: the namespace of the ServiceAccount
     "#]]
-    .assert_eq(&refused(&cluster(json!([{"kind": "ServiceAccount", "name": "a"}]))));
-    assert_eq!(refused(&cluster(json!([{"kind": "ServiceAccount", "name": "a", "namespace": "b"}]))), "");
+    .assert_eq(&create_errors(&cluster(json!([{"kind": "ServiceAccount", "name": "a"}]))));
+    assert_eq!(
+        create_errors(&cluster(json!([{"kind": "ServiceAccount", "name": "a", "namespace": "b"}]))),
+        ""
+    );
     expect![[r#"
         roleRef: Invalid value: {"apiGroup":"rbac.authorization.k8s.io","kind":"Role","name":"a"}: cannot change roleRef
-    "#]].assert_eq(&change_refused(&binding("Role"), &binding("ClusterRole")));
+    "#]].assert_eq(&update_errors(&binding("Role"), &binding("ClusterRole")));
 }
 
 #[test]
@@ -54,7 +57,7 @@ fn groups_of_bindings_have_defaults() {
     let group = "rbac.authorization.k8s.io";
     for api_group in [json!(null), json!("")] {
         for kind in ["RoleBinding", "ClusterRoleBinding"] {
-            let binding = named(
+            let binding = manifest(
                 "rbac.authorization.k8s.io/v1",
                 kind,
                 json!({"roleRef": {"apiGroup": api_group, "kind": "ClusterRole", "name": "a"}, "subjects": [
@@ -62,7 +65,7 @@ fn groups_of_bindings_have_defaults() {
                     {"apiGroup": api_group, "kind": "Group", "name": "a"},
                     {"apiGroup": api_group, "kind": "ServiceAccount", "name": "a", "namespace": "b"}]}),
             );
-            assert_eq!(refused(&binding), "", "{binding}");
+            assert_eq!(create_errors(&binding), "", "{binding}");
             let created = admitted(&binding);
             assert_eq!(created.text(&["roleRef", "apiGroup"]), group);
             let groups: Vec<&str> = list(&created, &["subjects"])

@@ -3,12 +3,12 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{admitted, object, refused, row};
-use super::named;
+use super::super::{admitted, create_errors, object, row};
+use super::manifest;
 
 #[test]
 fn services() {
-    let bad = named(
+    let bad = manifest(
         "v1",
         "Service",
         json!({"spec": {"clusterIP": "nowhere", "selector": {"a b": "c"},
@@ -25,27 +25,31 @@ fn services() {
         spec.ports[2].targetPort: Invalid value: "Web!": must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)
         spec.selector: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')
         spec.externalTrafficPolicy: Invalid value: "Local": may only be set for externally-accessible services
-    "#]].assert_eq(&refused(&bad));
+    "#]].assert_eq(&create_errors(&bad));
     let ports = json!([{"port": 80, "name": "a", "nodePort": 80}, {"port": 81, "name": "b", "nodePort": 30000}, {"port": 82, "name": "c", "nodePort": 30000}]);
     let node_port =
-        named("v1", "Service", json!({"spec": {"type": "NodePort", "clusterIP": "None", "ports": ports}}));
+        manifest("v1", "Service", json!({"spec": {"type": "NodePort", "clusterIP": "None", "ports": ports}}));
     expect![[r#"
         spec.clusterIP: Invalid value: "None": may not be set to 'None' for NodePort services
         spec.ports[0].nodePort: Invalid value: 80: provided port is not in the valid range. The range of valid ports is 30000-32767
         spec.ports[2].nodePort: Duplicate value: 30000
-    "#]].assert_eq(&refused(&node_port));
-    let external = named("v1", "Service", json!({"spec": {"type": "ExternalName"}}));
+    "#]].assert_eq(&create_errors(&node_port));
+    let external = manifest("v1", "Service", json!({"spec": {"type": "ExternalName"}}));
     expect![[r#"
         spec.externalName: Required value
     "#]]
-    .assert_eq(&refused(&external));
-    assert_eq!(refused(&named("v1", "Service", json!({"spec": {"clusterIP": "None"}}))), "");
+    .assert_eq(&create_errors(&external));
+    assert_eq!(create_errors(&manifest("v1", "Service", json!({"spec": {"clusterIP": "None"}}))), "");
 }
 
 #[test]
 fn an_external_name_may_end_in_a_dot() {
     let service = |host: &str| {
-        refused(&named("v1", "Service", json!({"spec": {"type": "ExternalName", "externalName": host}})))
+        create_errors(&manifest(
+            "v1",
+            "Service",
+            json!({"spec": {"type": "ExternalName", "externalName": host}}),
+        ))
     };
     assert_eq!([service("db.example.com."), service("db.example.com")], ["", ""]);
     assert!(service(".").contains("spec.externalName: Invalid value"), "{}", service("."));
@@ -56,17 +60,17 @@ fn external_addresses_have_a_traffic_policy() {
     let service = |addresses: Value, policy: &str| {
         let spec =
             json!({"externalIPs": addresses, "externalTrafficPolicy": policy, "ports": [{"port": 80}]});
-        named("v1", "Service", json!({"spec": spec}))
+        manifest("v1", "Service", json!({"spec": spec}))
     };
     let reached = service(json!(["192.0.2.1"]), "Local");
-    assert_eq!(refused(&reached), "");
+    assert_eq!(create_errors(&reached), "");
     let path = ["spec", "externalTrafficPolicy"];
     assert_eq!(admitted(&service(json!(["192.0.2.1"]), "")).text(&path), "Cluster");
     assert_eq!(admitted(&service(json!([]), "")).text(&path), "");
     expect![[r#"
         spec.externalTrafficPolicy: Invalid value: "Local": may only be set for externally-accessible services
     "#]]
-    .assert_eq(&refused(&service(json!([]), "Local")));
+    .assert_eq(&create_errors(&service(json!([]), "Local")));
     // Removing the addresses also removes the policy that was defaulted with them.
     let (old, mut new) = (admitted(&reached), object(&service(json!([]), "Local")));
     let strategy = row(&new).strategy;

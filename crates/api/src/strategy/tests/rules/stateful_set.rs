@@ -3,8 +3,8 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{admitted, change_refused, refused};
-use super::named;
+use super::super::{admitted, create_errors, update_errors};
+use super::manifest;
 
 fn database(volumes: Value, claims: Value) -> Value {
     let mounts =
@@ -14,7 +14,7 @@ fn database(volumes: Value, claims: Value) -> Value {
     let template = json!({"metadata": {"labels": {"app": "db"}}, "spec": pod});
     let spec = json!({"serviceName": "db", "selector": {"matchLabels": {"app": "db"}}, "template": template,
         "volumeClaimTemplates": claims});
-    named("apps/v1", "StatefulSet", json!({"spec": spec}))
+    manifest("apps/v1", "StatefulSet", json!({"spec": spec}))
 }
 
 fn claim(name: &str) -> Value {
@@ -25,18 +25,18 @@ fn claim(name: &str) -> Value {
 #[test]
 fn claim_templates_are_volumes_of_the_pods() {
     let config = json!({"name": "config", "configMap": {"name": "db"}});
-    assert_eq!(refused(&database(json!([config]), json!([claim("data")]))), "");
-    assert_eq!(refused(&database(json!(null), json!([claim("data"), claim("config")]))), "");
+    assert_eq!(create_errors(&database(json!([config]), json!([claim("data")]))), "");
+    assert_eq!(create_errors(&database(json!(null), json!([claim("data"), claim("config")]))), "");
     let scratch = json!({"name": "data", "emptyDir": {}, "hostPath": {"path": "/"}});
     assert_eq!(
-        refused(&database(json!([scratch, config]), json!([claim("data")]))),
+        create_errors(&database(json!([scratch, config]), json!([claim("data")]))),
         "",
         "the claim replaces it"
     );
     expect![[r#"
         spec.template.spec.containers[0].volumeMounts[0].name: Not found: "data"
     "#]]
-    .assert_eq(&refused(&database(json!([config]), json!([claim("other")]))));
+    .assert_eq(&create_errors(&database(json!([config]), json!([claim("other")]))));
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn the_pods_get_their_names_from_the_controller() {
     let mut set = database(json!([]), json!([claim("data"), claim("config")]));
     set["spec"]["template"]["spec"]["hostname"] = "My_Database".into();
     set["spec"]["template"]["spec"]["subdomain"] = "a.b".into();
-    assert_eq!(refused(&set), "");
+    assert_eq!(create_errors(&set), "");
 }
 
 #[test]
@@ -59,13 +59,13 @@ fn mutable_fields_of_a_stateful_set() {
     new["spec"]["volumeClaimTemplates"][0] =
         admitted(&old).get(&["spec", "volumeClaimTemplates"]).expect("claims")[0].clone();
     new["spec"]["volumeClaimTemplates"][1]["status"] = json!({});
-    assert_eq!(change_refused(&new, &old), "");
+    assert_eq!(update_errors(&new, &old), "");
     new["spec"]["volumeClaimTemplates"][1]["spec"]["resources"]["requests"]["storage"] = "2Gi".into();
     new["spec"]["selector"]["matchExpressions"] = json!([]);
-    let refused = change_refused(&new, &old);
+    let errors = update_errors(&new, &old);
     assert!(
-        refused.starts_with("spec: Forbidden: updates to statefulset spec for fields other than"),
-        "{refused}"
+        errors.starts_with("spec: Forbidden: updates to statefulset spec for fields other than"),
+        "{errors}"
     );
-    assert_eq!(refused.lines().count(), 1, "the selector is the same: {refused}");
+    assert_eq!(errors.lines().count(), 1, "the selector is the same: {errors}");
 }

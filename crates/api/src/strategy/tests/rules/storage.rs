@@ -3,11 +3,11 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{change_refused, refused};
-use super::named;
+use super::super::{create_errors, update_errors};
+use super::manifest;
 
 fn claim(spec: Value) -> Value {
-    named("v1", "PersistentVolumeClaim", json!({"spec": spec}))
+    manifest("v1", "PersistentVolumeClaim", json!({"spec": spec}))
 }
 
 #[test]
@@ -16,8 +16,8 @@ fn claims() {
         spec.accessModes: Required value: at least 1 access mode is required
         spec.resources[storage]: Required value
     "#]]
-    .assert_eq(&refused(&claim(json!({}))));
-    let wrong = json!({"accessModes": ["ReadWriteOncePod", "Sometimes"], "volumeMode": "Tape",
+    .assert_eq(&create_errors(&claim(json!({}))));
+    let invalid = json!({"accessModes": ["ReadWriteOncePod", "Sometimes"], "volumeMode": "Tape",
         "resources": {"requests": {"storage": "0"}}});
     expect![[r#"
         spec.accessModes[1]: Unsupported value: "Sometimes": supported values: "ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"
@@ -25,8 +25,8 @@ fn claims() {
         spec.volumeMode: Unsupported value: "Tape": supported values: "Block", "Filesystem"
         spec.resources[storage]: Invalid value: "0": must be greater than zero
     "#]]
-    .assert_eq(&refused(&claim(wrong)));
-    let of = |size: &str, volume: &str| {
+    .assert_eq(&create_errors(&claim(invalid)));
+    let sized_claim = |size: &str, volume: &str| {
         let mut spec =
             json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}});
         if !volume.is_empty() {
@@ -34,21 +34,25 @@ fn claims() {
         }
         claim(spec)
     };
-    assert_eq!(change_refused(&of("1Gi", "v"), &of("1Gi", "")), "", "it may be given a volume");
+    assert_eq!(
+        update_errors(&sized_claim("1Gi", "v"), &sized_claim("1Gi", "")),
+        "",
+        "it may be given a volume"
+    );
     expect![[r#"
         spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims
     "#]]
-    .assert_eq(&change_refused(&of("2Gi", ""), &of("1Gi", "")));
+    .assert_eq(&update_errors(&sized_claim("2Gi", ""), &sized_claim("1Gi", "")));
 }
 
 #[test]
 fn storage_classes() {
-    let class = |rest: Value| named("storage.k8s.io/v1", "StorageClass", rest);
+    let class = |rest: Value| manifest("storage.k8s.io/v1", "StorageClass", rest);
     expect![[r#"
         provisioner: Required value
         reclaimPolicy: Unsupported value: "Keep": supported values: "Delete", "Retain"
     "#]]
-    .assert_eq(&refused(&class(json!({"reclaimPolicy": "Keep"}))));
+    .assert_eq(&create_errors(&class(json!({"reclaimPolicy": "Keep"}))));
     let (old, new) = (
         json!({"provisioner": "a"}),
         json!({"provisioner": "b", "volumeBindingMode": "WaitForFirstConsumer"}),
@@ -57,21 +61,21 @@ fn storage_classes() {
         provisioner: Forbidden: updates to provisioner are forbidden.
         volumeBindingMode: Invalid value: "WaitForFirstConsumer": field is immutable
     "#]]
-    .assert_eq(&change_refused(&class(new), &class(old)));
+    .assert_eq(&update_errors(&class(new), &class(old)));
 }
 
 #[test]
 fn priority_classes() {
-    let class = |value: i64| named("scheduling.k8s.io/v1", "PriorityClass", json!({"value": value}));
+    let class = |value: i64| manifest("scheduling.k8s.io/v1", "PriorityClass", json!({"value": value}));
     let mut system = class(1_000_000_001);
     system["metadata"]["name"] = "system-mine".into();
     expect![[r#"
         metadata.name: Forbidden: priority class names with 'system-' prefix are reserved for system use only
         value: Forbidden: maximum allowed value of a user defined priority is 1000000000
     "#]]
-    .assert_eq(&refused(&system));
+    .assert_eq(&create_errors(&system));
     expect![[r#"
         value: Forbidden: may not be changed in an update.
     "#]]
-    .assert_eq(&change_refused(&class(2), &class(1)));
+    .assert_eq(&update_errors(&class(2), &class(1)));
 }

@@ -3,13 +3,13 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::refused;
-use super::named;
+use super::super::create_errors;
+use super::manifest;
 
 #[test]
 fn workloads() {
     let template = json!({"metadata": {"labels": {"app": "b"}}, "spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "b"}]}});
-    let deployment = named(
+    let deployment = manifest(
         "apps/v1",
         "Deployment",
         json!({"spec": {"replicas": -1, "minReadySeconds": 700,
@@ -23,14 +23,14 @@ fn workloads() {
         spec.template.metadata.labels: Invalid value: {"app":"b"}: `selector` does not match template `labels`
         spec.template.spec.restartPolicy: Unsupported value: "Never": supported values: "Always"
     "#]]
-    .assert_eq(&refused(&deployment));
-    let empty = named("apps/v1", "ReplicaSet", json!({"spec": {"selector": {}, "template": {}}}));
+    .assert_eq(&create_errors(&deployment));
+    let empty = manifest("apps/v1", "ReplicaSet", json!({"spec": {"selector": {}, "template": {}}}));
     expect![[r#"
         spec.selector: Invalid value: {}: empty selector is invalid: it would select every pod
         spec.template.spec.containers: Required value
     "#]]
-    .assert_eq(&refused(&empty));
-    let daemon_set = named(
+    .assert_eq(&create_errors(&empty));
+    let daemon_set = manifest(
         "apps/v1",
         "DaemonSet",
         json!({"spec": {"selector": {"matchLabels": {"app": "b"}}, "template": template,
@@ -40,8 +40,8 @@ fn workloads() {
         spec.updateStrategy.type: Unsupported value: "Recreate": supported values: "OnDelete", "RollingUpdate"
         spec.template.spec.restartPolicy: Unsupported value: "Never": supported values: "Always"
     "#]]
-    .assert_eq(&refused(&daemon_set));
-    let job = named(
+    .assert_eq(&create_errors(&daemon_set));
+    let job = manifest(
         "batch/v1",
         "Job",
         json!({"spec": {"completionMode": "Indexed", "parallelism": 2,
@@ -51,18 +51,18 @@ fn workloads() {
         spec.completions: Required value: when completion mode is Indexed
         spec.template.spec.restartPolicy: Unsupported value: "Always": supported values: "OnFailure", "Never"
     "#]]
-    .assert_eq(&refused(&job));
+    .assert_eq(&create_errors(&job));
     let recreate = json!({"spec": {"selector": {"matchLabels": {"app": "b"}}, "template": {"metadata": {"labels": {"app": "b"}},
         "spec": {"containers": [{"name": "a", "image": "b"}]}}, "strategy": {"type": "Recreate", "rollingUpdate": {}}}});
     expect![[r#"
         spec.strategy.rollingUpdate: Forbidden: may not be specified when strategy `type` is 'Recreate'
     "#]]
-    .assert_eq(&refused(&named("apps/v1", "Deployment", recreate)));
+    .assert_eq(&create_errors(&manifest("apps/v1", "Deployment", recreate)));
 }
 
 #[test]
 fn replication_controllers() {
-    let controller = named(
+    let controller = manifest(
         "v1",
         "ReplicationController",
         json!({"spec": {"selector": {"a": "b"}, "template":
@@ -71,5 +71,5 @@ fn replication_controllers() {
     expect![[r#"
         spec.template.metadata.labels: Invalid value: {"a":"c"}: `selector` does not match template `labels`
     "#]]
-    .assert_eq(&refused(&controller));
+    .assert_eq(&create_errors(&controller));
 }

@@ -8,11 +8,11 @@
 use serde_json::Value;
 
 use super::PatchError;
-use super::schema::Schema;
+use super::merge_schema::MergeSchema;
 use crate::facts::{self, Field, Shape};
 
 /// How the items of a list are identified.
-pub(super) enum Identity {
+pub(super) enum ItemIdentity {
     /// By their value.
     Value,
     /// By the values of their keys.
@@ -24,7 +24,7 @@ pub(super) enum Identity {
     },
 }
 
-impl Identity {
+impl ItemIdentity {
     /// The identity for the items of a merging list.
     pub(super) fn from_field(field: &'static Field) -> Self {
         let merge_key = field.merge_key;
@@ -32,7 +32,7 @@ impl Identity {
             return Self::Value;
         }
         let keys = field.list.into_iter().flat_map(facts::List::keys);
-        let others = keys.filter(|key| *key != merge_key).map(|key| (key, default(field, key)));
+        let others = keys.filter(|key| *key != merge_key).map(|key| (key, key_default(field, key)));
         Self::Keys { merge_key, others: others.collect() }
     }
 
@@ -60,50 +60,57 @@ impl Identity {
     }
 
     /// Whether all keys are equal. A missing key has its default.
-    pub(super) fn same(&self, a: &Value, b: &Value) -> bool {
+    pub(super) fn all_keys_equal(&self, a: &Value, b: &Value) -> bool {
         match self {
             Self::Value => a == b,
             Self::Keys { others, .. } => {
                 let other = |item: &Value, (key, default): &(&str, Value)| {
                     item.get(key).filter(|value| !value.is_null()).unwrap_or(default).clone()
                 };
-                self.alike(a, b) && others.iter().all(|key| other(a, key) == other(b, key))
+                self.merge_keys_equal(a, b) && others.iter().all(|key| other(a, key) == other(b, key))
             }
         }
     }
 
-    /// Whether the keys in `mention` are equal. A mention may contain only the merge key.
-    pub(super) fn mentions(&self, mention: &Value, item: &Value) -> bool {
+    /// Whether the keys in `reference` are equal. A mention may contain only the merge key.
+    pub(super) fn refers_to(&self, reference: &Value, item: &Value) -> bool {
         match self {
-            Self::Value => mention == item,
+            Self::Value => reference == item,
             Self::Keys { others, .. } => {
-                let given = others.iter().any(|(key, _)| mention.get(key).is_some());
-                if given { self.same(mention, item) } else { self.alike(mention, item) }
+                let has_other_keys = others.iter().any(|(key, _)| reference.get(key).is_some());
+                if has_other_keys {
+                    self.all_keys_equal(reference, item)
+                } else {
+                    self.merge_keys_equal(reference, item)
+                }
             }
         }
     }
 
-    /// The index of an item in a list. `rivals` are the items that the patch changes and those that it
+    /// The index of an item in a list. `patch_lists` are the items that the patch changes and those that it
     /// orders.
-    pub(super) fn find(&self, list: &[Value], item: &Value, rivals: [&[Value]; 2]) -> Option<usize> {
-        let exact = list.iter().position(|other| self.same(other, item));
-        let few = |of: &[Value]| of.iter().filter(|rival| self.alike(rival, item)).count() < 2;
-        let alone = || rivals.into_iter().all(few);
-        exact.or_else(|| list.iter().position(|other| self.alike(other, item)).filter(|_| alone()))
+    pub(super) fn find(&self, list: &[Value], item: &Value, patch_lists: [&[Value]; 2]) -> Option<usize> {
+        let exact = list.iter().position(|other| self.all_keys_equal(other, item));
+        let has_no_duplicate =
+            |items: &[Value]| items.iter().filter(|other| self.merge_keys_equal(other, item)).count() < 2;
+        let is_unambiguous = || patch_lists.into_iter().all(has_no_duplicate);
+        exact.or_else(|| {
+            list.iter().position(|other| self.merge_keys_equal(other, item)).filter(|_| is_unambiguous())
+        })
     }
 
     /// Whether `change` contains all keys of an item, even as null, and so refers to this item.
-    pub(super) fn names(&self, change: &Value, item: &Value) -> bool {
+    pub(super) fn refers_by_all_keys(&self, change: &Value, item: &Value) -> bool {
         match self {
             Self::Value => change == item,
             Self::Keys { others, .. } => {
-                others.iter().all(|(key, _)| change.get(key).is_some()) && self.same(change, item)
+                others.iter().all(|(key, _)| change.get(key).is_some()) && self.all_keys_equal(change, item)
             }
         }
     }
 
     /// Whether the merge keys are equal.
-    pub(super) fn alike(&self, a: &Value, b: &Value) -> bool {
+    pub(super) fn merge_keys_equal(&self, a: &Value, b: &Value) -> bool {
         match self {
             Self::Value => a == b,
             Self::Keys { merge_key, .. } => {
@@ -113,14 +120,14 @@ impl Identity {
     }
 }
 
-fn default(of: &'static Field, key: &str) -> Value {
-    let Shape::List(inner) = &of.shape else { return Value::Null };
+fn key_default(list: &'static Field, key: &str) -> Value {
+    let Shape::List(inner) = &list.shape else { return Value::Null };
     let field = inner.reference().and_then(facts::get).and_then(|item| item.field(key));
     let json = field.and_then(|field| field.default).unwrap_or("null");
     serde_json::from_str(json).unwrap_or_default()
 }
 
 /// The identity and schema of a list's items; `None` for a list that is replaced as a whole.
-pub(super) fn for_list(schema: Schema) -> Option<(Identity, Schema)> {
-    schema.merging_list().map(|field| (Identity::from_field(field), schema.item()))
+pub(super) fn for_list(schema: MergeSchema) -> Option<(ItemIdentity, MergeSchema)> {
+    schema.merging_list().map(|field| (ItemIdentity::from_field(field), schema.item()))
 }

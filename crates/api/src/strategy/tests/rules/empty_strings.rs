@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::super::{admitted, refused};
-use super::named;
+use super::super::{admitted, create_errors};
+use super::manifest;
 
 #[test]
 fn empty_strings_equal_missing_values() {
@@ -23,8 +23,8 @@ fn empty_strings_equal_missing_values() {
             json!({"selector": selector, "template": template, "serviceName": "", "podManagementPolicy": ""}),
         ),
     ] {
-        let workload = named("apps/v1", kind, json!({"spec": spec}));
-        assert_eq!(refused(&workload), "", "{kind}");
+        let workload = manifest("apps/v1", kind, json!({"spec": spec}));
+        assert_eq!(create_errors(&workload), "", "{kind}");
         let created = admitted(&workload);
         let field =
             |path: &str| created.get(&["spec", "template", "spec"]).and_then(|spec| spec.pointer(path));
@@ -50,14 +50,14 @@ fn deprecated_service_account_field_is_used_if_the_new_one_is_empty() {
 #[test]
 fn services_and_endpoints_with_empty_texts() {
     let port = json!({"name": "", "port": 80, "protocol": "", "targetPort": ""});
-    let service = named(
+    let service = manifest(
         "v1",
         "Service",
         json!({"spec": {"type": "", "clusterIP": "", "externalName": "", "externalTrafficPolicy": "",
         "loadBalancerIP": "", "sessionAffinity": "", "ports": [port]}}),
     );
-    assert_eq!(refused(&service), "");
+    assert_eq!(create_errors(&service), "");
     let subsets =
         json!([{"addresses": [{"ip": "10.0.0.1", "hostname": ""}], "ports": [{"name": "", "port": 80}]}]);
-    assert_eq!(refused(&named("v1", "Endpoints", json!({"subsets": subsets}))), "");
+    assert_eq!(create_errors(&manifest("v1", "Endpoints", json!({"subsets": subsets}))), "");
 }

@@ -4,7 +4,7 @@ use crate::facts::{self, Field, Shape, Type};
 
 /// The schema of a value.
 #[derive(Clone, Copy)]
-pub(super) enum Schema {
+pub(super) enum MergeSchema {
     /// An unknown schema, or a value without fields and items.
     Unknown,
     /// A map with these fields.
@@ -17,13 +17,13 @@ pub(super) enum Schema {
     ListOf(&'static Shape, &'static Field),
 }
 
-impl Schema {
+impl MergeSchema {
     /// The schema of a field or map entry.
     pub(super) fn child(self, key: &str) -> Self {
         match self {
-            Self::Struct(of) => {
-                of.field(key).map_or(Self::Unknown, |field| Self::from_shape(&field.shape, Some(field)))
-            }
+            Self::Struct(object_type) => object_type
+                .field(key)
+                .map_or(Self::Unknown, |field| Self::from_shape(&field.shape, Some(field))),
             Self::MapOf(shape) => Self::from_shape(shape, None),
             Self::Unknown | Self::Replaced | Self::ListOf(..) => Self::Unknown,
         }

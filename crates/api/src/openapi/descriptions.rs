@@ -5,11 +5,12 @@ use crate::facts;
 
 /// The description of a type (`field` is `""`) or of one of its fields.
 pub(super) fn describe(name: &str, field: &str) -> Option<String> {
-    let short = name.rsplit('.').next().unwrap_or(name);
-    let own = |(of, text_field, _): &&(&str, &str, &str)| *of == short && *text_field == field;
-    let found = TEXTS.iter().find(own).or_else(|| {
-        let is_kind = facts::get(name).is_some_and(|of| !of.kinds.is_empty());
-        EVERY_KIND.iter().find(|(_, text_field, _)| is_kind && *text_field == field)
+    let short_name = name.rsplit('.').next().unwrap_or(name);
+    let is_match =
+        |(type_name, text_field, _): &&FieldDescription| *type_name == short_name && *text_field == field;
+    let found = DESCRIPTIONS.iter().find(is_match).or_else(|| {
+        let is_kind = facts::get(name).is_some_and(|schema| !schema.kinds.is_empty());
+        COMMON_FIELDS.iter().find(|(_, text_field, _)| is_kind && *text_field == field)
     });
     found.map(|(_, _, text)| (*text).to_owned())
 }
@@ -17,7 +18,7 @@ pub(super) fn describe(name: &str, field: &str) -> Option<String> {
 type FieldDescription = (&'static str, &'static str, &'static str);
 
 /// Descriptions of fields that all kinds have.
-const EVERY_KIND: &[FieldDescription] = &[
+const COMMON_FIELDS: &[FieldDescription] = &[
     ("", "apiVersion", "The group and version of this form of the object, such as apps/v1."),
     ("", "kind", "What it is, such as Deployment."),
     ("", "metadata", "Its name, its labels, and who it belongs to."),
@@ -27,7 +28,7 @@ const EVERY_KIND: &[FieldDescription] = &[
 
 /// Descriptions by the short name of the type and the field.
 #[rustfmt::skip]
-const TEXTS: &[FieldDescription] = &[
+const DESCRIPTIONS: &[FieldDescription] = &[
     ("ConfigMap", "", "Settings that pods read as variables or files."),
     ("ConfigMap", "binaryData", "Values that are no text, as base64. No key may stand in data as well."),
     ("ConfigMap", "data", "Values by name: letters, digits, '-', '_' and '.' make up a name."),
@@ -202,17 +203,17 @@ mod tests {
 
     #[test]
     fn descriptions_are_sentences() {
-        for (type_name, field, text) in TEXTS.iter().chain(EVERY_KIND) {
+        for (type_name, field, text) in DESCRIPTIONS.iter().chain(COMMON_FIELDS) {
             assert!(text.ends_with('.'), "{type_name}.{field}");
         }
     }
 
     #[test]
     fn descriptions_refer_to_existing_fields() {
-        for (type_name, field, _) in TEXTS {
+        for (type_name, field, _) in DESCRIPTIONS {
             let mut candidates =
-                facts::all().iter().filter(|of| of.name.rsplit('.').next() == Some(type_name));
-            let exists = candidates.any(|of| field.is_empty() || of.field(field).is_some());
+                facts::all().iter().filter(|schema| schema.name.rsplit('.').next() == Some(type_name));
+            let exists = candidates.any(|schema| field.is_empty() || schema.field(field).is_some());
             assert!(exists, "{type_name}.{field} is not in the schema table");
         }
     }
