@@ -1,4 +1,4 @@
-//! Strict decoding: finds unknown fields, suggests the intended name, and canonicalises quantities
+//! Strict decoding: finds unknown fields, suggests the intended name, and canonicalizes quantities
 //! and bytes.
 //!
 //! It runs the `Deserialize` implementation of the kind's `k8s-openapi` type, which names the known
@@ -51,7 +51,7 @@ pub fn inspect<T: DeserializeOwned>(value: &Value) -> Result<DecodeFindings, Fie
     deserializer::walk::<T>(value)
 }
 
-/// Prepares an object of a client for defaulting and storage: removes nulls, and canonicalises
+/// Prepares a client's object for defaulting and storage: removes nulls, and canonicalizes
 /// quantities and bytes. Returns the unknown fields, which the caller refuses or warns about.
 ///
 /// # Errors
@@ -167,7 +167,7 @@ mod tests {
             "spec": {"containers": [{"name": "a", "imag": {"deep": []}}]}});
         let mut pod = Object::from_json(value.to_string().as_bytes()).expect("an object");
         let row = resource_table::by_kind("v1", "Pod").expect("a row");
-        let dropped = decode_known(row, &mut pod).expect("nothing else is wrong");
+        let dropped = decode_known(row, &mut pod).expect("the object decodes");
         let dropped: Vec<&str> = dropped.iter().map(|error| error.field.as_str()).collect();
         assert_eq!(dropped, ["metadata.x/y~z", "spec.containers[0].imag"]);
         let expected = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
@@ -183,7 +183,7 @@ mod tests {
         value.as_object_mut().expect("a map").extend(more);
         let mut map = Object::from_json(value.to_string().as_bytes()).expect("an object");
         let row = resource_table::by_kind("v1", "ConfigMap").expect("a row");
-        assert_eq!(decode_known(row, &mut map).expect("nothing else is wrong").len(), 100);
+        assert_eq!(decode_known(row, &mut map).expect("the object decodes").len(), 100);
         assert_eq!(map.as_map().len(), 3);
     }
 
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn nulls_are_removed_and_quantities_canonicalised() {
+    fn nulls_are_removed_and_quantities_canonicalized() {
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "creationTimestamp": null},
             "spec": {"containers": [{"name": "a", "resources":
                 {"limits": {"cpu": 0.5, "memory": 1024, "x.io/gpu": " 1000m "}, "requests": {"memory": "1024Mi"}}}]}});
@@ -232,7 +232,7 @@ mod tests {
     fn invalid_quantities_are_rejected() {
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
             "spec": {"containers": [{"name": "a", "resources": {"limits": {"cpu": "a lot"}}}]}});
-        expect![[r#"refused: spec.containers[0].resources.limits[cpu]: "a lot" is no quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi"#]]
+        expect![[r#"refused: spec.containers[0].resources.limits[cpu]: "a lot" is not a valid quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi"#]]
         .assert_eq(&decoded(pod));
     }
 

@@ -30,14 +30,16 @@ fn describe_error(text: &str, error: &toml::de::Error) -> String {
     }
 }
 
-/// Replaces `${NAME}`. An unset variable is an error, and never an empty text.
+/// Replaces `${NAME}`. An unset variable is an error, not an empty string.
 fn expand(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<String, String> {
     let mut out = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("${") {
-        let (name, tail) = after.split_once('}').ok_or("a \"${\" without its \"}\"")?;
+        let (name, tail) = after.split_once('}').ok_or("\"${\" has no closing \"}\"")?;
         out.push_str(before);
-        out.push_str(&lookup(name).ok_or_else(|| format!("${{{name}}}: the environment has no {name}"))?);
+        out.push_str(
+            &lookup(name).ok_or_else(|| format!("${{{name}}}: environment variable {name} is not set"))?,
+        );
         rest = tail;
     }
     out.push_str(rest);

@@ -18,14 +18,14 @@ use crate::facts;
 use crate::object::Object;
 use crate::resource::Resource;
 
-/// The support of the fields of some types.
+/// Which fields of the listed types are supported.
 struct TypeSupport {
     /// Names of types in the schema table without the prefix `api.`. A map with rules for its keys is
     /// listed as `TYPE.FIELD`.
     types: &'static str,
     /// Fields that are supported, including all fields below them.
     supported: &'static str,
-    /// Fields whose types have rows of their own.
+    /// Partly supported fields. Their types have their own rows.
     partial: &'static str,
     /// Fields without effect.
     ignored: &'static [UnsupportedFields],
@@ -40,7 +40,7 @@ struct UnsupportedFields {
     reason: &'static str,
 }
 
-/// The values of a field that cause a warning. Defaults and values that match the actual behaviour do
+/// The values of a field that cause a warning. Defaults and values that match the actual behavior do
 /// not.
 enum ReportedValues {
     /// All values except `false`, 0 and empty ones.
@@ -59,7 +59,7 @@ const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static 
     UnsupportedFields { fields, values, reason }
 }
 
-/// The support of a field.
+/// The level of support for a field.
 #[derive(Clone, Copy)]
 enum FieldSupport {
     Supported,
@@ -97,7 +97,7 @@ fn find_row(type_name: &str) -> Option<&'static TypeSupport> {
 }
 
 impl TypeSupport {
-    /// The support of a field, or `None` if the row does not list it.
+    /// The level of support for a field, or `None` if the row does not list it.
     fn field_support(&self, field: &str) -> Option<FieldSupport> {
         if let Some(ignored) = self.ignored.iter().find(|ignored| has_word(ignored.fields, field)) {
             return Some(FieldSupport::Unsupported(ignored));

@@ -158,7 +158,7 @@ impl FieldError {
         Self::new("FieldValueForbidden", field, message)
     }
 
-    /// An error with any cause of Kubernetes.
+    /// An error with any Kubernetes cause type as its reason.
     pub fn new(reason: &str, field: impl Into<String>, message: impl Into<String>) -> Self {
         Self { field: field.into(), reason: reason.into(), message: message.into() }
     }
@@ -198,7 +198,7 @@ impl ApiError {
     /// The error for an object that has changed since it was read.
     #[must_use]
     pub fn conflict(group: &str, plural: &str, name: &str) -> Self {
-        let why = "was changed by somebody else: read it again and apply your changes to that version";
+        let why = "has been modified: read it again and apply your changes to the latest version";
         Self::for_object(Reason::Conflict, group, plural, name, why)
     }
 

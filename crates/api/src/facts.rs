@@ -30,8 +30,7 @@ pub const TIME: &str = "apimachinery.pkg.apis.meta.v1.Time";
 pub const MICRO_TIME: &str = "apimachinery.pkg.apis.meta.v1.MicroTime";
 
 static TABLE: LazyLock<Vec<Type>> = LazyLock::new(|| {
-    parse::table(include_str!("facts/table.txt"))
-        .expect("a test reads the table that `cargo xtask facts` wrote")
+    parse::table(include_str!("facts/table.txt")).expect("the generated schema table is valid")
 });
 
 /// A type, or a named scalar such as a quantity.

@@ -257,11 +257,11 @@ mod tests {
             "{{\"initContainers\":{},\"containers\":{}}}\n{}\n",
             created.get(&["spec", "initContainers"]).expect("a list"),
             created.get(&["spec", "containers"]).expect("a list"),
-            created.annotation(DEFAULTS_ANNOTATION).expect("it is said")
+            created.annotation(DEFAULTS_ANNOTATION).expect("the annotation")
         ));
         let before = created.clone();
         assert!(!give_defaults(&ranges, &mut created));
-        assert_eq!(created, before, "there is nothing left to give");
+        assert_eq!(created, before, "defaulting is idempotent");
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub type RuleResult = Result<(), String>;
 /// A lowercase RFC 1123 label of at most 63 bytes: namespaces, containers.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn dns_label(text: &str) -> RuleResult {
     ensure_max_bytes(text, 63)?;
     ensure(is_label(text), LABEL)
@@ -27,7 +27,7 @@ pub fn dns_label(text: &str) -> RuleResult {
 /// A lowercase RFC 1123 subdomain of at most 253 bytes: most objects.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn dns_subdomain(text: &str) -> RuleResult {
     ensure_max_bytes(text, 253)?;
     ensure(text.split('.').all(is_label), SUBDOMAIN)
@@ -36,7 +36,7 @@ pub fn dns_subdomain(text: &str) -> RuleResult {
 /// Like [`dns_subdomain`], but may end with a dot.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn absolute_dns_subdomain(text: &str) -> RuleResult {
     dns_subdomain(text.strip_suffix('.').unwrap_or(text))
 }
@@ -44,7 +44,7 @@ pub fn absolute_dns_subdomain(text: &str) -> RuleResult {
 /// Like [`dns_subdomain`], but also allows underscores: for DNS search domains.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn dns_subdomain_with_underscore(text: &str) -> RuleResult {
     ensure_max_bytes(text, 253)?;
     let is_valid = |label: &str| {
@@ -59,7 +59,7 @@ pub fn dns_subdomain_with_underscore(text: &str) -> RuleResult {
 /// `*.` followed by a subdomain: hosts of Ingresses.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn wildcard_dns_subdomain(text: &str) -> RuleResult {
     ensure_max_bytes(text, 253)?;
     ensure(text.strip_prefix("*.").is_some_and(|rest| rest.split('.').all(is_label)), WILDCARD)
@@ -68,7 +68,7 @@ pub fn wildcard_dns_subdomain(text: &str) -> RuleResult {
 /// A lowercase RFC 1035 label of at most 63 bytes: Services.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn dns1035_label(text: &str) -> RuleResult {
     ensure_max_bytes(text, 63)?;
     ensure(is_label(text) && !text.starts_with(|c: char| c.is_ascii_digit()), LABEL_1035)
@@ -77,7 +77,7 @@ pub fn dns1035_label(text: &str) -> RuleResult {
 /// A string that is valid as a single path segment: RBAC objects.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn path_segment(text: &str) -> RuleResult {
     ensure(!text.is_empty(), "must not be empty")?;
     if matches!(text, "." | "..") {
@@ -92,7 +92,7 @@ pub fn path_segment(text: &str) -> RuleResult {
 /// `prefix/name` or `name`: keys of labels and annotations, extended resources, finalizers.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn qualified(text: &str) -> RuleResult {
     let name = match text.split_once('/') {
         Some(("", _)) => return Err("prefix part must be non-empty".into()),
@@ -113,7 +113,7 @@ pub fn qualified(text: &str) -> RuleResult {
 /// A label value: empty, or at most 63 bytes.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn label_value(text: &str) -> RuleResult {
     ensure_max_bytes(text, 63)?;
     ensure(text.is_empty() || is_name_part(text), LABEL_VALUE)
@@ -122,7 +122,7 @@ pub fn label_value(text: &str) -> RuleResult {
 /// A key of a ConfigMap or a Secret.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn config_key(text: &str) -> RuleResult {
     ensure_max_bytes(text, 253)?;
     let is_allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
@@ -138,7 +138,7 @@ pub fn config_key(text: &str) -> RuleResult {
 /// The name of an environment variable.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn env_name(text: &str) -> RuleResult {
     ensure(!text.is_empty() && text.bytes().all(|b| (b' '..=b'~').contains(&b) && b != b'='), ENV_NAME)
 }
@@ -146,7 +146,7 @@ pub fn env_name(text: &str) -> RuleResult {
 /// An IANA service name of at most 15 bytes: names of container ports.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn port_name(text: &str) -> RuleResult {
     ensure_max_bytes(text, 15)?;
     let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
@@ -162,7 +162,7 @@ pub fn port_name(text: &str) -> RuleResult {
 /// A port number.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the value violates.
 pub fn port_number(number: i64) -> RuleResult {
     ensure((1..=65535).contains(&number), "must be between 1 and 65535, inclusive")
 }

@@ -48,7 +48,7 @@ impl Object {
         }
     }
 
-    /// Encodes canonical JSON: sorted keys and no white space.
+    /// Encodes canonical JSON: sorted keys and no whitespace.
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
         serde_json::to_vec(&self.0).expect("a map of JSON values always serializes")
@@ -107,7 +107,7 @@ impl Object {
             if !slot.is_object() {
                 *slot = Value::Object(Map::new());
             }
-            map = slot.as_object_mut().expect("made a map above");
+            map = slot.as_object_mut().expect("the value was just set to a map");
         }
         map.insert((*last).to_owned(), value.into());
     }

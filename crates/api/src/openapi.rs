@@ -141,7 +141,7 @@ mod tests {
         let container = &document["components"]["schemas"]["io.k8s.api.core.v1.Container"];
         expect![[r##"
             {
-              "description": "Ports that it listens on, so that others can name them. One that is not listed can be reached as well.",
+              "description": "The ports that the container listens on, for reference by name. Unlisted ports are reachable too.",
               "items": {
                 "$ref": "#/components/schemas/io.k8s.api.core.v1.ContainerPort"
               },
@@ -157,7 +157,7 @@ mod tests {
         .assert_eq(&format!("{:#}", container["properties"]["ports"]));
         expect![[r#"
             {
-              "description": "When the image is fetched: IfNotPresent, or Always, which is the default of the tag latest.",
+              "description": "When to pull the image. Defaults to Always for the tag latest, otherwise to IfNotPresent.",
               "enum": [
                 "Always",
                 "IfNotPresent",
@@ -173,7 +173,7 @@ mod tests {
                   "$ref": "#/components/schemas/io.k8s.api.core.v1.Probe"
                 }
               ],
-              "description": "While this fails, Services send nothing here."
+              "description": "Services send no traffic to the pod while this probe fails."
             }"##]]
         .assert_eq(&format!("{:#}", container["properties"]["readinessProbe"]));
         assert_eq!(container["required"], json!(["name"]));

@@ -15,16 +15,16 @@ const SEQUENCE: u8 = 0x30;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PemError {
     /// There is no block of the requested kind.
-    #[error("there is no such block")]
+    #[error("no matching PEM block found")]
     NoBlock,
     /// The key is encrypted.
-    #[error("it is encrypted")]
+    #[error("the key is encrypted")]
     Encrypted,
     /// A block has no end.
-    #[error("a block has no end")]
+    #[error("a PEM block has no END line")]
     Unfinished,
     /// A block is damaged.
-    #[error("a block is damaged")]
+    #[error("a PEM block is damaged")]
     Damaged,
 }
 

@@ -321,7 +321,7 @@ mod tests {
         let both = json!([sidecar, init]);
         assert_eq!(limited(json!({"containers": [main], "initContainers": both})), (4100, mib(512)));
         let mut spec = json!({"containers": [main, unlimited], "overhead": {"cpu": "1m", "memory": "1Mi"}});
-        assert_eq!(limited(spec.clone()), (0, mib(258)), "one without a limit leaves the pod without");
+        assert_eq!(limited(spec.clone()), (0, mib(258)), "one unlimited container makes the pod unlimited");
         spec["resources"] = json!({"limits": {"cpu": "2", "memory": "1Mi"}});
         assert_eq!(limited(spec), (2001, mib(2)));
     }

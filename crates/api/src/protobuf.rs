@@ -97,9 +97,7 @@ impl<'b> RuntimeUnknown<'b> {
                 }
                 (2, Payload::Bytes(raw)) => envelope.raw = raw,
                 (3, payload) if !payload.text()?.is_empty() => {
-                    return Err(ProtobufError::new(
-                        "the object is encoded once more, which is not supported",
-                    ));
+                    return Err(ProtobufError::new("contentEncoding is not supported"));
                 }
                 _ => {}
             }

@@ -31,7 +31,9 @@ enum SuffixFormat {
 
 /// The error for an invalid quantity.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi")]
+#[error(
+    "{text:?} is not a valid quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi"
+)]
 pub struct QuantityError {
     text: String,
 }
@@ -53,7 +55,7 @@ impl Quantity {
         parse_parts(text).ok_or_else(|| QuantityError { text: text.to_owned() })
     }
 
-    /// Parses a JSON string or number; `None` if it is no quantity.
+    /// Parses a JSON string or number; `None` if it is not a valid quantity.
     #[must_use]
     pub fn from_json(value: &Value) -> Option<Self> {
         match value {

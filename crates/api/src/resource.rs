@@ -29,7 +29,7 @@ pub struct Resource {
     /// The subresources, such as `["status", "scale"]`. With `"status"`, writes to the object do not
     /// change the status, and status writes change nothing else.
     pub subresources: &'static [&'static str],
-    /// The behaviour that is specific to this kind.
+    /// The behavior that is specific to this kind.
     pub strategy: &'static dyn Strategy,
     /// The resource that the objects are stored as, if it is another one.
     pub stored_as: Option<StoredForm>,
@@ -95,7 +95,7 @@ impl Resource {
     }
 }
 
-/// The behaviour that is specific to a kind. All methods are pure and do nothing by default, so that a
+/// The behavior that is specific to a kind. All methods are pure and do nothing by default, so that a
 /// simple kind needs no file.
 pub trait Strategy: Send + Sync {
     /// Sets the defaults of the Kubernetes API reference. Must be idempotent.
@@ -183,7 +183,7 @@ impl Column {
     }
 }
 
-/// The strategy of kinds without specific behaviour.
+/// The strategy of kinds without specific behavior.
 pub struct DefaultStrategy;
 
 impl Strategy for DefaultStrategy {}

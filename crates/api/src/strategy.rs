@@ -1,4 +1,4 @@
-//! The behaviour of single kinds, one file each. Rules, field names and messages are those of
+//! Kind-specific behavior, one file per kind. Rules, field names and messages are those of
 //! Kubernetes, so that its clients and documentation apply.
 
 mod admission_registration;

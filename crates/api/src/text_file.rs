@@ -140,13 +140,13 @@ mod tests {
         ] {
             assert_eq!(decode(bytes).expect(form), TEXT, "{form}");
         }
-        assert_eq!(decode(Vec::new()).expect("nothing"), "");
+        assert_eq!(decode(Vec::new()).expect("an empty file"), "");
         assert_eq!(decode(b"1".to_vec()).expect("one letter"), "1");
     }
 
     #[test]
     fn errors_name_the_line_and_the_fix() {
-        let error = |bytes: &[u8]| decode(bytes.to_vec()).expect_err("no text").to_string();
+        let error = |bytes: &[u8]| decode(bytes.to_vec()).expect_err("an invalid encoding").to_string();
         let convert = "save the file as UTF-8, or convert it, as in `iconv -f WINDOWS-1252 -t UTF-8 FILE`";
         assert_eq!(error(b"a: 1\nb: W\xfcrz\n"), format!("line 2 is not UTF-8 (byte 0xfc): {convert}"));
         assert_eq!(error(b"\xff\xfea\0b"), "the file is damaged UTF-16: save it as UTF-8");

@@ -11,7 +11,7 @@ use serde_json::Value;
 /// A parsed document.
 #[derive(Debug, Default, PartialEq)]
 pub struct ParsedValue {
-    /// The value. For a duplicate field the last value counts, as in Go.
+    /// The value. For a duplicate field the last value wins, as in Go.
     pub value: Value,
     /// The paths of duplicate fields, such as `spec.containers[0].image`.
     pub duplicates: Vec<String>,

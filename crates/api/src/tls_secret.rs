@@ -29,10 +29,10 @@ pub enum TlsSecretError {
         label: &'static str,
     },
     /// The key is encrypted.
-    #[error("{0} is encrypted: take its password away")]
+    #[error("{0} is encrypted: remove its passphrase")]
     Encrypted(&'static str),
     /// A block has no end.
-    #[error("a PEM block in {0} has no end")]
+    #[error("a PEM block in {0} has no END line")]
     Unfinished(&'static str),
     /// A block is damaged.
     #[error("a PEM block in {0} is damaged")]
@@ -93,12 +93,16 @@ mod tests {
         assert_eq!(read_error(&key, &certificate), "tls.crt has no PEM block \"CERTIFICATE\"");
         assert_eq!(read_error(&certificate, &certificate), "tls.key has no PEM block \"PRIVATE KEY\"");
         let encrypted = block("ENCRYPTED PRIVATE KEY");
-        assert_eq!(read_error(&certificate, &encrypted), "tls.key is encrypted: take its password away");
+        assert_eq!(read_error(&certificate, &encrypted), "tls.key is encrypted: remove its passphrase");
         let truncated = certificate.replace("-----END", "");
-        assert_eq!(read_error(&truncated, &key), "a PEM block in tls.crt has no end");
+        assert_eq!(read_error(&truncated, &key), "a PEM block in tls.crt has no END line");
         let corrupt = key.replace("MAA", "!!!");
         assert_eq!(read_error(&certificate, &corrupt), "a PEM block in tls.key is damaged");
         let half = [certificate.as_str(), &truncated].concat();
-        assert_eq!(read_error(&half, &key), "a PEM block in tls.crt has no end", "of a chain, all is read");
+        assert_eq!(
+            read_error(&half, &key),
+            "a PEM block in tls.crt has no END line",
+            "the whole chain is checked"
+        );
     }
 }

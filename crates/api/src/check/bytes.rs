@@ -1,4 +1,4 @@
-//! Canonicalises base64 in all byte fields. Accepts what Go's decoder accepts: line breaks
+//! Canonicalizes base64 in all byte fields. Accepts what Go's decoder accepts: line breaks
 //! anywhere, and unused bits in the last character.
 
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STANDARD};
@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn base64_that_go_accepts_is_canonicalised() {
+    fn base64_that_go_accepts_is_canonicalized() {
         for (text, bytes) in [
             ("LS0tLS1C\nRUdJTg==\n", "-----BEGIN"),
             ("LS0t\r\nLS1CRUdJTg=\n=", "-----BEGIN"),

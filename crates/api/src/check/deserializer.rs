@@ -14,7 +14,7 @@ use crate::quantity::Quantity;
 
 /// The maximum number of reported unknown fields, as in Kubernetes. A body can have very many.
 const MAX_UNKNOWN_FIELDS: usize = 100;
-/// The maximum length of a field name. A longer key is not a typing error.
+/// The maximum length of a field name. A longer key is not a typo.
 const MAX_FIELD_NAME_BYTES: usize = 64;
 
 /// Decodes `value` as `T` and returns the findings.
@@ -74,7 +74,7 @@ struct RecordingDeserializer<'a, 'p> {
 }
 
 impl<'a> RecordingDeserializer<'a, '_> {
-    /// Reports the innermost position of an error.
+    /// Adds the path to an error that has none yet, so that the innermost path wins.
     fn with_path<T>(path: FieldPath<'_>, outcome: Result<T, TypeMismatch>) -> Result<T, TypeMismatch> {
         outcome.map_err(|mut error| {
             error.field.get_or_insert_with(|| path.to_text());
@@ -115,7 +115,7 @@ impl<'a> RecordingDeserializer<'a, '_> {
 
     fn quantity<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
         let text = match self.value {
-            // Go's decoder ignores surrounding white space.
+            // Go's decoder ignores surrounding whitespace.
             Value::String(text) => text.trim().to_owned(),
             Value::Number(number) => number.to_string(),
             _ => return self.visit(visitor, false),

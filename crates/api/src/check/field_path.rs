@@ -10,7 +10,7 @@ pub struct FieldPath<'a> {
     segment: PathSegment<'a>,
 }
 
-/// The last step of a path.
+/// One segment of a path.
 #[derive(Clone, Copy, Debug)]
 pub enum PathSegment<'a> {
     /// A field of a type.
@@ -27,7 +27,7 @@ impl<'a> FieldPath<'a> {
     /// The object itself.
     pub const ROOT: Self = Self { parent: None, segment: PathSegment::Root };
 
-    /// The position one step further down.
+    /// The path of a child value.
     #[must_use]
     pub fn child(&'a self, segment: PathSegment<'a>) -> Self {
         Self { parent: Some(self), segment }
@@ -94,13 +94,13 @@ mod tests {
         assert_eq!(
             spec.child(PathSegment::Field(&name)).to_text(),
             format!("spec.{name}"),
-            "as long as it may be"
+            "the maximum length is not truncated"
         );
         for letter in ["x", "é", "🦀🦀"] {
             let key = letter.repeat(1 << 20);
             let long = spec.child(PathSegment::Key(&key));
             let path = long.child(PathSegment::Field(&key)).to_text();
-            assert_eq!(path, long.to_text(), "what is behind the end is not shown");
+            assert_eq!(path, long.to_text(), "segments after the limit are omitted");
             let truncated = path.strip_suffix('…').and_then(|path| path.strip_prefix("spec["));
             let truncated = truncated.unwrap_or_else(|| panic!("{path}"));
             assert!(key.starts_with(truncated) && path.len() <= MAX_PATH_BYTES + '…'.len_utf8(), "{path}");

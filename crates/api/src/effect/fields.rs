@@ -41,15 +41,11 @@ pub(super) const ROWS: &[TypeSupport] = &[
             sessionAffinity sessionAffinityConfig type",
         partial: "ports",
         ignored: &[
-            ignored(
-                "allocateLoadBalancerNodePorts",
-                Only("false"),
-                "the Service gets node ports all the same",
-            ),
-            ignored("healthCheckNodePort", NonZero, "the node does not answer there"),
+            ignored("allocateLoadBalancerNodePorts", Only("false"), "the Service still gets node ports"),
+            ignored("healthCheckNodePort", NonZero, "nodes do not serve health checks on this port"),
             ignored("ipFamilies", AllBut("IPv4"), "Services have IPv4 addresses only"),
             ignored("ipFamilyPolicy", Only("RequireDualStack"), "Services have IPv4 addresses only"),
-            ignored("trafficDistribution", NonZero, "all endpoints get the same share"),
+            ignored("trafficDistribution", NonZero, "traffic is spread evenly over all endpoints"),
         ],
     },
     TypeSupport {
@@ -68,13 +64,13 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.NodeSpec",
         supported: "podCIDR podCIDRs providerID taints unschedulable",
         partial: "",
-        ignored: &[ignored("configSource externalID", NonZero, "Kubernetes does not use it any more")],
+        ignored: &[ignored("configSource externalID", NonZero, "Kubernetes no longer uses it")],
     },
     TypeSupport {
         types: "scheduling.v1.PriorityClass",
         supported: "description globalDefault value",
         partial: "",
-        ignored: &[ignored("preemptionPolicy", Never, "no pod gives way to another")],
+        ignored: &[ignored("preemptionPolicy", Never, "pods are never preempted")],
     },
     TypeSupport {
         types: "certificates.v1.CertificateSigningRequestSpec",
@@ -83,7 +79,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         ignored: &[ignored(
             "signerName",
             StartingWith("kubernetes.io/"),
-            "the masters sign no such requests",
+            "the masters do not implement this signer",
         )],
     },
 ];

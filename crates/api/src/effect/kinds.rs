@@ -14,19 +14,19 @@ pub(super) const SUPPORTED: &str = "\
 
 /// Kinds without effect, and the reason.
 pub(super) const IGNORED: &[(&str, &str)] = &[
-    ("NetworkPolicy", "all traffic passes, whatever it says"),
-    ("StatefulSet Job", "no pods are made from it"),
-    ("CronJob", "no Jobs are made from it"),
-    ("HorizontalPodAutoscaler", "nothing scales by itself"),
+    ("NetworkPolicy", "it is not enforced, so all traffic is allowed"),
+    ("StatefulSet Job", "no pods are created from it"),
+    ("CronJob", "no Jobs are created from it"),
+    ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
     ("CustomResourceDefinition", "its kind is not served"),
     ("APIService", "its API is not served"),
     ("MutatingWebhookConfiguration ValidatingWebhookConfiguration", "its webhooks are not called"),
-    ("ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding", "no request is checked by it"),
+    ("ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding", "requests are not validated against it"),
     ("PersistentVolumeClaim", "it gets no volume, and pods that mount it wait"),
     ("PersistentVolume", "no claim is bound to it"),
     ("StorageClass VolumeAttributesClass", "no volumes are provisioned"),
     ("CSIDriver CSINode CSIStorageCapacity VolumeAttachment", "no CSI driver is called"),
     ("DeviceClass ResourceClaim ResourceClaimTemplate ResourceSlice", "no devices are allocated"),
-    ("FlowSchema PriorityLevelConfiguration", "every user has the same share of the API's time"),
-    ("ServiceCIDR IPAddress", "the addresses of Services are those of the masters' configuration"),
+    ("FlowSchema PriorityLevelConfiguration", "every user gets an equal share of the API server's capacity"),
+    ("ServiceCIDR IPAddress", "Service addresses come from the range in the masters' configuration"),
 ];

@@ -21,13 +21,17 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "containers initContainers securityContext volumes",
         ignored: &[
             ignored("ephemeralContainers", NonZero, "ephemeral containers are not started"),
-            ignored("hostnameOverride", NonZero, "the pod's host name is its hostname, or else its own name"),
+            ignored(
+                "hostnameOverride",
+                NonZero,
+                "the host name is the hostname field, or else the pod's name",
+            ),
             ignored("imagePullSecrets", NonZero, "images are not pulled from registries"),
-            ignored("preemptionPolicy", Never, "no pod gives way to another"),
+            ignored("preemptionPolicy", Never, "pods are never preempted"),
             ignored("resourceClaims", NonZero, "no devices are allocated"),
             ignored("setHostnameAsFQDN", NonZero, "the pod's host name has no domain"),
-            ignored("shareProcessNamespace", NonZero, "each container has process IDs of its own"),
-            ignored("workloadRef", NonZero, "each pod is scheduled by itself"),
+            ignored("shareProcessNamespace", NonZero, "each container has its own PID namespace"),
+            ignored("workloadRef", NonZero, "pods are scheduled individually"),
         ],
     },
     TypeSupport {
@@ -40,7 +44,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             ignored(
                 "fsGroupChangePolicy",
                 Never,
-                "volumes are new with each pod, and their folders get the group",
+                "volumes are created for each pod and always get the group",
             ),
             ignored("seLinuxChangePolicy", Never, "SELinux labels are not set"),
             ignored("windowsOptions", NonZero, LINUX_ONLY),
@@ -53,11 +57,11 @@ pub(super) const ROWS: &[TypeSupport] = &[
             runAsNonRoot runAsUser seLinuxOptions seccompProfile",
         partial: "",
         ignored: &[
-            ignored("procMount", AllBut("Default"), "parts of /proc are masked as by default"),
+            ignored("procMount", AllBut("Default"), "the default paths in /proc stay masked"),
             ignored("windowsOptions", NonZero, LINUX_ONLY),
         ],
     },
-    // imagePullPolicy: Always is the actual behaviour, as no registry has a newer image than the
+    // imagePullPolicy: Always is the actual behavior, as no registry has a newer image than the
     // node.
     TypeSupport {
         types: "core.v1.Container",
@@ -66,7 +70,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             stdin stdinOnce terminationMessagePath terminationMessagePolicy tty workingDir",
         partial: "env lifecycle ports resizePolicy resources securityContext volumeMounts",
         ignored: &[
-            ignored("restartPolicyRules", NonZero, "restartPolicy alone counts"),
+            ignored("restartPolicyRules", NonZero, "only restartPolicy applies"),
             ignored("volumeDevices", NonZero, "the container gets no block devices"),
         ],
     },
@@ -91,7 +95,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.LifecycleHandler",
         supported: "exec httpGet sleep",
         partial: "",
-        ignored: &[ignored("tcpSocket", NonZero, "hooks make no connections; use exec or httpGet")],
+        ignored: &[ignored("tcpSocket", NonZero, "TCP hooks are not supported; use exec or httpGet")],
     },
     // hostIP applies to hostPort.
     TypeSupport {
@@ -101,7 +105,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         ignored: &[ignored(
             "hostPort",
             NonZero,
-            "the node does not listen there; use a Service of type NodePort",
+            "the node does not listen on this port; use a Service of type NodePort",
         )],
     },
     TypeSupport {
@@ -124,7 +128,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.ResourceRequirements.limits",
         supported: "",
         partial: "",
-        ignored: &[ignored("ephemeral-storage", NonZero, "nothing keeps the container to it")],
+        ignored: &[ignored("ephemeral-storage", NonZero, "the limit is not enforced")],
     },
     TypeSupport {
         types: "core.v1.VolumeMount",
@@ -133,7 +137,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         ignored: &[ignored(
             "mountPropagation",
             Only("Bidirectional"),
-            "what the container mounts stays in it",
+            "the container's mounts do not propagate to the node",
         )],
     },
     TypeSupport {
@@ -151,7 +155,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             ignored(
                 "cephfs flocker gitRepo glusterfs photonPersistentDisk quobyte rbd scaleIO storageos",
                 NonZero,
-                "Kubernetes has no volumes of this kind any more, and the pod waits",
+                "Kubernetes has removed this volume type, and the pod waits",
             ),
         ],
     },

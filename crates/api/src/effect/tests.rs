@@ -35,7 +35,7 @@ impl SchemaWalk {
             }
             let listings = listed_fields(row).filter(|word| *word == field.name).count();
             if listings != 1 {
-                self.problems.push(format!("{name}.{} stands at {listings} places", field.name));
+                self.problems.push(format!("{name}.{} is listed {listings} times", field.name));
             }
             if !has_word(row.partial, field.name) {
                 continue;
@@ -43,7 +43,7 @@ impl SchemaWalk {
             match (&field.shape, field.shape.reference().and_then(facts::get)) {
                 (Shape::Map(_), _) => drop(self.visited.insert(format!("{name}.{}", field.name))),
                 (_, Some(schema)) => self.visit(schema),
-                (_, None) => self.problems.push(format!("{name}.{} has no parts", field.name)),
+                (_, None) => self.problems.push(format!("{name}.{} has no nested fields", field.name)),
             }
         }
     }
@@ -59,14 +59,14 @@ fn every_field_is_listed_once() {
     let mut walk = SchemaWalk::default();
     let bodies = ["binding", "eviction", "token"].into_iter().filter_map(resource_table::body_of);
     for row in resource_table::all().iter().chain(resource_table::reviews()).chain(bodies) {
-        let schema = facts::of_kind(&row.api_version(), row.kind).expect("every row has its facts");
+        let schema = facts::of_kind(&row.api_version(), row.kind).expect("every resource has a schema");
         let listings = [
             has_word(kinds::SUPPORTED, row.kind),
             ignored_kind(row.kind).is_some(),
             find_row(schema.name).is_some(),
         ];
         let count = listings.into_iter().filter(|is_listed| *is_listed).count();
-        assert_eq!(count, 1, "{} {} must stand at one place", row.api_version(), row.kind);
+        assert_eq!(count, 1, "{} {} must be listed exactly once", row.api_version(), row.kind);
         if listings[2] {
             walk.visit(schema);
         }
@@ -75,7 +75,7 @@ fn every_field_is_listed_once() {
 
     for row in pod_fields::ROWS.iter().chain(fields::ROWS) {
         for name in row.types.split_ascii_whitespace() {
-            assert!(walk.visited.contains(name), "{name}: no kind leads there");
+            assert!(walk.visited.contains(name), "{name}: not reachable from any kind");
             let Some(schema) = facts::get(&format!("api.{name}")) else { continue };
             for word in listed_fields(row) {
                 assert!(schema.field(word).is_some(), "{name} has no field {word}");
@@ -131,27 +131,27 @@ fn unsupported_pod_fields_cause_warnings() {
         pod(),
         &expect![[r#"
         spec.containers[0].env[0].valueFrom.fileKeyRef has no effect: variables are not read from files, and the container waits
-        spec.containers[0].lifecycle.preStop.tcpSocket has no effect: hooks make no connections; use exec or httpGet
+        spec.containers[0].lifecycle.preStop.tcpSocket has no effect: TCP hooks are not supported; use exec or httpGet
         spec.containers[0].lifecycle.stopSignal has no effect: a container gets the stop signal of its image
-        spec.containers[0].ports[1].hostPort has no effect: the node does not listen there; use a Service of type NodePort
+        spec.containers[0].ports[1].hostPort has no effect: the node does not listen on this port; use a Service of type NodePort
         spec.containers[0].resizePolicy[0].restartPolicy has no effect: containers are not resized while they run
         spec.containers[0].resources.claims has no effect: no devices are allocated
-        spec.containers[0].resources.limits[ephemeral-storage] has no effect: nothing keeps the container to it
-        spec.containers[0].securityContext.procMount has no effect: parts of /proc are masked as by default
+        spec.containers[0].resources.limits[ephemeral-storage] has no effect: the limit is not enforced
+        spec.containers[0].securityContext.procMount has no effect: the default paths in /proc stay masked
         spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
         spec.containers[0].volumeDevices has no effect: the container gets no block devices
-        spec.containers[0].volumeMounts[0].mountPropagation has no effect: what the container mounts stays in it
+        spec.containers[0].volumeMounts[0].mountPropagation has no effect: the container's mounts do not propagate to the node
         spec.ephemeralContainers has no effect: ephemeral containers are not started
         spec.imagePullSecrets has no effect: images are not pulled from registries
-        spec.initContainers[0].restartPolicyRules has no effect: restartPolicy alone counts
+        spec.initContainers[0].restartPolicyRules has no effect: only restartPolicy applies
         spec.resourceClaims has no effect: no devices are allocated
         spec.securityContext.windowsOptions has no effect: every node runs Linux
         spec.setHostnameAsFQDN has no effect: the pod's host name has no domain
-        spec.shareProcessNamespace has no effect: each container has process IDs of its own
+        spec.shareProcessNamespace has no effect: each container has its own PID namespace
         spec.volumes[0].nfs has no effect: volumes of this kind are not mounted, and the pod waits
         spec.volumes[1].emptyDir.medium has no effect: the volume is on the node's disk
         spec.volumes[2].projected.sources[0].podCertificate has no effect: volumes of this kind are not mounted, and the pod waits
-        spec.volumes[3].gitRepo has no effect: Kubernetes has no volumes of this kind any more, and the pod waits"#]],
+        spec.volumes[3].gitRepo has no effect: Kubernetes has removed this volume type, and the pod waits"#]],
     );
 }
 
@@ -160,8 +160,7 @@ fn pod_templates_are_searched() {
     let template = json!({"spec": {"hostnameOverride": "a", "containers": []}});
     let spec = json!({"template": template});
     for kind in ["deployments", "daemonsets", "replicasets", "replicationcontrollers"] {
-        let expected = "spec.template.spec.hostnameOverride has no effect: the pod's host name is its hostname, or \
-                      else its own name";
+        let expected = "spec.template.spec.hostnameOverride has no effect: the host name is the hostname field, or else the pod's name";
         assert_eq!(warning_text(kind, &json!({"spec": spec}), None), expected, "{kind}");
     }
     let expected = "template.spec.hostnameOverride has no effect";
@@ -171,13 +170,13 @@ fn pod_templates_are_searched() {
 #[test]
 fn unsupported_kinds_cause_warnings_when_their_content_changes() {
     let policy = json!({"metadata": {"name": "a"}, "spec": {"podSelector": {}}});
-    let expected = "NetworkPolicy has no effect: all traffic passes, whatever it says";
+    let expected = "NetworkPolicy has no effect: it is not enforced, so all traffic is allowed";
     assert_eq!(warning_text("networkpolicies", &policy, None), expected);
-    let mut labelled = policy.clone();
-    labelled["metadata"]["labels"] = json!({"a": "b"});
-    assert_eq!(warning_text("networkpolicies", &labelled, Some(&policy)), "");
-    labelled["spec"]["policyTypes"] = json!(["Egress"]);
-    assert_eq!(warning_text("networkpolicies", &labelled, Some(&policy)), expected);
+    let mut labeled = policy.clone();
+    labeled["metadata"]["labels"] = json!({"a": "b"});
+    assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), "");
+    labeled["spec"]["policyTypes"] = json!(["Egress"]);
+    assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), expected);
     let mut silent = Vec::new();
     for row in resource_table::all().iter().filter(|row| ignored_kind(row.kind).is_some()) {
         if !warnings(row, &Object::default(), None)[0].starts_with(&format!("{} has no effect: ", row.kind)) {
@@ -188,7 +187,7 @@ fn unsupported_kinds_cause_warnings_when_their_content_changes() {
 }
 
 #[test]
-fn values_that_match_the_behaviour_cause_no_warnings() {
+fn values_that_match_the_behavior_cause_no_warnings() {
     let container = json!({
         "name": "c", "image": "a:1", "imagePullPolicy": "Always", "ports": [{"containerPort": 80, "hostPort": 0}],
         "securityContext": {"procMount": "Default"}, "volumeDevices": [],
@@ -237,7 +236,7 @@ fn updates_cause_warnings_only_for_changes() {
     new["spec"]["containers"][0]["image"] = "b".into();
     new["spec"]["containers"][0]["ports"][1]["hostPort"] = 82.into();
     new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
-    let expected = "spec.containers[0].ports[1].hostPort has no effect: the node does not listen there; use a Service \
+    let expected = "spec.containers[0].ports[1].hostPort has no effect: the node does not listen on this port; use a Service \
                   of type NodePort";
     assert_eq!(warning_text("pods", &new, Some(&old)), expected);
 }
@@ -251,12 +250,12 @@ fn unsupported_fields_of_other_kinds_cause_warnings() {
         "services",
         json!({"spec": service}),
         &expect![[r#"
-        spec.allocateLoadBalancerNodePorts has no effect: the Service gets node ports all the same
-        spec.healthCheckNodePort has no effect: the node does not answer there
+        spec.allocateLoadBalancerNodePorts has no effect: the Service still gets node ports
+        spec.healthCheckNodePort has no effect: nodes do not serve health checks on this port
         spec.ipFamilies has no effect: Services have IPv4 addresses only
         spec.ipFamilyPolicy has no effect: Services have IPv4 addresses only
         spec.ports[1].protocol has no effect: Services forward TCP and UDP only
-        spec.trafficDistribution has no effect: all endpoints get the same share"#]],
+        spec.trafficDistribution has no effect: traffic is spread evenly over all endpoints"#]],
     );
     check(
         "serviceaccounts",

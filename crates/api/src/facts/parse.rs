@@ -12,7 +12,7 @@ use super::{Field, Kind, List, Scalar, Shape, Type};
 pub(super) fn table(text: &'static str) -> Result<Vec<Type>, String> {
     let mut types: Vec<Type> = Vec::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
-        let invalid_line = || format!("no line of the table of facts: {line}");
+        let invalid_line = || format!("invalid line in the schema table: {line}");
         if let Some(line) = line.strip_prefix(' ') {
             let field = field_line(line).ok_or_else(invalid_line)?;
             types.last_mut().ok_or_else(invalid_line)?.fields.push(field);

@@ -31,7 +31,7 @@ fn types_and_fields_are_sorted() {
             if let Some(name) = field.shape.reference() {
                 assert!(
                     get(name).is_some(),
-                    "{}.{} is a {name}, which is not there",
+                    "{}.{} is a {name}, which is not in the table",
                     schema.name,
                     field.name
                 );
@@ -56,7 +56,7 @@ fn fields_match_kubernetes() {
 fn every_resource_has_a_schema() {
     for row in resource_table::all() {
         let schema = of_kind(&row.api_version(), row.kind);
-        let schema = schema.unwrap_or_else(|| panic!("{} {} has no facts", row.api_version(), row.kind));
+        let schema = schema.unwrap_or_else(|| panic!("{} {} has no schema", row.api_version(), row.kind));
         for name in ["apiVersion", "kind", "metadata"] {
             assert!(schema.field(name).is_some(), "{}.{name}", schema.name);
         }
@@ -72,7 +72,11 @@ fn protobuf_numbers_are_unambiguous() {
         }
         for numbers in &seen {
             let has_field_prefix = (1..numbers.len()).any(|length| seen.contains(&numbers[..length]));
-            assert!(!has_field_prefix, "{}: {numbers:?} leads through a field", schema.name);
+            assert!(
+                !has_field_prefix,
+                "{}: {numbers:?} has the numbers of another field as a prefix",
+                schema.name
+            );
         }
     }
 }
@@ -81,7 +85,7 @@ fn protobuf_numbers_are_unambiguous() {
 fn invalid_lines_are_reported() {
     for text in [" orphan 1 string", "a.b\n field", "a.b\n field x string", "a.b\n field 1 text", "a.b what"]
     {
-        let error = parse::table(text).expect_err("wrong");
-        assert!(error.starts_with("no line of the table of facts"), "{error}");
+        let error = parse::table(text).expect_err("an invalid line");
+        assert!(error.starts_with("invalid line in the schema table"), "{error}");
     }
 }

@@ -82,9 +82,9 @@ fn path_item(names: &[&str], operations: &[(&str, Operation)]) -> Value {
 
 impl BodyType {
     fn for_kind(api_version: &str, kind: &str) -> Self {
-        let schema = facts::of_kind(api_version, kind).expect("a test looks for the facts of every row");
+        let schema = facts::of_kind(api_version, kind).expect("every resource has a schema");
         let is_kind = |gvk: &&Kind| gvk.kind == kind;
-        let kind = schema.kinds.iter().find(is_kind).copied().expect("it was found by its kind");
+        let kind = schema.kinds.iter().find(is_kind).copied().expect("the type was looked up by this kind");
         Self { name: schema.name, kind }
     }
 }

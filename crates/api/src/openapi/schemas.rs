@@ -60,7 +60,7 @@ fn list_schema(row: &Resource, definition: &Type) -> Value {
     let kind = json!([{"group": row.group, "version": row.versions[0], "kind": name}]);
     json!({
         "type": "object",
-        "description": format!("Objects of the kind {}.", row.kind),
+        "description": format!("A list of {} objects.", row.kind),
         "required": ["items"],
         "properties": {
             "apiVersion": {"type": "string"},

@@ -36,7 +36,7 @@ impl MessageDecoder {
     ) -> Result<(), ProtobufError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(ProtobufError::new("nested too deep"));
+            return Err(ProtobufError::new("messages are nested too deeply"));
         }
         for field in FieldReader::new(bytes) {
             let (number, payload) = field?;
@@ -131,7 +131,7 @@ impl MessageDecoder {
                 Ok(items.into())
             }
             Shape::Map(_) => {
-                Err(ProtobufError::new("a map in a list or a map, which protobuf does not have"))
+                Err(ProtobufError::new("protobuf does not support a map inside a list or a map"))
             }
         }
     }
@@ -143,7 +143,7 @@ impl MessageDecoder {
         if let Some(alternatives) = SchemaAlternatives::for_type(name) {
             return self.alternative(alternatives, bytes);
         }
-        let schema = facts::get(name).ok_or_else(|| ProtobufError::new(format!("no facts about {name}")))?;
+        let schema = facts::get(name).ok_or_else(|| ProtobufError::new(format!("unknown type {name}")))?;
         Ok(Value::Object(self.fields(schema, bytes)?))
     }
 

@@ -31,7 +31,7 @@ pub(super) fn decode_scalar(scalar: Scalar, payload: Payload<'_>) -> Result<Valu
 }
 
 fn too_large() -> ProtobufError {
-    ProtobufError::new("a number of more than 32 bits")
+    ProtobufError::new("number does not fit in 32 bits")
 }
 
 /// Whether a list of this type can be packed.
@@ -44,7 +44,7 @@ pub(super) fn decode_packed(scalar: Scalar, mut bytes: &[u8]) -> Result<Vec<Valu
     let mut items = Vec::new();
     while !bytes.is_empty() {
         let number = prost::encoding::decode_varint(&mut bytes);
-        let number = number.map_err(|_| ProtobufError::new("broken protobuf"))?;
+        let number = number.map_err(|_| ProtobufError::new("malformed protobuf"))?;
         items.push(decode_scalar(scalar, Payload::Varint(number))?);
     }
     Ok(items)
@@ -80,7 +80,7 @@ fn json(bytes: &[u8]) -> Result<Value, ProtobufError> {
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
-    serde_json::from_slice(bytes).map_err(|error| ProtobufError::new(format!("no JSON: {error}")))
+    serde_json::from_slice(bytes).map_err(|error| ProtobufError::new(format!("invalid JSON: {error}")))
 }
 
 fn quantity(bytes: &[u8]) -> Result<Value, ProtobufError> {
@@ -119,5 +119,5 @@ fn timestamp(bytes: &[u8], format_time: fn(Timestamp) -> String) -> Result<Value
     }
     let nanoseconds = i32::try_from(nanoseconds).ok();
     let time = nanoseconds.and_then(|nanoseconds| Timestamp::new(seconds, nanoseconds).ok());
-    Ok(format_time(time.ok_or_else(|| ProtobufError::new("no point in time"))?).into())
+    Ok(format_time(time.ok_or_else(|| ProtobufError::new("timestamp is out of range"))?).into())
 }

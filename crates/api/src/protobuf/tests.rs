@@ -45,7 +45,7 @@ fn all_value_encodings_are_decoded() {
     for object in [service, secret, pod, lease, definition] {
         let (api_version, kind) = (object["apiVersion"].as_str(), object["kind"].as_str());
         let (api_version, kind) = (api_version.expect("a version"), kind.expect("a kind"));
-        let schema = facts::of_kind(api_version, kind).expect("facts");
+        let schema = facts::of_kind(api_version, kind).expect("a schema");
         let body = body(api_version, kind, &encode::message(schema, &object));
         assert_eq!(decode(&body).map(Value::Object), Ok(object.clone()), "{kind}");
     }
@@ -79,23 +79,26 @@ fn invalid_bodies_are_reported() {
         "no kind \"Nonsense\" is registered for version \"v1\""
     );
     assert_eq!(decode_error(&body("v1", "Pod", &[0x0a, 0x05, 0x01])), "ends in the middle of a field");
-    assert_eq!(decode_error(&body("v1", "Pod", &[0xff])), "broken protobuf");
+    assert_eq!(decode_error(&body("v1", "Pod", &[0xff])), "malformed protobuf");
     assert_eq!(
         decode_error(&body("v1", "Pod", &encode::varint(2, 1))),
-        "spec: sent as another type than this field has"
+        "spec: wrong wire type for this field"
     );
     let name = encode::bytes(1, &encode::bytes(1, &[0xff]));
-    assert_eq!(decode_error(&body("v1", "Pod", &name)), "metadata.name: a text that is no UTF-8");
+    assert_eq!(decode_error(&body("v1", "Pod", &name)), "metadata.name: string is not valid UTF-8");
     let port = encode::bytes(6, &encode::varint(2, 1 << 40));
     let pod = encode::bytes(2, &encode::bytes(2, &port));
     assert_eq!(
         decode_error(&body("v1", "Pod", &pod)),
-        "spec.containers.ports.hostPort: a number of more than 32 bits"
+        "spec.containers.ports.hostPort: number does not fit in 32 bits"
     );
     let time = encode::bytes(1, &encode::bytes(8, &encode::varint(1, u64::MAX >> 1)));
-    assert_eq!(decode_error(&body("v1", "Pod", &time)), "metadata.creationTimestamp: no point in time");
+    assert_eq!(
+        decode_error(&body("v1", "Pod", &time)),
+        "metadata.creationTimestamp: timestamp is out of range"
+    );
     let encoded = [body("v1", "Pod", b""), encode::bytes(3, b"gzip")].concat();
-    assert_eq!(decode_error(&encoded), "the object is encoded once more, which is not supported");
+    assert_eq!(decode_error(&encoded), "contentEncoding is not supported");
 }
 
 #[test]
@@ -105,9 +108,9 @@ fn nesting_depth_is_limited() {
         nested = encode::bytes(28, &nested);
     }
     let schema =
-        facts::get("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps").expect("facts");
+        facts::get("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps").expect("a schema");
     let error = message::decode(schema, &nested).expect_err("refused");
-    assert_eq!(error.message, "nested too deep");
+    assert_eq!(error.message, "messages are nested too deeply");
 }
 
 proptest! {
@@ -121,7 +124,7 @@ proptest! {
 
     #[test]
     fn decoding_a_corrupted_pod_never_panics(at in 0..200_usize, byte in any::<u8>()) {
-        let schema = facts::of_kind("v1", "Pod").expect("facts");
+        let schema = facts::of_kind("v1", "Pod").expect("a schema");
         let pod = json!({"metadata": {"name": "a", "creationTimestamp": "2026-11-24T10:00:00Z"},
             "spec": {"containers": [{"name": "a", "ports": [{"containerPort": 1}], "resources": {"limits": {"cpu": "1"}}}]}});
         let mut message = encode::message(schema, &pod);

@@ -17,7 +17,7 @@ pub(super) enum Payload<'b> {
 
 impl<'b> Payload<'b> {
     pub(super) fn text(self) -> Result<&'b str, ProtobufError> {
-        std::str::from_utf8(self.bytes()?).map_err(|_| ProtobufError::new("a text that is no UTF-8"))
+        std::str::from_utf8(self.bytes()?).map_err(|_| ProtobufError::new("string is not valid UTF-8"))
     }
 
     pub(super) fn bytes(self) -> Result<&'b [u8], ProtobufError> {
@@ -30,7 +30,7 @@ impl<'b> Payload<'b> {
 }
 
 pub(super) fn wrong_type() -> ProtobufError {
-    ProtobufError::new("sent as another type than this field has")
+    ProtobufError::new("wrong wire type for this field")
 }
 
 /// Iterates over the fields of a message, up to the first invalid one.
@@ -44,7 +44,7 @@ impl<'b> FieldReader<'b> {
     }
 
     fn read(&mut self) -> Result<(u32, Payload<'b>), ProtobufError> {
-        let malformed = |_| ProtobufError::new("broken protobuf");
+        let malformed = |_| ProtobufError::new("malformed protobuf");
         let (number, wire_type) = decode_key(&mut self.rest).map_err(malformed)?;
         let payload = match wire_type {
             WireType::Varint => Payload::Varint(decode_varint(&mut self.rest).map_err(malformed)?),

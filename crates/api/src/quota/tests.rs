@@ -160,12 +160,13 @@ fn exceeded_quotas_report_usage_and_limits() {
     let used = count_usage(&quota, list_objects);
     let row = resource_table::find("", "pods").expect("a row");
     let usage = |cpu: &str| usage(row, &pod(json!({"cpu": cpu}), json!({}), "Pending"));
-    let error = charge(&quota, used.clone(), &ResourceList::new(), &usage("950m")).expect_err("too much");
+    let error = charge(&quota, used.clone(), &ResourceList::new(), &usage("950m"))
+        .expect_err("the quota is exceeded");
     assert_eq!(
         error,
         "requested: pods=1,requests.cpu=950m, used: pods=2,requests.cpu=100m, limited: pods=2,requests.cpu=1"
     );
-    let changed = charge(&quota, used, &usage("100m"), &usage("500m")).expect("it is one of those");
+    let changed = charge(&quota, used, &usage("100m"), &usage("500m")).expect("an update does not add a pod");
     assert_eq!(changed["requests.cpu"].to_string(), "500m");
     let incomplete = pod(json!({"cpu": "1"}), json!({}), "Pending");
     assert_eq!(missing_resources(&quota, &incomplete).as_deref(), Some("must specify limits.memory for: a"));

@@ -11,7 +11,7 @@ use crate::object::Object;
 fn names_are_unique() {
     let mut seen = BTreeSet::new();
     for row in all() {
-        assert!(seen.insert(row.storage_name()), "{} stands twice", row.storage_name());
+        assert!(seen.insert(row.storage_name()), "{} is listed twice", row.storage_name());
         assert_eq!(by_storage_name(&row.storage_name()).map(|r| r.kind), Some(row.kind));
         assert_eq!(by_kind(&row.api_version(), row.kind).map(|r| r.plural), Some(row.plural));
     }
@@ -23,7 +23,7 @@ fn stored_forms_refer_to_matching_resources() {
     let mut seen = Vec::new();
     for (row, form) in others {
         let stored = find(form.group, form.plural).expect("a row");
-        assert!(stored.stored_as.is_none(), "{}: it is stored itself", stored.kind);
+        assert!(stored.stored_as.is_none(), "{}: a stored form is not converted again", stored.kind);
         assert_eq!((row.kind, row.namespaced), (stored.kind, stored.namespaced));
         let metadata = json!({"name": "a", "namespace": "b", "annotations": {"c": "d"}});
         let mut object = Object::default();
@@ -49,7 +49,7 @@ fn stored_forms_refer_to_matching_resources() {
 fn reviews_are_not_stored_resources() {
     for row in reviews() {
         assert!(is_review(row) && find(row.group, row.plural).is_none(), "{}", row.kind);
-        assert!(by_kind(&row.api_version(), row.kind).is_none(), "{}: nothing to store", row.kind);
+        assert!(by_kind(&row.api_version(), row.kind).is_none(), "{}: reviews are not stored", row.kind);
     }
     assert!(all().iter().all(|row| !is_review(row)));
 }
@@ -73,7 +73,7 @@ fn every_resource_resolves_by_its_names() {
 fn every_resource_reports_unknown_fields() {
     for row in all() {
         let object = json!({"apiVersion": row.api_version(), "kind": row.kind, "metadata": {"nmae": "a"}});
-        let unknown = (row.inspect)(&object).expect("nothing else is wrong").unknown;
+        let unknown = (row.inspect)(&object).expect("the object decodes").unknown;
         let unknown: Vec<String> = unknown.iter().map(|e| format!("{}: {}", e.field, e.message)).collect();
         assert_eq!(unknown, ["metadata.nmae: unknown field (did you mean \"name\"?)"], "{}", row.kind);
     }

@@ -52,7 +52,7 @@ pub(super) fn map_directive(patch: &Map<String, Value>) -> Result<MapDirective, 
         Some("replace") => Ok(MapDirective::Replace),
         Some("delete") => Ok(MapDirective::Delete),
         Some(_) => {
-            let message = format!("{} is no directive: merge, replace or delete", patch[PATCH]);
+            let message = format!("{} is not a valid directive: use merge, replace or delete", patch[PATCH]);
             Err(PatchError::new(message).with_parent(PATCH))
         }
     }
@@ -63,10 +63,10 @@ pub(super) fn retained_keys(patch: &Map<String, Value>) -> Result<Option<Vec<&st
     let Some(value) = patch.get(RETAIN_KEYS) else { return Ok(None) };
     let error = |message: String| PatchError::new(message).with_parent(RETAIN_KEYS);
     let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
-    let names: Vec<&str> = names.ok_or_else(|| error("expected a list of names of fields".into()))?;
+    let names: Vec<&str> = names.ok_or_else(|| error("expected a list of field names".into()))?;
     for (field, value) in patch {
         if matches!(key(field), PatchKey::Field(_)) && !value.is_null() && !names.contains(&field.as_str()) {
-            return Err(error(format!("{field:?} is given by the patch and must be named here as well")));
+            return Err(error(format!("{field:?} is set by the patch, so it must be listed here")));
         }
     }
     Ok(Some(names))

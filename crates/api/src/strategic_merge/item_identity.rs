@@ -51,9 +51,7 @@ impl ItemIdentity {
                 Err(PatchError::new(format!("expected a map, not {item}")))
             }
             Self::Keys { merge_key, .. } if item.get(merge_key).is_none_or(Value::is_null) => {
-                Err(PatchError::new(format!(
-                    "{merge_key}: Required value: it tells the items of this list apart"
-                )))
+                Err(PatchError::new(format!("{merge_key}: Required value: it is the merge key of this list")))
             }
             _ => Ok(()),
         }
@@ -72,7 +70,7 @@ impl ItemIdentity {
         }
     }
 
-    /// Whether the keys in `reference` are equal. A mention may contain only the merge key.
+    /// Whether the keys in `reference` are equal. A reference may contain only the merge key.
     pub(super) fn refers_to(&self, reference: &Value, item: &Value) -> bool {
         match self {
             Self::Value => reference == item,

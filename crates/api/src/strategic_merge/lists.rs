@@ -109,7 +109,7 @@ fn check_order(
     if element_order.is_none_or(|order| order.is_empty() || is_listed(order)) {
         return Ok(());
     }
-    Err(PatchError::new("this item is not named by the list's $setElementOrder"))
+    Err(PatchError::new("this item is missing from the list's $setElementOrder"))
 }
 
 /// Reorders a list that the patch does not change otherwise.

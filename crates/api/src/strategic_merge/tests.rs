@@ -11,16 +11,16 @@ use super::*;
 use crate::facts;
 
 fn deployment() -> &'static Type {
-    facts::of_kind("apps/v1", "Deployment").expect("facts")
+    facts::of_kind("apps/v1", "Deployment").expect("a schema")
 }
 
 fn map(value: Value) -> Map<String, Value> {
-    if let Value::Object(map) = value { map } else { panic!("{value} is no map") }
+    if let Value::Object(map) = value { map } else { panic!("{value} is not a map") }
 }
 
 /// The result of patching a pod spec.
 fn patched(spec: Value, patch: Value) -> Result<Value, String> {
-    let pod = facts::of_kind("v1", "Pod").expect("facts");
+    let pod = facts::of_kind("v1", "Pod").expect("a schema");
     let patched = apply(pod, map(json!({"spec": spec})), &map(json!({"spec": patch})));
     patched.map(|mut object| object.remove("spec").unwrap_or_default()).map_err(|error| error.to_string())
 }

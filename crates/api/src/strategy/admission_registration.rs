@@ -68,7 +68,7 @@ fn default_match_resources(resources: &mut Map<String, Value>) {
     }
 }
 
-/// Missing match conditions match everything.
+/// Missing selectors match everything.
 fn default_matching(map: &mut Map<String, Value>) {
     set_default(map, "matchPolicy", "Equivalent");
     for selector in ["namespaceSelector", "objectSelector"] {

@@ -1,4 +1,4 @@
-//! What ConfigMaps and Secrets share: the rules for keys, the size limit and `immutable`.
+//! Validation shared by ConfigMaps and Secrets: keys, the size limit and `immutable`.
 
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;

@@ -110,7 +110,7 @@ fn validate_addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<Fiel
     }
 }
 
-/// An endpoint of a user must not expose services on a node's loopback.
+/// A user-defined endpoint must not expose services on a node's loopback.
 fn reject_special_addresses(endpoint: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for address in endpoint.items("addresses") {
         if address.text().parse::<std::net::IpAddr>().is_ok() {

@@ -71,7 +71,7 @@ impl Strategy for HorizontalPodAutoscaler {
     }
 }
 
-/// If any scaling behaviour is set, the missing rules for both directions get defaults.
+/// If any scaling behavior is set, the missing rules for both directions get defaults.
 fn default_behavior(behavior: &mut Map<String, Value>) {
     let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
     let pods = json!({"type": "Pods", "value": 4, "periodSeconds": 15});

@@ -1,6 +1,6 @@
 //! HorizontalPodAutoscalers in `autoscaling/v1`, which are stored as `autoscaling/v2`.
 //!
-//! The older version has one metric, CPU utilisation. As in Kubernetes, annotations hold everything
+//! The older version has one metric, CPU utilization. As in Kubernetes, annotations hold everything
 //! else, so a client that reads and writes this version loses nothing.
 
 mod metrics;
@@ -144,7 +144,7 @@ fn rename_keys(value: Value, rename: fn(&str) -> String) -> Value {
     }
 }
 
-/// In the annotation, Kubernetes uses the names of Go fields for the behaviour.
+/// In the annotation, Kubernetes uses the names of Go fields for the behavior.
 fn capitalized(key: &str) -> String {
     let (first, rest) = key.split_at(key.chars().next().map_or(0, char::len_utf8));
     format!("{}{rest}", first.to_ascii_uppercase())
@@ -197,7 +197,7 @@ mod tests {
         let mut v1 = stored.clone();
         decode(&mut v1);
         let row = resource_table::by_kind("autoscaling/v1", "HorizontalPodAutoscaler").expect("a row");
-        assert_eq!((row.check)(&v1), Ok(Vec::new()), "nothing that this version does not know");
+        assert_eq!((row.check)(&v1), Ok(Vec::new()), "v1 has no unknown fields");
         let spec = json!({"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
             "minReplicas": 2, "maxReplicas": 9, "targetCPUUtilizationPercentage": 60});
         assert_eq!(v1.get(&["spec"]), Some(&spec));
@@ -217,19 +217,19 @@ mod tests {
             json!({"type": "Object", "object": {"target": {"kind": "Service", "name": "s", "apiVersion": "v1"},
                 "metricName": "hits", "targetValue": "100"}})
         );
-        assert_eq!(metrics.as_array().map(Vec::len), Some(5), "all but the use of the processor");
+        assert_eq!(metrics.as_array().map(Vec::len), Some(5), "all metrics except CPU utilization");
         let behavior = json!({"ScaleUp": {"StabilizationWindowSeconds": 0, "SelectPolicy": "Max",
             "Policies": [{"Type": "Pods", "Value": 4, "PeriodSeconds": 15}]}});
         assert_eq!(read(BEHAVIOR), behavior);
         assert_eq!(v1.annotation("mine"), Some("stays"));
         encode(&mut v1);
-        assert_eq!(v1, stored, "written back as it was read, it is the same");
+        assert_eq!(v1, stored, "the conversion round-trips");
     }
 
     #[test]
     fn v1_manifests_convert_to_v2() {
         let mut plain = object(&json!({"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",
-            "metadata": {"name": "web", "annotations": {METRICS: "no JSON"}},
+            "metadata": {"name": "web", "annotations": {METRICS: "not JSON"}},
             "spec": {"maxReplicas": 3, "scaleTargetRef": {"kind": "Deployment", "name": "web"},
                 "targetCPUUtilizationPercentage": 50}}));
         encode(&mut plain);
@@ -239,7 +239,7 @@ mod tests {
         assert_eq!(
             plain.get(&["metadata"]),
             Some(&json!({"name": "web"})),
-            "no annotation is left that stands for a field"
+            "conversion annotations are removed"
         );
         assert_eq!(plain.get(&["status"]), None);
     }

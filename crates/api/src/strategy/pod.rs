@@ -98,7 +98,7 @@ impl Strategy for Pod {
     }
 }
 
-/// The pod's own limits default its requests, unless the containers have requests.
+/// Defaults pod-level requests to the containers' total, or else to the pod-level limits.
 fn default_pod_level_requests(pod: &mut Object) {
     let limits = pod.get(&["spec", "resources", "limits"]).and_then(Value::as_object).cloned();
     let Some(limits) = limits.filter(|limits| !limits.is_empty()) else { return };

@@ -98,7 +98,7 @@ fn every_kind_has_a_cell_for_each_column() {
     }
 }
 
-/// Strategies only get decoded objects. Should they ever get other ones, they must not panic.
+/// Strategies only get decoded objects. They still must not panic on malformed ones.
 #[test]
 fn strategies_never_panic() {
     let values = [json!("a"), json!(1), json!([1, "a", {}]), json!({"a": "b"}), json!(true), Value::Null];

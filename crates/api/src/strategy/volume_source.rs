@@ -35,10 +35,10 @@ mod tests {
 
     /// Every default of the OpenAPI description is set.
     #[test]
-    fn every_default_of_the_api_description_is_given() {
+    fn every_default_of_the_api_description_is_set() {
         let mut seen = 0;
         for type_name in ["Volume", "PersistentVolumeSpec"] {
-            let volume = facts::get(&format!("api.core.v1.{type_name}")).expect("facts");
+            let volume = facts::get(&format!("api.core.v1.{type_name}")).expect("a schema");
             for source in &volume.fields {
                 let Some(schema) = source.shape.reference().and_then(facts::get) else { continue };
                 let mut defaulted = Map::new();
@@ -56,6 +56,6 @@ mod tests {
                 }
             }
         }
-        assert_eq!(seen, 18, "of pods' volumes and of PersistentVolumes");
+        assert_eq!(seen, 18, "defaults of pod volumes and PersistentVolumes");
     }
 }

@@ -20,8 +20,8 @@ pub fn parse(bytes: &[u8]) -> serde_json::Result<ParsedValue> {
     Ok(parsed)
 }
 
-/// Parses a sequence of JSON values. Each has the number of bytes before it and the white space in
-/// front of it. The first error is the last item.
+/// Parses a sequence of JSON values. Each comes with the byte offset at which the previous one ended.
+/// The first error is the last item.
 pub fn parse_stream(text: &str) -> impl Iterator<Item = (usize, serde_json::Result<ParsedValue>)> + '_ {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<ParsedValue>();
     std::iter::from_fn(move || {
@@ -134,7 +134,7 @@ mod tests {
         let parsed = read(text);
         assert_eq!(parsed.duplicates, ["a", "b[1].c", "d.e/f", "d.e/f.g"]);
         assert_eq!(parsed.value, json!({"a": 2, "b": [{"c": 1}, {"c": null}], "d": {"e/f": {"g": 2}}}));
-        assert_eq!(read(r#"{"a": 1, "a": 2, "a": 3}"#).duplicates, ["a"], "once is enough");
+        assert_eq!(read(r#"{"a": 1, "a": 2, "a": 3}"#).duplicates, ["a"], "a path is reported once");
         let many: Vec<String> = (0..100).map(|number| format!("\"{number}\": 1, \"{number}\": 2")).collect();
         assert_eq!(read(&format!("{{{}}}", many.join(","))).duplicates.len(), MAX_RECORDED);
     }
@@ -143,8 +143,10 @@ mod tests {
     fn many_duplicate_fields_are_cheap() {
         let (long, often) = ("x".repeat(1 << 20), "\"a\": 1,".repeat(250_000));
         let parsed = read(&format!("{{\"{long}\": {{{often}\"b\": 1, \"b\": 2}}}}"));
-        let [only] = parsed.duplicates.as_slice() else { panic!("{} are named", parsed.duplicates.len()) };
-        assert!(only.starts_with("xxx") && only.len() < 300, "{} bytes are shown", only.len());
+        let [only] = parsed.duplicates.as_slice() else {
+            panic!("{} paths are reported", parsed.duplicates.len())
+        };
+        assert!(only.starts_with("xxx") && only.len() < 300, "the path has {} bytes", only.len());
         assert_eq!(parsed.value[&long], json!({"a": 1, "b": 2}));
     }
 

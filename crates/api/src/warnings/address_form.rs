@@ -27,7 +27,7 @@ pub(super) fn check_range(field: &FieldRef<'_>, warnings: &mut Vec<String>) {
     }
     let address_bits = if address.is_ipv4() { 32 } else { 128 };
     warnings.push(format!(
-        "{}: {text:?} means {:?}; for this one address write {:?}",
+        "{}: {text:?} means {:?}; for a single address, write {:?}",
         field.path,
         format!("{first}/{length}"),
         format!("{address}/{address_bits}")

@@ -32,7 +32,7 @@ pub(super) fn check_amounts(
             continue;
         };
         let advice = advice(&text, bytes.value());
-        warnings.push(format!("{}: {text:?} is no whole number of bytes{advice}", amount.path));
+        warnings.push(format!("{}: {text:?} is not a whole number of bytes{advice}", amount.path));
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) fn check(container: &FieldRef<'_>, warnings: &mut Vec<String>) {
         let extends = value.contains(&before) && value != before && !variable.key("valueFrom").is_set();
         if !extends {
             warnings.push(format!(
-                "{}: {name:?} is set twice: the last value counts, and kubectl apply may drop one of them",
+                "{}: {name:?} is set twice: the last value wins, and kubectl apply may drop one of them",
                 variable.path
             ));
         }

@@ -23,7 +23,12 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
             warnings.extend(tls_secret::read(object).err().map(|error| format!("data: {error}")));
         }
         "ServiceAccount" => {
-            check_annotation(object, MOUNTABLE_SECRETS, "keep Secrets apart by namespaces", warnings);
+            check_annotation(
+                object,
+                MOUNTABLE_SECRETS,
+                "use separate namespaces to isolate Secrets",
+                warnings,
+            );
         }
         "ResourceQuota" => check_quota(&spec.key("hard"), warnings),
         "PersistentVolumeClaim" => {
@@ -53,7 +58,7 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         "NetworkPolicy" => check_peers(&spec, warnings),
         "EndpointSlice" => {
             if is_new && object.text(&["addressType"]) == "FQDN" {
-                warnings.push("addressType: FQDN is deprecated: nothing goes by it".to_owned());
+                warnings.push("addressType: FQDN is deprecated, and such endpoints are ignored".to_owned());
             }
             check_addresses(&items(object, "endpoints"), warnings);
         }
@@ -104,7 +109,7 @@ fn check_quota(hard: &FieldRef<'_>, warnings: &mut Vec<String>) {
         if let (Some(requested), Some(limit)) = (requested, amount(&limits))
             && requested > limit
         {
-            warnings.push(format!("spec.hard[{limits}] is less than what the quota lets pods request"));
+            warnings.push(format!("spec.hard[{limits}] is less than the quota for requests"));
         }
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn check(pod: &PodParts<'_>, warnings: &mut Vec<String>) {
     port_overlaps::check(&containers, warnings);
     let grace = spec.key("terminationGracePeriodSeconds");
     if grace.int().is_some_and(|seconds| seconds < 0) {
-        warnings.push(format!("{}: less than 0 counts as 1", grace.path));
+        warnings.push(format!("{}: a negative value is treated as 1", grace.path));
     }
     for server in spec.key("dnsConfig").items("nameservers") {
         address_form::check_address(&server, warnings);
@@ -108,7 +108,7 @@ fn check_affinity(affinity: &FieldRef<'_>, warnings: &mut Vec<String>) {
 fn check_label_selector(term: &FieldRef<'_>, warnings: &mut Vec<String>) {
     let selector = term.key("labelSelector");
     if !selector.is_set() {
-        warnings.push(format!("{}: without one no pod is selected", selector.path));
+        warnings.push(format!("{}: a missing selector matches no pods", selector.path));
     }
 }
 
@@ -122,7 +122,7 @@ fn check_names(spec: &FieldRef<'_>, warnings: &mut Vec<String>) {
                 warnings.push(format!("{} is empty", name.path));
             } else if !names.insert(name.text()) {
                 warnings.push(format!(
-                    "{}: {:?} is there twice, and kubectl apply may drop one of them",
+                    "{}: {:?} is listed twice, and kubectl apply may drop one of them",
                     name.path,
                     name.text()
                 ));

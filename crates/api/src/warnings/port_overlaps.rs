@@ -23,7 +23,7 @@ pub(super) fn check(containers: &[FieldRef<'_>], warnings: &mut Vec<String>) {
     let mut names: BTreeMap<&str, &FieldRef<'_>> = BTreeMap::new();
     for port in &ports {
         if !port.text_of("hostIP").is_empty() && host_port(port) == 0 {
-            warnings.push(format!("{}.hostIP has no meaning without hostPort", port.path));
+            warnings.push(format!("{}.hostIP is ignored without hostPort", port.path));
         }
         let number = port.key("containerPort").int().unwrap_or_default();
         let key = |binding| (number, protocol(port), binding);
@@ -42,7 +42,7 @@ pub(super) fn check(containers: &[FieldRef<'_>], warnings: &mut Vec<String>) {
         }
         match names.get(name) {
             Some(first) => warnings.push(format!(
-                "{}: the port {name:?} is also {}, which Services and probes use",
+                "{}: the port name {name:?} duplicates {}, which Services and probes use",
                 port.path, first.path
             )),
             None => drop(names.insert(name, port)),
@@ -68,9 +68,12 @@ fn overlaps<'a>(port: &FieldRef<'a>) -> [(PortBinding<'a>, &'static str); 3] {
     let ambiguous =
         if address.is_empty() { PortBinding::NodeAddress(number) } else { PortBinding::Node(number, "") };
     [
-        (PortBinding::Node(number, address), "repeats the port of"),
-        (if number == 0 { PortBinding::Anywhere } else { PortBinding::Pod }, "repeats the container port of"),
-        (ambiguous, "its host port is ambiguous beside that of"),
+        (PortBinding::Node(number, address), "duplicates the port of"),
+        (
+            if number == 0 { PortBinding::Anywhere } else { PortBinding::Pod },
+            "duplicates the container port of",
+        ),
+        (ambiguous, "its host port overlaps with that of"),
     ]
 }
 

@@ -10,12 +10,11 @@ pub(super) fn check(service: &Object, warnings: &mut Vec<String>) {
     let spec = FieldRef::field(service, "spec");
     if service.annotation(TOPOLOGY_HINTS).is_some() {
         let path = format!("metadata.annotations[{TOPOLOGY_HINTS}]");
-        warnings.push(format!("{path} is deprecated, and all endpoints get the same share"));
+        warnings.push(format!("{path} is deprecated, and traffic is spread evenly over all endpoints"));
     }
     let is_external_name = spec.text_of("type") == "ExternalName";
     let is_headless = spec.text_of("type") == "ClusterIP" && spec.text_of("clusterIP") == "None";
-    let mut warn_ignored =
-        |field: &str, why: &str| warnings.push(format!("spec.{field} has no meaning {why}"));
+    let mut warn_ignored = |field: &str, why: &str| warnings.push(format!("spec.{field} is ignored {why}"));
     if is_headless {
         for field in ["loadBalancerIP", "externalIPs"] {
             if !spec.key(field).is_empty() {

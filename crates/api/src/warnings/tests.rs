@@ -34,9 +34,9 @@ fn duplicate_environment_variables() {
             {"name": "a", "value": "3"},
         ]}),
         &expect![[r#"
-            spec.containers[0].env[1]: "A" is set twice: the last value counts, and kubectl apply may drop one of them
-            spec.containers[0].env[5]: "B" is set twice: the last value counts, and kubectl apply may drop one of them
-            spec.containers[0].env[7]: "C" is set twice: the last value counts, and kubectl apply may drop one of them
+            spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
+            spec.containers[0].env[5]: "B" is set twice: the last value wins, and kubectl apply may drop one of them
+            spec.containers[0].env[7]: "C" is set twice: the last value wins, and kubectl apply may drop one of them
         "#]],
     );
 }
@@ -49,16 +49,16 @@ fn fractional_bytes() {
             "requests": {"memory": "107374182400m", "ephemeral-storage": "1.5Gi", "cpu": "0.1"},
         }}),
         &expect![[r#"
-            spec.containers[0].resources.limits[ephemeral-storage]: "0.1Gi" is no whole number of bytes: write "107374183"
-            spec.containers[0].resources.limits[memory]: "128m" is no whole number of bytes: "m" means thousandths; write "128Mi" for mebibytes
-            spec.containers[0].resources.requests[memory]: "107374182400m" is no whole number of bytes: write "107374183"
+            spec.containers[0].resources.limits[ephemeral-storage]: "0.1Gi" is not a whole number of bytes: write "107374183"
+            spec.containers[0].resources.limits[memory]: "128m" is not a whole number of bytes: "m" means thousandths; write "128Mi" for mebibytes
+            spec.containers[0].resources.requests[memory]: "107374182400m" is not a whole number of bytes: write "107374183"
         "#]],
     );
     check(
         "pods",
         json!({"spec": {"overhead": {"memory": 1.5, "cpu": 1.5}}}),
         &expect![[r#"
-        spec.overhead[memory]: "1.5" is no whole number of bytes
+        spec.overhead[memory]: "1.5" is not a whole number of bytes
     "#]],
     );
     let claim = |storage: &str| json!({"spec": {"resources": {"requests": {"storage": storage}}}});
@@ -66,7 +66,7 @@ fn fractional_bytes() {
         "persistentvolumeclaims",
         claim("0.3Gi"),
         &expect![[r#"
-            spec.resources.requests[storage]: "0.3Gi" is no whole number of bytes: write "322122548"
+            spec.resources.requests[storage]: "0.3Gi" is not a whole number of bytes: write "322122548"
         "#]],
     );
     check("persistentvolumeclaims", claim("0.5Gi"), &expect![[""]]);
@@ -74,7 +74,7 @@ fn fractional_bytes() {
         "statefulsets",
         json!({"spec": {"volumeClaimTemplates": [claim("5m")]}}),
         &expect![[r#"
-        spec.volumeClaimTemplates[0].spec.resources.requests[storage]: "5m" is no whole number of bytes: "m" means thousandths; write "5Mi" for mebibytes
+        spec.volumeClaimTemplates[0].spec.resources.requests[storage]: "5m" is not a whole number of bytes: "m" means thousandths; write "5Mi" for mebibytes
     "#]],
     );
 }
@@ -98,12 +98,12 @@ fn duplicate_ports() {
         "pods",
         json!({"spec": {"containers": [first, second]}}),
         &expect![[r#"
-            spec.containers[0].ports[5].hostIP has no meaning without hostPort
-            spec.containers[1].ports[0]: repeats the port of spec.containers[0].ports[0]
-            spec.containers[1].ports[1]: the port "web" is also spec.containers[0].ports[0], which Services and probes use
-            spec.containers[1].ports[2]: repeats the container port of spec.containers[0].ports[3]
-            spec.containers[1].ports[3]: its host port is ambiguous beside that of spec.containers[0].ports[4]
-            spec.containers[1].ports[5]: repeats the port of spec.containers[0].ports[0]
+            spec.containers[0].ports[5].hostIP is ignored without hostPort
+            spec.containers[1].ports[0]: duplicates the port of spec.containers[0].ports[0]
+            spec.containers[1].ports[1]: the port name "web" duplicates spec.containers[0].ports[0], which Services and probes use
+            spec.containers[1].ports[2]: duplicates the container port of spec.containers[0].ports[3]
+            spec.containers[1].ports[3]: its host port overlaps with that of spec.containers[0].ports[4]
+            spec.containers[1].ports[5]: duplicates the port of spec.containers[0].ports[0]
         "#]],
     );
 }
@@ -134,10 +134,10 @@ fn deprecated_pod_fields() {
         spec.nodeSelector: the node label "beta.kubernetes.io/os" is deprecated: use "kubernetes.io/os"
         spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0].matchExpressions[0].key: the node label "failure-domain.beta.kubernetes.io/zone" is deprecated: use "topology.kubernetes.io/zone"
         spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].preference.matchExpressions[0].key: the node label "failure-domain.beta.kubernetes.io/zone" is deprecated: use "topology.kubernetes.io/zone"
-        spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector: without one no pod is selected
-        spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[1].podAffinityTerm.labelSelector: without one no pod is selected
+        spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector: a missing selector matches no pods
+        spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[1].podAffinityTerm.labelSelector: a missing selector matches no pods
         spec.topologySpreadConstraints[0].topologyKey: the node label "failure-domain.beta.kubernetes.io/region" is deprecated: use "topology.kubernetes.io/region"
-        spec.topologySpreadConstraints[0].labelSelector: without one no pod is selected
+        spec.topologySpreadConstraints[0].labelSelector: a missing selector matches no pods
     "#]],
     );
     let annotations = json!({
@@ -180,13 +180,13 @@ fn overlapping_list_items_and_files() {
         "pods",
         json!({"spec": spec}),
         &expect![[r#"
-            spec.volumes[0].configMap: "a/b" and "a" cannot both be there: one is a folder of the other
-            spec.volumes[1].projected.sources[2] names no source
-            spec.volumes[1].projected: two files have the path "a", and only the last one is there
-            spec.volumes[1].projected: "b/c" and "b" cannot both be there: one is a folder of the other
-            spec.hostAliases[2].ip: "192.0.2.1" is there twice, and kubectl apply may drop one of them
+            spec.volumes[0].configMap: "a/b" and "a" conflict: one is a parent directory of the other
+            spec.volumes[1].projected.sources[2] does not specify a source
+            spec.volumes[1].projected: two files have the path "a", and the last one wins
+            spec.volumes[1].projected: "b/c" and "b" conflict: one is a parent directory of the other
+            spec.hostAliases[2].ip: "192.0.2.1" is listed twice, and kubectl apply may drop one of them
             spec.hostAliases[3].ip: "2001:DB8::1" is usually written "2001:db8::1"
-            spec.imagePullSecrets[1].name: "a" is there twice, and kubectl apply may drop one of them
+            spec.imagePullSecrets[1].name: "a" is listed twice, and kubectl apply may drop one of them
             spec.imagePullSecrets[2].name is empty
             spec.dnsConfig.nameservers[1]: "::ffff:192.0.2.1" is usually written "192.0.2.1"
         "#]],
@@ -204,7 +204,7 @@ fn misleading_values() {
         json!({"spec": {"terminationGracePeriodSeconds": -1, "affinity": affinity}}),
         &expect![[r#"
             spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].preference.matchExpressions[0].values[1]: no node has the label value "a b"
-            spec.terminationGracePeriodSeconds: less than 0 counts as 1
+            spec.terminationGracePeriodSeconds: a negative value is treated as 1
         "#]],
     );
     check("pods", json!({"spec": {"terminationGracePeriodSeconds": 0}}), &expect![[""]]);
@@ -222,7 +222,7 @@ fn names_that_are_not_valid_host_names() {
     assert_eq!(
         warning_text("deployments", json!({"metadata": {"name": "a.b"}}), false),
         "",
-        "it has its name already"
+        "updates do not warn about the name"
     );
     assert_eq!(warning_text("configmaps", json!({"metadata": {"name": "a.b"}}), true), "");
 }
@@ -235,9 +235,9 @@ fn services() {
         "services",
         json!({"spec": headless}),
         &expect![[r#"
-            spec.loadBalancerIP has no meaning for a headless Service
-            spec.externalIPs has no meaning for a headless Service
-            spec.sessionAffinity has no meaning for a headless Service
+            spec.loadBalancerIP is ignored for a headless Service
+            spec.externalIPs is ignored for a headless Service
+            spec.sessionAffinity is ignored for a headless Service
         "#]],
     );
     let outside = json!({"type": "ExternalName", "externalName": "a.example", "externalIPs": ["192.0.2.1"]});
@@ -245,7 +245,7 @@ fn services() {
         "services",
         json!({"spec": outside}),
         &expect![[r#"
-            spec.externalIPs has no meaning for a Service of type ExternalName
+            spec.externalIPs is ignored for a Service of type ExternalName
         "#]],
     );
     let ranges =
@@ -257,11 +257,11 @@ fn services() {
         "services",
         json!({"metadata": {"annotations": annotations}, "spec": own}),
         &expect![[r#"
-            metadata.annotations[service.kubernetes.io/topology-aware-hints] is deprecated, and all endpoints get the same share
-            spec.externalName has no meaning for a Service that is not of type ExternalName
-            spec.loadBalancerSourceRanges[1]: "10.0.0.1/8" means "10.0.0.0/8"; for this one address write "10.0.0.1/32"
+            metadata.annotations[service.kubernetes.io/topology-aware-hints] is deprecated, and traffic is spread evenly over all endpoints
+            spec.externalName is ignored for a Service that is not of type ExternalName
+            spec.loadBalancerSourceRanges[1]: "10.0.0.1/8" means "10.0.0.0/8"; for a single address, write "10.0.0.1/32"
             spec.loadBalancerSourceRanges[3]: "2001:DB8::/32" is usually written "2001:db8::/32"
-            spec.loadBalancerSourceRanges[4]: "2001:db8::1/64" means "2001:db8::/64"; for this one address write "2001:db8::1/128"
+            spec.loadBalancerSourceRanges[4]: "2001:db8::1/64" means "2001:db8::/64"; for a single address, write "2001:db8::1/128"
         "#]],
     );
 }
@@ -281,7 +281,7 @@ fn other_kinds() {
         "serviceaccounts",
         annotated("kubernetes.io/enforce-mountable-secrets"),
         &expect![[r#"
-        metadata.annotations[kubernetes.io/enforce-mountable-secrets] is deprecated: keep Secrets apart by namespaces
+        metadata.annotations[kubernetes.io/enforce-mountable-secrets] is deprecated: use separate namespaces to isolate Secrets
     "#]],
     );
     check(
@@ -296,7 +296,7 @@ fn other_kinds() {
         "resourcequotas",
         json!({"spec": {"hard": hard}}),
         &expect![[r#"
-        spec.hard[limits.cpu] is less than what the quota lets pods request
+        spec.hard[limits.cpu] is less than the quota for requests
     "#]],
     );
     let tls = json!({"type": "kubernetes.io/tls", "data": {"tls.crt": "", "tls.key": ""}});
@@ -329,7 +329,7 @@ fn other_kinds() {
         "networkpolicies",
         json!({"spec": {"egress": [{"to": [{"ipBlock": block}]}]}}),
         &expect![[r#"
-        spec.egress[0].to[0].ipBlock.except[0]: "10.1.0.1/16" means "10.1.0.0/16"; for this one address write "10.1.0.1/32"
+        spec.egress[0].to[0].ipBlock.except[0]: "10.1.0.1/16" means "10.1.0.0/16"; for a single address, write "10.1.0.1/32"
     "#]],
     );
     check(
@@ -344,7 +344,7 @@ fn other_kinds() {
         "endpointslices",
         json!({"addressType": "FQDN", "endpoints": endpoints}),
         &expect![[r#"
-        addressType: FQDN is deprecated: nothing goes by it
+        addressType: FQDN is deprecated, and such endpoints are ignored
         endpoints[0].addresses[0]: "2001:DB8::1" is usually written "2001:db8::1"
     "#]],
     );

@@ -66,7 +66,7 @@ fn sample_scalar(schema: &Type, shape: &Shape) -> Value {
 #[test]
 fn k8s_openapi_has_every_field_of_the_schema() {
     for row in resource_table::all() {
-        let schema = facts::of_kind(&row.api_version(), row.kind).expect("facts");
+        let schema = facts::of_kind(&row.api_version(), row.kind).expect("a schema");
         let object = sample_object(schema, &mut Vec::new());
         let findings = (row.inspect)(&object).unwrap_or_else(|error| panic!("{}: {error:?}", row.kind));
         let unknown: Vec<&str> = findings.unknown.iter().map(|error| error.field.as_str()).collect();

@@ -98,7 +98,7 @@ fn encode_type(name: &str, value: &Value) -> Vec<u8> {
                 texts.iter().flat_map(|text| bytes(2, text.as_str().unwrap_or_default().as_bytes())).collect()
             }
             (Some("OrArray" | "OrStringArray"), schema) => bytes(1, &encode_type(SCHEMA, schema)),
-            _ => message(facts::get(name).expect("facts"), value),
+            _ => message(facts::get(name).expect("a schema"), value),
         },
     }
 }

@@ -147,25 +147,25 @@ fn errors_name_the_path() {
     for (patch, expected) in [
         (
             json!({"containers": [{"name": "a"}, {"image": "b"}]}),
-            "spec.containers[1]: name: Required value: it tells the items of this list apart",
+            "spec.containers[1]: name: Required value: it is the merge key of this list",
         ),
         (json!({"containers": ["a"]}), "spec.containers[0]: expected a map, not \"a\""),
         (
             json!({"containers": [{"name": "a", "$patch": "remove"}]}),
-            "spec.containers[0].$patch: \"remove\" is no directive: merge, replace or delete",
+            "spec.containers[0].$patch: \"remove\" is not a valid directive: use merge, replace or delete",
         ),
         (
             json!({"$retainKeys": ["hostname"], "subdomain": "a"}),
-            "spec.$retainKeys: \"subdomain\" is given by the patch and must be named here as well",
+            "spec.$retainKeys: \"subdomain\" is set by the patch, so it must be listed here",
         ),
-        (json!({"$retainKeys": "hostname"}), "spec.$retainKeys: expected a list of names of fields"),
+        (json!({"$retainKeys": "hostname"}), "spec.$retainKeys: expected a list of field names"),
         (
             json!({"$setElementOrder/containers": {"name": "a"}}),
             "spec.$setElementOrder/containers: expected a list",
         ),
         (
             json!({"$setElementOrder/containers": [{"name": "a"}], "containers": [{"name": "b"}]}),
-            "spec.containers[0]: this item is not named by the list's $setElementOrder",
+            "spec.containers[0]: this item is missing from the list's $setElementOrder",
         ),
         (
             json!({"$deleteFromPrimitiveList/containers": 1}),
@@ -187,14 +187,14 @@ fn applied(before: &Value, live: &Value, after: &Value, patch: Value) -> Value {
     let mut object = service(live);
     object["metadata"] = annotated(before);
     let patch = map(json!({"metadata": annotated(after), "spec": patch}));
-    let object_type = facts::of_kind("v1", "Service").expect("facts");
+    let object_type = facts::of_kind("v1", "Service").expect("a schema");
     let mut patched = apply(object_type, map(object), &patch).expect("a patch");
     patched["spec"]["ports"].take()
 }
 
 /// Simulates `kubectl edit`, which sends only the changes.
 fn edited(live: &Value, patch: Value) -> Value {
-    let object_type = facts::of_kind("v1", "Service").expect("facts");
+    let object_type = facts::of_kind("v1", "Service").expect("a schema");
     let mut patched = apply(object_type, map(service(live)), &map(json!({"spec": patch}))).expect("a patch");
     patched["spec"]["ports"].take()
 }

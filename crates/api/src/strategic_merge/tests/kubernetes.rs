@@ -1,11 +1,11 @@
-//! Our merge beside Kubernetes' own library: both get the same generated objects and patches.
-//! The program in `kubernetes/` writes them, with the library's answers:
+//! Compares the merge with Kubernetes' own library on the same generated objects and patches.
+//! The program in `kubernetes/` writes them, with the library's results:
 //!
 //! ```sh
 //! go run . -seed 1 -cases 200 -most 1300 > ../kubernetes.jsonl
 //! ```
 //!
-//! What the library refuses is not compared: it has no answer there.
+//! Patches that the library rejects are not compared.
 
 use super::*;
 
@@ -15,11 +15,11 @@ const CASES: &str = include_str!("kubernetes.jsonl");
 fn patches_match_the_kubernetes_library() {
     let mut compared = 0;
     for line in CASES.lines() {
-        let mut case = map(serde_json::from_str(line).expect("a JSON document a line"));
+        let mut case = map(serde_json::from_str(line).expect("one JSON document per line"));
         let mut take = |key: &str| case.remove(key).unwrap_or_default();
         let (name, patch, expected) = (take("kind"), map(take("patch")), take("result"));
         let (api_version, kind) = name.as_str().and_then(|name| name.rsplit_once('/')).expect("a kind");
-        let object_type = facts::of_kind(api_version, kind).expect("a kind of Kubernetes");
+        let object_type = facts::of_kind(api_version, kind).expect("a schema");
         let patched = apply(object_type, map(take("object")), &patch).map(Value::Object);
         assert_eq!(patched.map(normalize), Ok(normalize(expected)), "{line}");
         compared += 1;

@@ -174,18 +174,18 @@ fn put(map: &mut Value, path: &str, value: Value) {
     }
 }
 
-/// The CPU utilisation target, for which the older version has a field.
+/// The CPU utilization target, for which the older version has a field.
 pub(super) fn cpu_target_metric(percent: Value) -> Value {
     json!({"type": "Resource", "resource": {"name": "cpu",
         "target": {"type": "Utilization", "averageUtilization": percent}}})
 }
 
-/// The current CPU utilisation.
+/// The current CPU utilization.
 pub(super) fn cpu_current_metric(percent: Value) -> Value {
     json!({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": percent}}})
 }
 
-/// The target CPU utilisation, and all other metrics.
+/// The target CPU utilization, and all other metrics.
 pub(super) fn split_cpu_target(metrics: &Value) -> (Option<Value>, Vec<Value>) {
     let all = metrics.as_array().cloned().unwrap_or_default();
     let (cpu, others): (Vec<Value>, Vec<Value>) = all
@@ -195,7 +195,7 @@ pub(super) fn split_cpu_target(metrics: &Value) -> (Option<Value>, Vec<Value>) {
     (first.and_then(|metric| cpu_utilization(metric, "/resource/target/averageUtilization")), others)
 }
 
-/// The current CPU utilisation.
+/// The current CPU utilization.
 pub(super) fn current_cpu_utilization(metrics: &Value) -> Option<Value> {
     let all = metrics.as_array()?;
     all.iter().rev().find_map(|metric| cpu_utilization(metric, "/resource/current/averageUtilization"))

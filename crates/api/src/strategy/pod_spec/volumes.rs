@@ -138,7 +138,7 @@ fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 /// Validates the path of a file in a volume. It must not collide with the agent's own files.
 fn validate_local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     validate_sub_path(path, errors);
-    // The other rule has already reported a folder `..`.
+    // The other rule has already reported a `..` segment.
     if path.text().starts_with("..") && !path.text().starts_with("../") {
         errors.push(path.invalid("must not start with '..'"));
     }

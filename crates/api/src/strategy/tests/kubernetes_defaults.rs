@@ -102,7 +102,7 @@ fn autoscalers() {
         let spec = json!({"maxReplicas": 3, "scaleTargetRef": {"kind": "Deployment", "name": "a"}, "behavior": behavior});
         defaulted(&manifest("autoscaling/v2", "HorizontalPodAutoscaler", &spec), "/spec")
     };
-    assert_eq!(scaled(Value::Null).get("behavior"), None, "who says nothing gets nothing");
+    assert_eq!(scaled(Value::Null).get("behavior"), None, "an unset behavior gets no defaults");
     let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
     let slow = scaled(json!({"scaleDown": {"stabilizationWindowSeconds": 60}}));
     let expected = json!({
@@ -271,7 +271,7 @@ fn template_of_a_suspended_job_may_change_as_in_kubernetes() {
     assert_eq!(
         update_errors(&job(false, allowed.clone()), &job(true, plain.clone())),
         "",
-        "also as it starts"
+        "also in the update that resumes the Job"
     );
     let running = update_errors(&job(false, allowed), &job(false, plain.clone()));
     assert!(

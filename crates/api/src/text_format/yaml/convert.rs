@@ -141,7 +141,7 @@ impl Converter<'_> {
                 self.fill(&mut map, entries, path, expected.with_kind(entries))?;
                 Ok(Value::Object(map))
             }
-            Node::Shared(_) => unreachable!("a target is behind every anchor"),
+            Node::Shared(_) => unreachable!("target() resolves all anchors"),
         }
     }
 
@@ -207,7 +207,10 @@ impl Converter<'_> {
 }
 
 fn too_large(_: BudgetExceeded) -> YamlError {
-    YamlError { is_too_large: true, ..YamlError::new(0, "the text stands for more than it may") }
+    YamlError {
+        is_too_large: true,
+        ..YamlError::new(0, "the document exceeds the size limit when its aliases are expanded")
+    }
 }
 
 fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlError> {
@@ -221,7 +224,7 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
             return match bytes.and_then(|bytes| String::from_utf8(bytes).ok()) {
                 Some(decoded) => Ok(decoded.into()),
                 None => {
-                    error("!!binary: expected a text in base64; leave the tag out to keep the base64".into())
+                    error("!!binary: expected base64-encoded text; remove the tag to keep the base64".into())
                 }
             };
         }
@@ -235,7 +238,7 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
                 PlainScalar::Text => false,
             };
             if !fits {
-                return error(format!("{text:?} is no !!{tag}"));
+                return error(format!("{text:?} is not a valid !!{tag}"));
             }
             resolved
         }
@@ -244,7 +247,7 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
     };
     if expected.is_collection() && matches!(resolved, PlainScalar::Text) && has_stray_space(text) {
         let why = explain_stray_character(text).unwrap_or_default();
-        return error(format!("{text:?} is one word: {why}"));
+        return error(format!("{text:?} is parsed as a single string: {why}"));
     }
     let stays_text = match expected {
         ExpectedType::Text => is_yaml_1_1_only(text),
@@ -258,7 +261,11 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
         PlainScalar::Integer(value) => value.into(),
         PlainScalar::Float(value) => match float(value, expected) {
             Some(number) => number.into(),
-            None => return error(format!("JSON has no number {text}: put it in quotes to mean the text")),
+            None => {
+                return error(format!(
+                    "JSON cannot represent the number {text}: quote it to make it a string"
+                ));
+            }
         },
         PlainScalar::Text => text.into(),
     })
@@ -268,6 +275,6 @@ fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlEr
 fn float(value: f64, expected: ExpectedType) -> Option<Number> {
     let is_integer =
         value.fract() == 0.0 && value.abs() < MAX_EXACT && !matches!(expected, ExpectedType::Text);
-    #[allow(clippy::cast_possible_truncation, reason = "it has no fraction, and is in the range")]
+    #[allow(clippy::cast_possible_truncation, reason = "the value is an integer within range")]
     if is_integer { Some((value as i64).into()) } else { Number::from_f64(value) }
 }

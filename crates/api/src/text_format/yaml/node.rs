@@ -1,4 +1,4 @@
-//! Composes a document into a tree and resolves its anchors. A document that is nested too deeply,
+//! Composes a document into a tree and resolves its anchors. A document that is messages are nested too deeplyly,
 //! also through an alias, is an error.
 
 use std::collections::HashMap;
@@ -16,7 +16,7 @@ use crate::text_file::{explain_stray_character, has_stray_space};
 const MAX_LEVELS: usize = 128;
 
 /// The advice for a valid but unusual syntax on which the parser panics.
-const PARSER_PANIC_HINT: &str = "write a blank between a tag (`!…`) and a comma";
+const PARSER_PANIC_HINT: &str = "write a space between a tag (`!…`) and a comma";
 
 /// A node of the document tree.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, YamlError> {
     }
 }
 
-/// Removes trailing white space from a last line that contains nothing else.
+/// Removes trailing whitespace from a last line that contains nothing else.
 fn trim_blank_last_line(text: &str) -> &str {
     let last = text.rfind('\n').map_or(0, |index| index + 1);
     if text[last..].trim_matches([' ', '\t']).is_empty() { &text[..last] } else { text }
@@ -107,7 +107,7 @@ fn trim_blank_last_line(text: &str) -> &str {
 struct TreeComposer<'t> {
     quotes: &'t EscapedQuotes<'t>,
     parser: Parser<BufReader<Chain<&'t [u8], &'t [u8]>>>,
-    /// The end of the line end that was added to the text, if any.
+    /// The offset after the line break that was appended to the text, if any.
     added_line_end: Option<u64>,
     /// The nodes of the anchors, with their depth.
     anchors: HashMap<String, (Rc<Node>, usize)>,
@@ -192,19 +192,19 @@ impl TreeComposer<'_> {
 /// The string of a key, and whether it is the merge key.
 fn key_text(key: &Node, line: usize) -> Result<(String, bool), YamlError> {
     let Node::Scalar(scalar) = key.target() else {
-        return Err(YamlError::new(line, "a key is a list or a map: expected a text"));
+        return Err(YamlError::new(line, "a key must be a string, not a list or a map"));
     };
-    // No valid key contains such a space. The user sees another text than the parser.
+    // No valid key contains such a space. It looks like a normal space, but does not separate tokens.
     if scalar.is_plain && has_stray_space(&scalar.text) {
         let why = explain_stray_character(&scalar.text).unwrap_or_default();
-        return Err(YamlError::new(line, format!("{:?} is no key: {why}", scalar.text)));
+        return Err(YamlError::new(line, format!("{:?} is not a valid key: {why}", scalar.text)));
     }
     Ok((scalar.text.clone(), scalar.is_plain && scalar.text == "<<"))
 }
 
 fn check_level(level: usize, line: usize) -> Result<(), YamlError> {
     if level > MAX_LEVELS {
-        return Err(YamlError::new(line, format!("more than {MAX_LEVELS} lists and maps within each other")));
+        return Err(YamlError::new(line, format!("more than {MAX_LEVELS} levels of nested lists and maps")));
     }
     Ok(())
 }
@@ -240,7 +240,7 @@ fn explain(text: &str, error: &libyaml_safer::Error) -> YamlError {
     let near = text.lines().skip(line.saturating_sub(2)).take(2);
     let hint = near.clone().find_map(explain_stray_character).or_else(|| {
         let is_tab_indented = |line: &str| line.trim_start_matches(' ').starts_with('\t');
-        near.clone().any(is_tab_indented).then(|| "indent by spaces, not by tabs".to_owned())
+        near.clone().any(is_tab_indented).then(|| "indent with spaces, not tabs".to_owned())
     });
     match hint {
         Some(hint) => YamlError::new(line, format!("{problem}: {hint}")),

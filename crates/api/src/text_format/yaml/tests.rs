@@ -154,36 +154,33 @@ fn errors_name_the_line() {
         ("a: 1\n---\nb: 2\n", "expected one document, found another at line 2"),
         ("a: *nowhere", "*nowhere: there is no anchor &nowhere before it at line 1"),
         ("a: &a [*a]", "*a: there is no anchor &a before it at line 1"),
-        ("a: 1\n[b]: 2", "a key is a list or a map: expected a text at line 2"),
-        ("a: 1\nb: .inf", "JSON has no number .inf: put it in quotes to mean the text at line 2"),
-        ("a: !!int x", "\"x\" is no !!int at line 1"),
+        ("a: 1\n[b]: 2", "a key must be a string, not a list or a map at line 2"),
+        ("a: 1\nb: .inf", "JSON cannot represent the number .inf: quote it to make it a string at line 2"),
+        ("a: !!int x", "\"x\" is not a valid !!int at line 1"),
         ("a: 1\n<<: 2", "<<: expected a map, or a list of maps, to merge at line 2"),
         (
             "a: 1\nb: \"\u{1}\"",
             "control characters are not allowed: write U+0001 as \"\\u0001\" in double quotes at line 2",
         ),
-        (
-            "a:\n\tb: 1",
-            "found character that cannot start any token: indent by spaces, not by tabs at line 2",
-        ),
+        ("a:\n\tb: 1", "found character that cannot start any token: indent with spaces, not tabs at line 2"),
         (
             "a: 1\nname:\u{a0}web\nb: 2",
             "could not find expected ':': it has a non-breaking space (U+00A0): write a space at line 3",
         ),
         (
             "a: 1\n\u{a0}\u{a0}name: web",
-            "\"\\u{a0}\\u{a0}name\" is no key: it has a non-breaking space (U+00A0): write a space at line 2",
+            "\"\\u{a0}\\u{a0}name\" is not a valid key: it has a non-breaking space (U+00A0): write a space at line 2",
         ),
         (
             "apiVersion: v1\nkind: Pod\nmetadata:\n  name:\u{a0}web\n",
-            "\"name:\\u{a0}web\" is one word: it has a non-breaking space (U+00A0): write a space at line 4",
+            "\"name:\\u{a0}web\" is parsed as a single string: it has a non-breaking space (U+00A0): write a space at line 4",
         ),
     ] {
         assert_eq!(parse_error(text), output, "{text}");
     }
-    assert_eq!(parse_error("[!a,b]"), "write a blank between a tag (`!…`) and a comma");
+    assert_eq!(parse_error("[!a,b]"), "write a space between a tag (`!…`) and a comma");
     let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
-    assert_eq!(parse_error(&deep), "more than 128 lists and maps within each other at line 1");
+    assert_eq!(parse_error(&deep), "more than 128 levels of nested lists and maps at line 1");
 }
 
 #[test]
@@ -206,7 +203,7 @@ fn size_of_aliases_is_checked_before_expansion() {
     let chain: String = (1..10_000).map(|level| format!("- &a{level} [*a{}]\n", level - 1)).collect();
     assert!(
         parse_error(&format!("- &a0 x\n{chain}"))
-            .starts_with("more than 128 lists and maps within each other")
+            .starts_with("more than 128 levels of nested lists and maps")
     );
 }
 

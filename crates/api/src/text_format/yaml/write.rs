@@ -16,7 +16,7 @@ pub fn to_string(value: &Value) -> String {
     emitter.set_output_string(&mut bytes);
     emitter.set_unicode(true);
     emitter.set_width(-1);
-    write(&mut emitter, value).expect("memory takes every byte, and the events are in order");
+    write(&mut emitter, value).expect("writing well-formed events to memory cannot fail");
     drop(emitter);
     String::from_utf8(bytes).expect("the emitter writes UTF-8")
 }
@@ -58,7 +58,7 @@ fn write_scalar(emitter: &mut Emitter<'_>, text: &str, style: ScalarStyle) -> li
 }
 
 fn style(text: &str) -> ScalarStyle {
-    // Parsers normalise or drop these line breaks.
+    // Parsers normalize or drop these line breaks.
     if text.contains(['\r', '\u{85}', '\u{2028}', '\u{2029}', '\u{feff}']) {
         ScalarStyle::DoubleQuoted
     } else if text.contains('\n') {

@@ -2,7 +2,7 @@ package main
 
 import "reflect"
 
-// directives makes a patch of a value: fewer fields, some null, and directives as people write them.
+// directives turns a value into a patch: it drops fields, sets some to null, and adds typical directives.
 func (g generator) directives(structure reflect.Type, value map[string]any, present any) map[string]any {
 	live, isThere := present.(map[string]any)
 	patch := map[string]any{}
@@ -24,8 +24,8 @@ func (g generator) directives(structure reflect.Type, value map[string]any, pres
 	return patch
 }
 
-// mark gives a map a directive now and then. What replaces a map is only sent where there is one: the library
-// loses it elsewhere.
+// mark randomly adds a directive to a map. It only replaces maps that exist, because the library
+// drops the replacement otherwise.
 func (g generator) mark(patch map[string]any, isThere bool) {
 	switch g.random.Intn(30) {
 	case 0:

@@ -13,10 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// A generator draws values as JSON has them, for the types of the API.
+// A generator produces random JSON values of API types.
 type generator struct{ random *rand.Rand }
 
-// Deepest level of what is drawn: JSONSchemaProps and others hold themselves.
+// The maximum depth of a value: JSONSchemaProps and other types are recursive.
 const deepest = 9
 
 func (g generator) one(in int) bool { return g.random.Intn(in) == 0 }
@@ -30,7 +30,7 @@ func (g generator) object(kind objectKind) map[string]any {
 	return object
 }
 
-// A field as JSON has it.
+// A field of a type's JSON form.
 type field struct {
 	name     string
 	kind     reflect.Type
@@ -56,7 +56,7 @@ func fieldsOf(structure reflect.Type) []field {
 	return found
 }
 
-// likelihood of a field: about two or three a struct, merging lists more often.
+// likelihood is the chance that a field is set: two or three per struct, merging lists more often.
 func (g generator) wanted(at field, count, depth int) bool {
 	switch at.name {
 	case "apiVersion", "kind", "managedFields", "creationTimestamp", "generation", "status":
@@ -119,7 +119,7 @@ func (g generator) item(at field, depth int) any {
 	return item
 }
 
-// indexOf finds the item that a merge takes for the same.
+// indexOf finds the item that a merge treats as the same.
 func indexOf(list []any, item any, mergeKey string) int {
 	for i, other := range list {
 		if mergeKey == "" && reflect.DeepEqual(other, item) {
@@ -191,7 +191,7 @@ func (g generator) value(kind reflect.Type, depth int) any {
 	return nil
 }
 
-// change copies a value with some fields and items gone, new, changed or moved; the higher `often`, the fewer.
+// change copies a value with some fields and items removed, added, changed or moved. A higher `often` means fewer changes.
 func (g generator) change(structure reflect.Type, value map[string]any, often int) any {
 	changed := map[string]any{}
 	for _, at := range fieldsOf(structure) {

@@ -45,7 +45,7 @@ func kindsOfScheme() []objectKind {
 			continue
 		}
 		if kind.Kind == "PodStatusResult" || kind.Kind == "RangeAllocation" {
-			continue // Nobody can ask for these.
+			continue // The API does not serve these kinds.
 		}
 		found := objectKind{name: kind.GroupVersion().String() + "/" + kind.Kind, structure: structure}
 		kinds = append(kinds, found)

@@ -1,4 +1,4 @@
-// Writes objects, patches, and what Kubernetes' own library makes of them, one JSON document a line.
+// Writes objects, patches, and the results of Kubernetes' own library, one JSON document per line.
 // The Rust test beside this program compares the server's strategic merge with them.
 //
 //	go run . [-seed N] [-cases N] [-most BYTES]
@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 )
 
-// A case is one object, one patch of it, and what the library answers.
+// A case is one object, one patch of it, and the library's result.
 type mergeCase struct {
 	Kind   string          `json:"kind"`
 	Source string          `json:"source"`
@@ -29,7 +29,7 @@ type mergeCase struct {
 func main() {
 	seed := flag.Int64("seed", 1, "of the random numbers")
 	cases := flag.Int("cases", 1000, "how many")
-	most := flag.Int("most", 1<<20, "bytes that one line may have")
+	most := flag.Int("most", 1<<20, "maximum length of a line in bytes")
 	flag.Parse()
 	random := rand.New(rand.NewSource(*seed))
 	draw := generator{random: random}
@@ -65,7 +65,7 @@ var (
 	errUnsettled = errors.New("the library's answer depends on the order of a Go map")
 )
 
-// isPlain says that the patch has no directive below the object's own fields, which is soon tested enough.
+// isPlain reports whether the patch has no nested directive. Few such cases are needed.
 func (found mergeCase) isPlain() bool {
 	var patch map[string]json.RawMessage
 	if err := json.Unmarshal(found.Patch, &patch); err != nil {
@@ -75,7 +75,7 @@ func (found mergeCase) isPlain() bool {
 	return !strings.Contains(string(encode(patch)), `"$`)
 }
 
-// newCase draws one case.
+// newCase generates one case.
 func newCase(random *rand.Rand, kind objectKind) (mergeCase, error) {
 	draw := generator{random: random}
 	if random.Intn(40) == 0 {

@@ -11,8 +11,8 @@ import (
 
 const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 
-// portsCase has `kubectl apply` change the ports of a Service, some of which have one number over several protocols.
-// The result is what the manifest says, not what the library makes of it: the library loses such ports.
+// portsCase simulates `kubectl apply` on a Service whose ports may share a number across protocols.
+// The expected result is the manifest, because the library drops such ports.
 func (g generator) portsCase() (mergeCase, error) {
 	before := g.ports(nil)
 	after := g.ports(before)
@@ -71,7 +71,7 @@ func countNumber(ports []any, like map[string]any) int {
 	return count
 }
 
-// lost counts what the library makes otherwise than the manifest says.
+// lost counts the library's results that differ from the manifest.
 var lost int
 
 func service(ports []any, manifest string) map[string]any {
@@ -95,7 +95,7 @@ func portKey(port map[string]any) string {
 	return fmt.Sprint(port["port"], protocol)
 }
 
-// ports draws a list, or one that differs from another in some of its items.
+// ports generates a list, or one that differs from another in some of its items.
 func (g generator) ports(from []any) []any {
 	list := []any{}
 	taken := map[string]bool{}
@@ -139,7 +139,7 @@ func (g generator) ports(from []any) []any {
 	return list
 }
 
-// settled leaves out what the API would fill in.
+// settled omits the values that the API sets by default.
 func settled(object []byte) any {
 	var value map[string]any
 	if err := json.Unmarshal(object, &value); err != nil {

@@ -48,7 +48,7 @@ fn deprecated_service_account_field_is_used_if_the_new_one_is_empty() {
 }
 
 #[test]
-fn services_and_endpoints_with_empty_texts() {
+fn services_and_endpoints_accept_empty_strings() {
     let port = json!({"name": "", "port": 80, "protocol": "", "targetPort": ""});
     let service = manifest(
         "v1",

@@ -35,5 +35,5 @@ fn events() {
     for field in ["reportingComponent", "reportingInstance", "action"] {
         reported[field] = "x".into();
     }
-    assert_eq!(create_errors(&reported), "", "such an event may be told of anywhere");
+    assert_eq!(create_errors(&reported), "", "an Event with eventTime may be in any namespace");
 }

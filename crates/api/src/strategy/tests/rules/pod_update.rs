@@ -101,10 +101,10 @@ fn node_selection_of_a_gated_pod_may_narrow() {
     let new = gated(json!({"a": "b", "c": "d"}), json!([{"matchExpressions": [zone, disk]}]));
     assert_eq!(changed(old.clone(), new.clone()), "");
     let free = json!({"schedulingGates": [{"name": "a"}]});
-    assert_eq!(changed(free, old.clone()), "", "where there was no rule, any may come");
+    assert_eq!(changed(free, old.clone()), "", "a pod without constraints may get any");
     let mut released = new;
     released["schedulingGates"] = json!([]);
-    assert_eq!(changed(old.clone(), released.clone()), "", "together with the last gate");
+    assert_eq!(changed(old.clone(), released.clone()), "", "also in the update that removes the last gate");
     let errors = changed(released, old);
     assert!(errors.ends_with("changed: spec.affinity, spec.nodeSelector\n"), "{errors}");
 }

@@ -31,7 +31,7 @@ fn claim_templates_are_volumes_of_the_pods() {
     assert_eq!(
         create_errors(&database(json!([scratch, config]), json!([claim("data")]))),
         "",
-        "the claim replaces it"
+        "the claim replaces the volume of the same name"
     );
     expect![[r#"
         spec.template.spec.containers[0].volumeMounts[0].name: Not found: "data"

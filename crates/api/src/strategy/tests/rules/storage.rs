@@ -37,7 +37,7 @@ fn claims() {
     assert_eq!(
         update_errors(&sized_claim("1Gi", "v"), &sized_claim("1Gi", "")),
         "",
-        "it may be given a volume"
+        "an unbound claim may get a volume"
     );
     expect![[r#"
         spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims
