@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use crate::error::FieldError;
 use crate::name::RuleResult;
 use crate::object::Object;
+use crate::quantity::Quantity;
 
 static MISSING: Value = Value::Null;
 
@@ -35,9 +36,18 @@ impl<'a> FieldRef<'a> {
 
     /// The items of the list in the field `name`.
     pub(crate) fn items(&self, name: &str) -> Vec<Self> {
-        let list = self.key(name);
-        let items = list.value.as_array().into_iter().flatten().enumerate();
-        items.map(|(i, value)| Self { path: format!("{}[{i}]", list.path), value }).collect()
+        self.key(name).elements()
+    }
+
+    /// The items of this list.
+    pub(crate) fn elements(&self) -> Vec<Self> {
+        let items = self.value.as_array().into_iter().flatten().enumerate();
+        items.map(|(index, value)| Self { path: format!("{}[{index}]", self.path), value }).collect()
+    }
+
+    /// The quantity in this field, if it is a string with a valid one.
+    pub(crate) fn quantity(&self) -> Option<Quantity> {
+        Quantity::parse(self.value.as_str()?).ok()
     }
 
     /// The entries of this map. Their paths have the key in brackets.

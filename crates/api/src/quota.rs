@@ -29,8 +29,7 @@ const REQUIRED_RESOURCES: [(&str, &str, &str); 6] = [
 /// The limits of a quota.
 #[must_use]
 pub fn hard(quota: &Object) -> ResourceList {
-    let hard = quota.get(&["spec", "hard"]).and_then(Value::as_object).into_iter().flatten();
-    hard.filter_map(|(name, amount)| Some((name.clone(), Quantity::parse(amount.as_str()?).ok()?))).collect()
+    amounts(quota.get(&["spec", "hard"]))
 }
 
 /// The usage of the limited resources. `list` returns the objects of the quota's namespace by storage

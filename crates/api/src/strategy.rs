@@ -2,6 +2,7 @@
 //! Kubernetes, so that its clients and documentation apply.
 
 mod admission_registration;
+mod cell_format;
 mod certificate_signing_request;
 mod columns_only;
 mod config_data;

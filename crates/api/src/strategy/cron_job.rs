@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::cell_format::or_none;
 use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::job;
 use super::pod_spec::PodOwner;
@@ -63,7 +64,7 @@ impl Strategy for CronJob {
         let last = object.text(&["status", "lastScheduleTime"]);
         vec![
             object.text(&["spec", "schedule"]).to_owned(),
-            if zone.is_empty() { "<none>".to_owned() } else { zone.to_owned() },
+            or_none(zone),
             if suspended { "True" } else { "False" }.to_owned(),
             crate::pod::list(object, &["status", "active"]).count().to_string(),
             if last.is_empty() { "<none>".to_owned() } else { time::age(last, now) },

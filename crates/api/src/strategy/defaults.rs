@@ -25,6 +25,13 @@ pub(super) fn set_default_if_empty(map: &mut Map<String, Value>, key: &str, valu
     set_default(map, key, value);
 }
 
+/// Sets a number that is missing or zero. Go does not distinguish the two.
+pub(super) fn set_default_if_zero(map: &mut Map<String, Value>, key: &str, value: i64) {
+    if map.get(key).and_then(Value::as_i64).unwrap_or_default() == 0 {
+        map.insert(key.to_owned(), value.into());
+    }
+}
+
 /// The map in a field, if there is one.
 pub(super) fn map_mut<'a>(map: &'a mut Map<String, Value>, key: &str) -> Option<&'a mut Map<String, Value>> {
     map.get_mut(key)?.as_object_mut()

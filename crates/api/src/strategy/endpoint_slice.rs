@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde_json::Value;
 
+use super::cell_format::truncated_list;
 use super::defaults::{items_mut, set_default};
 use crate::address::non_special;
 use crate::error::FieldError;
@@ -16,8 +17,6 @@ use crate::resource::{Column, Strategy};
 use crate::well_known::SERVICE_NAME;
 
 const MAX_ENDPOINTS: usize = 1000;
-/// The maximum number of items in a cell. The rest is shown as a count.
-const SHOWN: usize = 3;
 
 /// The strategy of EndpointSlices.
 pub(crate) struct EndpointSlice;
@@ -34,7 +33,7 @@ impl Strategy for EndpointSlice {
         let mut errors = Vec::new();
         let kind = FieldRef::field(object, "addressType");
         kind.require_one_of(&["FQDN", "IPv4", "IPv6"], &mut errors);
-        let all = items(object, "endpoints");
+        let all = FieldRef::field(object, "endpoints").elements();
         if all.len() > MAX_ENDPOINTS {
             let message = format!("Too many: {}: must have at most {MAX_ENDPOINTS} items", all.len());
             errors.push(FieldError::new("FieldValueTooMany", "endpoints", message));
@@ -71,24 +70,10 @@ impl Strategy for EndpointSlice {
             .filter_map(|address| Some(address.as_str()?.to_owned()));
         vec![
             object.text(&["addressType"]).to_owned(),
-            abridged(ports.collect()),
-            abridged(addresses.collect()),
+            truncated_list(ports, "<unset>"),
+            truncated_list(addresses, "<unset>"),
         ]
     }
-}
-
-fn abridged(all: Vec<String>) -> String {
-    match all.len() {
-        0 => "<unset>".to_owned(),
-        n if n > SHOWN => format!("{} + {} more...", all[..SHOWN].join(","), n - SHOWN),
-        _ => all.join(","),
-    }
-}
-
-/// The items of a top-level list.
-fn items<'a>(object: &'a Object, field: &str) -> Vec<FieldRef<'a>> {
-    let list = list(object, &[field]).enumerate();
-    list.map(|(index, value)| FieldRef { path: format!("{field}[{index}]"), value }).collect()
 }
 
 fn validate_addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<FieldError>) {
@@ -127,7 +112,7 @@ fn is_apiserver_slice(slice: &Object) -> bool {
 
 fn validate_ports(object: &Object, errors: &mut Vec<FieldError>) {
     let mut names = BTreeSet::new();
-    for port in items(object, "ports") {
+    for port in FieldRef::field(object, "ports").elements() {
         let name_field = port.key("name");
         if !name_field.text().is_empty() {
             name_field.validate(name::dns_label, errors);

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::cell_format::truncated_list;
 use super::defaults::{items_mut, set_default};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
@@ -9,8 +10,6 @@ use crate::object::Object;
 use crate::pod::list;
 use crate::resource::{Column, Strategy};
 use crate::{address, name};
-
-const SHOWN: usize = 3;
 
 /// The strategy of Endpoints.
 pub(crate) struct Endpoints;
@@ -38,12 +37,7 @@ impl Strategy for Endpoints {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let all: Vec<String> = list(object, &["subsets"]).flat_map(socket_addresses).collect();
-        vec![match all.len() {
-            0 => "<none>".to_owned(),
-            n if n > SHOWN => format!("{} + {} more...", all[..SHOWN].join(","), n - SHOWN),
-            _ => all.join(","),
-        }]
+        vec![truncated_list(list(object, &["subsets"]).flat_map(socket_addresses), "<none>")]
     }
 }
 

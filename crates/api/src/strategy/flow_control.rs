@@ -1,8 +1,6 @@
 //! Defaults of FlowSchemas and PriorityLevelConfigurations.
 
-use serde_json::{Map, Value};
-
-use super::defaults::{map_mut, set_default, spec};
+use super::defaults::{map_mut, set_default, set_default_if_zero, spec};
 use crate::object::Object;
 use crate::resource::Strategy;
 
@@ -12,7 +10,7 @@ pub(crate) struct FlowSchema;
 impl Strategy for FlowSchema {
     fn default_fields(&self, object: &mut Object) {
         if let Some(spec) = spec(object) {
-            fill_zero(spec, "matchingPrecedence", 1000);
+            set_default_if_zero(spec, "matchingPrecedence", 1000);
         }
     }
 }
@@ -31,14 +29,7 @@ impl Strategy for PriorityLevelConfiguration {
         let response = map_mut(spec, "limited").and_then(|limited| map_mut(limited, "limitResponse"));
         let Some(queuing) = response.and_then(|response| map_mut(response, "queuing")) else { return };
         for (field, value) in [("handSize", 8), ("queues", 64), ("queueLengthLimit", 50)] {
-            fill_zero(queuing, field, value);
+            set_default_if_zero(queuing, field, value);
         }
-    }
-}
-
-/// Sets a number for which zero means that it is missing.
-fn fill_zero(map: &mut Map<String, Value>, field: &str, value: i64) {
-    if map.get(field).and_then(Value::as_i64).unwrap_or_default() == 0 {
-        map.insert(field.to_owned(), value.into());
     }
 }

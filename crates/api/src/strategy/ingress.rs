@@ -4,13 +4,11 @@ mod validate;
 
 use serde_json::Value;
 
+use super::cell_format::truncated_list;
 use crate::error::FieldError;
 use crate::object::Object;
 use crate::pod::list;
 use crate::resource::{Column, Strategy};
-
-/// The maximum number of hosts in a cell.
-const HOSTS_SHOWN: usize = 3;
 
 /// The strategy of Ingresses.
 pub(crate) struct Ingress;
@@ -42,12 +40,7 @@ impl Strategy for Ingress {
 /// The hosts of the rules, up to a maximum number.
 fn hosts(ingress: &Object) -> String {
     let hosts = list(ingress, &["spec", "rules"]).filter_map(|rule| rule.get("host")?.as_str());
-    let hosts: Vec<&str> = hosts.filter(|host| !host.is_empty()).collect();
-    match hosts.split_at_checked(HOSTS_SHOWN) {
-        Some((shown, more)) if !more.is_empty() => format!("{} + {} more...", shown.join(","), more.len()),
-        _ if hosts.is_empty() => "*".to_owned(),
-        _ => hosts.join(","),
-    }
+    truncated_list(hosts.filter(|host| !host.is_empty()).map(str::to_owned), "*")
 }
 
 fn addresses(ingress: &Object) -> String {

@@ -6,7 +6,6 @@ use super::defaults::{ensure_map, items_mut, map_mut, spec};
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::object::Object;
-use crate::quantity::Quantity;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of LimitRanges.
@@ -69,7 +68,7 @@ fn validate_order(item: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         for (larger, larger_word) in &words[index + 1..] {
             for (name, amount) in item.key(field).entries() {
                 let max = item.key(larger).key(name);
-                let (Some(one), Some(other)) = (quantity(&amount), quantity(&max)) else { continue };
+                let (Some(one), Some(other)) = (amount.quantity(), max.quantity()) else { continue };
                 if one > other {
                     let why = format!("{word} value {one} is greater than {larger_word} value {other}");
                     errors.push(amount.invalid(&why));
@@ -77,8 +76,4 @@ fn validate_order(item: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
             }
         }
     }
-}
-
-fn quantity(amount: &FieldRef<'_>) -> Option<Quantity> {
-    Quantity::parse(amount.value.as_str()?).ok()
 }

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::cell_format::or_none;
 use super::defaults::{items_mut, set_default, set_default_if_empty, spec};
 use super::pod_template::validate_label_selector;
 use crate::error::FieldError;
@@ -53,7 +54,7 @@ impl Strategy for NetworkPolicy {
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
         let selector = object.get(&["spec", "podSelector"]).map(LabelSelector::from_object);
         let text = selector.unwrap_or_default().to_string();
-        vec![if text.is_empty() { "<none>".to_owned() } else { text }]
+        vec![or_none(&text)]
     }
 }
 

@@ -14,7 +14,7 @@ mod volumes;
 
 use serde_json::{Map, Value, json};
 
-use super::defaults::{ensure_map, items_mut, map_mut, set_default};
+use super::defaults::{ensure_map, items_mut, map_mut, set_default, set_default_if_zero};
 use super::volume_source;
 pub(super) use validate::{PodOwner, validate};
 
@@ -84,10 +84,7 @@ fn default_probe(probe: &mut JsonMap) {
     for (field, value) in
         [("timeoutSeconds", 1), ("periodSeconds", 10), ("successThreshold", 1), ("failureThreshold", 3)]
     {
-        // Here zero means that the field is missing, as in Kubernetes.
-        if probe.get(field).and_then(Value::as_i64).unwrap_or_default() == 0 {
-            probe.insert(field.to_owned(), value.into());
-        }
+        set_default_if_zero(probe, field, value);
     }
     default_handler(probe);
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
 use super::pod_spec::PodOwner;
 use super::pod_template::{self, number, wide_cells};
+use super::replica_set::ReplicaSet;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::metadata;
@@ -48,20 +49,11 @@ impl Strategy for ReplicationController {
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "status.replicas").then(|| number(object, &["status", "replicas"]).to_string())
+        ReplicaSet.selectable_field(object, field)
     }
 
     fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("DESIRED"),
-                Column::new("CURRENT"),
-                Column::new("READY"),
-                Column::wide("CONTAINERS"),
-                Column::wide("IMAGES"),
-                Column::wide("SELECTOR"),
-            ]
-        }
+        ReplicaSet.columns()
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {

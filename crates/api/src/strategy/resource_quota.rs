@@ -9,7 +9,6 @@ use crate::field_ref::FieldRef;
 use crate::name;
 use crate::object::Object;
 use crate::pod::list;
-use crate::quantity::Quantity;
 use crate::resource::{Column, Strategy};
 
 const SCOPES: [&str; 7] = [
@@ -33,8 +32,7 @@ impl Strategy for ResourceQuota {
             if let Err(why) = name::qualified(resource) {
                 errors.push(amount.invalid(&why));
             }
-            let quantity = amount.value.as_str().and_then(|text| Quantity::parse(text).ok());
-            if quantity.is_some_and(|quantity| quantity.is_negative()) {
+            if amount.quantity().is_some_and(|quantity| quantity.is_negative()) {
                 errors.push(amount.invalid("must be greater than or equal to 0"));
             }
         }

@@ -1,7 +1,5 @@
 //! Warnings for kinds with only one or two rules.
 
-use serde_json::Value;
-
 use super::{address_form, byte_fractions, deprecated_labels};
 use crate::field_ref::FieldRef;
 use crate::object::Object;
@@ -46,7 +44,7 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
             deprecated_labels::check_selector(&selector, warnings);
         }
         "StorageClass" => {
-            for topology in items(object, "allowedTopologies") {
+            for topology in FieldRef::field(object, "allowedTopologies").elements() {
                 deprecated_labels::check_expressions(&topology, "matchLabelExpressions", warnings);
             }
         }
@@ -60,10 +58,10 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
             if is_new && object.text(&["addressType"]) == "FQDN" {
                 warnings.push("addressType: FQDN is deprecated, and such endpoints are ignored".to_owned());
             }
-            check_addresses(&items(object, "endpoints"), warnings);
+            check_addresses(&FieldRef::field(object, "endpoints").elements(), warnings);
         }
         "Endpoints" => {
-            for subset in items(object, "subsets") {
+            for subset in FieldRef::field(object, "subsets").elements() {
                 for list in ["addresses", "notReadyAddresses"] {
                     for address in subset.items(list) {
                         address_form::check_address(&address.key("ip"), warnings);
@@ -73,12 +71,6 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         }
         _ => {}
     }
-}
-
-/// The items of a top-level list.
-fn items<'a>(object: &'a Object, field: &str) -> Vec<FieldRef<'a>> {
-    let list = object.get(&[field]).and_then(Value::as_array).into_iter().flatten().enumerate();
-    list.map(|(index, value)| FieldRef { path: format!("{field}[{index}]"), value }).collect()
 }
 
 fn check_annotation(object: &Object, name: &str, advice: &str, warnings: &mut Vec<String>) {

@@ -6,6 +6,7 @@ use serde_json::Value;
 use crate::object::Object;
 use crate::pod::{condition, is_sidecar, list};
 use crate::resource::Column;
+use crate::strategy::cell_format::or_none;
 use crate::time;
 
 pub(super) const COLUMNS: &[Column] = &[
@@ -20,7 +21,6 @@ pub(super) const COLUMNS: &[Column] = &[
 
 pub(super) fn cells(pod: &Object, now: i64) -> Vec<String> {
     let summary = StatusSummary::from_pod(pod);
-    let or_none = |text: &str| if text.is_empty() { "<none>".to_owned() } else { text.to_owned() };
     vec![
         format!("{}/{}", summary.ready, summary.total),
         summary.reason,

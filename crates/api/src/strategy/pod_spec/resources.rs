@@ -5,7 +5,6 @@ use std::cmp::Ordering;
 use crate::error::FieldError;
 use crate::field_ref::FieldRef;
 use crate::name;
-use crate::quantity::Quantity;
 
 /// Validates the `resources` of a container.
 pub(super) fn validate(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
@@ -15,7 +14,7 @@ pub(super) fn validate(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     for (resource, request) in requests.entries() {
         let limit = limits.key(resource);
-        let (Some(requested), Some(max)) = (quantity(&request), quantity(&limit)) else { continue };
+        let (Some(requested), Some(max)) = (request.quantity(), limit.quantity()) else { continue };
         let native = is_native(resource) && !resource.starts_with("hugepages-");
         match requested.partial_cmp(&max) {
             Some(Ordering::Greater) => errors.push(FieldError::invalid(
@@ -41,7 +40,7 @@ fn validate_amounts(list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         } else if !is_known(resource) {
             errors.push(amount.invalid("must be a standard resource for containers"));
         }
-        let Some(value) = quantity(&amount) else { continue };
+        let Some(value) = amount.quantity() else { continue };
         if value.is_negative() {
             errors.push(amount.invalid("must be greater than or equal to 0"));
         }
@@ -61,8 +60,4 @@ fn is_known(resource: &str) -> bool {
     matches!(resource, "cpu" | "memory" | "ephemeral-storage")
         || resource.starts_with("hugepages-")
         || resource.contains('/')
-}
-
-fn quantity(amount: &FieldRef<'_>) -> Option<Quantity> {
-    Quantity::parse(amount.value.as_str()?).ok()
 }

@@ -6,6 +6,7 @@ use crate::object::Object;
 use crate::pod::list;
 use crate::resource::Column;
 use crate::selector::LabelSelector;
+use crate::strategy::cell_format::or_none;
 
 pub(super) const COLUMNS: &[Column] = &[
     Column::new("TYPE"),
@@ -27,10 +28,6 @@ pub(super) fn cells(service: &Object) -> Vec<String> {
         or_none(&list(service, &["spec", "ports"]).map(port).collect::<Vec<_>>().join(",")),
         or_none(&selector.to_string()),
     ]
-}
-
-fn or_none(text: &str) -> String {
-    if text.is_empty() { "<none>".to_owned() } else { text.to_owned() }
 }
 
 fn external(service: &Object, kind: &str) -> String {
