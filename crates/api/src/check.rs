@@ -201,6 +201,22 @@ mod tests {
     }
 
     #[test]
+    fn objects_and_lists_reject_other_types() {
+        let containers = |containers: Value| {
+            decoded(deployment(json!({"template": {"spec": {"containers": containers}}})))
+        };
+        for (value, expected) in [
+            (json!(true), ": invalid type: boolean `true`, expected a sequence"),
+            (json!([1]), "[0]: invalid type: integer `1`, expected Container"),
+            (json!([{}, "a"]), "[1]: invalid type: string \"a\", expected Container"),
+            (json!([[]]), "[0]: invalid type: sequence, expected Container"),
+            (json!([null]), "[0]: invalid type: unit value, expected Container"),
+        ] {
+            assert_eq!(containers(value), format!("refused: spec.template.spec.containers{expected}"));
+        }
+    }
+
+    #[test]
     fn nulls_are_removed_and_quantities_canonicalized() {
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "creationTimestamp": null},
             "spec": {"containers": [{"name": "a", "resources":

@@ -1,10 +1,14 @@
 //! A JSON `Deserializer` that tracks its position and records unknown fields, quantities and bytes.
+//!
+//! The generic methods are compiled once for each of about 500 `k8s-openapi` types. To keep the build
+//! short, they do as little as possible and leave the rest to functions that are not generic.
 
 use std::cell::RefCell;
+use std::convert::Infallible;
 use std::fmt;
 
 use serde::de::value::StringDeserializer;
-use serde::de::{DeserializeSeed, IntoDeserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Expected, IntoDeserializer, MapAccess, SeqAccess, Visitor};
 use serde::{Deserializer, de, forward_to_deserialize_any};
 use serde_json::{Map, Value};
 
@@ -21,13 +25,8 @@ const MAX_FIELD_NAME_BYTES: usize = 64;
 pub(super) fn walk<T: de::DeserializeOwned>(value: &Value) -> Result<DecodeFindings, FieldError> {
     let findings = RefCell::new(DecodeFindings::default());
     let root = RecordingDeserializer { value, path: FieldPath::ROOT, findings: &findings };
-    match T::deserialize(root) {
-        Ok(_) => Ok(findings.into_inner()),
-        Err(error) => {
-            let field = error.field.unwrap_or_default();
-            Err(FieldError::new("FieldValueTypeInvalid", field, explain_base64_error(error.message)))
-        }
-    }
+    T::deserialize(root).map_err(TypeMismatch::into_field_error)?;
+    Ok(findings.into_inner())
 }
 
 /// Replaces the message of the base64 decoder, which does not help users who wrote plain text.
@@ -46,16 +45,33 @@ fn explain_base64_error(message: String) -> String {
     message
 }
 
-/// A value of the wrong type, and its path.
+/// A value of the wrong type. It is boxed because every generated visitor passes it on many times.
 #[derive(Debug)]
-struct TypeMismatch {
+struct TypeMismatch(Box<MismatchDetails>);
+
+#[derive(Debug)]
+struct MismatchDetails {
     field: Option<String>,
     message: String,
 }
 
+impl TypeMismatch {
+    /// Adds the path to an error that has none yet, so that the innermost path wins.
+    #[cold]
+    fn at(mut self, path: &FieldPath<'_>) -> Self {
+        self.0.field.get_or_insert_with(|| path.to_text());
+        self
+    }
+
+    fn into_field_error(self) -> FieldError {
+        let MismatchDetails { field, message } = *self.0;
+        FieldError::new("FieldValueTypeInvalid", field.unwrap_or_default(), explain_base64_error(message))
+    }
+}
+
 impl fmt::Display for TypeMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
+        f.write_str(&self.0.message)
     }
 }
 
@@ -63,7 +79,18 @@ impl std::error::Error for TypeMismatch {}
 
 impl de::Error for TypeMismatch {
     fn custom<T: fmt::Display>(message: T) -> Self {
-        Self { field: None, message: message.to_string() }
+        Self(Box::new(MismatchDetails { field: None, message: message.to_string() }))
+    }
+}
+
+/// A visitor that accepts no value. It produces serde's type error on behalf of another visitor.
+struct RejectingVisitor<'e>(&'e dyn Expected);
+
+impl Visitor<'_> for RejectingVisitor<'_> {
+    type Value = Infallible;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Expected::fmt(self.0, f)
     }
 }
 
@@ -74,12 +101,11 @@ struct RecordingDeserializer<'a, 'p> {
 }
 
 impl<'a> RecordingDeserializer<'a, '_> {
-    /// Adds the path to an error that has none yet, so that the innermost path wins.
-    fn with_path<T>(path: FieldPath<'_>, outcome: Result<T, TypeMismatch>) -> Result<T, TypeMismatch> {
-        outcome.map_err(|mut error| {
-            error.field.get_or_insert_with(|| path.to_text());
-            error
-        })
+    /// The error for a value that does not have the expected type.
+    #[cold]
+    fn reject(self, expected: &dyn Expected) -> TypeMismatch {
+        let Err(error) = self.visit(RejectingVisitor(expected));
+        error
     }
 
     fn record_unknown_fields(&self, map: &Map<String, Value>, fields: &'static [&'static str]) {
@@ -98,7 +124,7 @@ impl<'a> RecordingDeserializer<'a, '_> {
         }
     }
 
-    fn visit<V: Visitor<'a>>(self, visitor: V, is_struct: bool) -> Result<V::Value, TypeMismatch> {
+    fn visit<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
         let path = self.path;
         let outcome = match self.value {
             Value::Null => visitor.visit_unit(),
@@ -106,11 +132,9 @@ impl<'a> RecordingDeserializer<'a, '_> {
             Value::Number(number) => number.deserialize_any(visitor).map_err(de::Error::custom),
             Value::String(text) => visitor.visit_borrowed_str(text),
             Value::Array(items) => visitor.visit_seq(ListItems { items, next: 0, parent: &self }),
-            Value::Object(map) => {
-                visitor.visit_map(MapEntries { entries: map.iter(), value: None, is_struct, parent: &self })
-            }
+            Value::Object(map) => visitor.visit_map(MapEntries::new(&self, map, false)),
         };
-        Self::with_path(path, outcome)
+        outcome.map_err(|error| error.at(&path))
     }
 
     fn quantity<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
@@ -118,11 +142,11 @@ impl<'a> RecordingDeserializer<'a, '_> {
             // Go's decoder ignores surrounding whitespace.
             Value::String(text) => text.trim().to_owned(),
             Value::Number(number) => number.to_string(),
-            _ => return self.visit(visitor, false),
+            _ => return self.visit(visitor),
         };
         self.findings.borrow_mut().quantities.push(self.path.pointer());
         if let Err(error) = Quantity::parse(&text) {
-            return Self::with_path(self.path, Err(de::Error::custom(error)));
+            return Err(de::Error::custom(error));
         }
         let inner: StringDeserializer<TypeMismatch> = text.into_deserializer();
         visitor.visit_newtype_struct(inner)
@@ -133,24 +157,22 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
     type Error = TypeMismatch;
 
     fn deserialize_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
-        self.visit(visitor, false)
+        self.visit(visitor)
     }
 
     /// `k8s-openapi` calls this for bytes and timestamps. Timestamps are never valid base64. Plain
     /// strings use `deserialize_string`.
     fn deserialize_str<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
         let Some(text) = self.value.as_str().and_then(bytes::canonical) else {
-            return self.visit(visitor, false);
+            return self.visit(visitor);
         };
         let path = self.path;
         self.findings.borrow_mut().bytes.push((path.pointer(), text.clone()));
-        Self::with_path(path, visitor.visit_string(text))
+        visitor.visit_string(text).map_err(|error: TypeMismatch| error.at(&path))
     }
 
     fn deserialize_option<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
-        let path = self.path;
-        let outcome = if self.value.is_null() { visitor.visit_none() } else { visitor.visit_some(self) };
-        Self::with_path(path, outcome)
+        if self.value.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
     }
 
     fn deserialize_newtype_struct<V: Visitor<'a>>(
@@ -161,7 +183,7 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
         let path = self.path;
         let outcome =
             if name == "Quantity" { self.quantity(visitor) } else { visitor.visit_newtype_struct(self) };
-        Self::with_path(path, outcome)
+        outcome.map_err(|error| error.at(&path))
     }
 
     fn deserialize_struct<V: Visitor<'a>>(
@@ -170,16 +192,23 @@ impl<'a> Deserializer<'a> for RecordingDeserializer<'a, '_> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, TypeMismatch> {
-        if let Value::Object(map) = self.value {
-            self.record_unknown_fields(map, fields);
+        let Value::Object(map) = self.value else { return Err(self.reject(&visitor)) };
+        self.record_unknown_fields(map, fields);
+        match visitor.visit_map(MapEntries::new(&self, map, true)) {
+            Err(error) => Err(error.at(&self.path)),
+            decoded => decoded,
         }
-        self.visit(visitor, true)
+    }
+
+    fn deserialize_seq<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, TypeMismatch> {
+        let Value::Array(items) = self.value else { return Err(self.reject(&visitor)) };
+        visitor.visit_seq(ListItems { items, next: 0, parent: &self })
     }
 
     forward_to_deserialize_any! {
         <V: Visitor<'a>>
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char string bytes byte_buf unit
-        unit_struct seq tuple tuple_struct map enum identifier ignored_any
+        unit_struct tuple tuple_struct map enum identifier ignored_any
     }
 }
 
@@ -199,7 +228,7 @@ impl<'a> SeqAccess<'a> for ListItems<'a, '_> {
         let Some(value) = self.items.get(self.next) else { return Ok(None) };
         let path = self.parent.path.child(PathSegment::Index(self.next));
         self.next += 1;
-        descend(seed, value, path, self.parent.findings).map(Some)
+        seed.deserialize(RecordingDeserializer { value, path, findings: self.parent.findings }).map(Some)
     }
 }
 
@@ -210,30 +239,38 @@ struct MapEntries<'a, 'w> {
     parent: &'w RecordingDeserializer<'a, 'w>,
 }
 
+impl<'a, 'w> MapEntries<'a, 'w> {
+    fn new(parent: &'w RecordingDeserializer<'a, 'w>, map: &'a Map<String, Value>, is_struct: bool) -> Self {
+        Self { entries: map.iter(), value: None, is_struct, parent }
+    }
+
+    /// Moves to the next entry and returns its key.
+    fn advance(&mut self) -> Option<&'a str> {
+        let (key, value) = self.entries.next()?;
+        self.value = Some((key, value));
+        Some(key)
+    }
+
+    /// A deserializer for the value of the current entry.
+    fn value_deserializer(&mut self) -> Result<RecordingDeserializer<'a, 'w>, TypeMismatch> {
+        let (key, value) = self.value.take().ok_or_else(|| de::Error::custom("a value without a key"))?;
+        let segment = if self.is_struct { PathSegment::Field(key) } else { PathSegment::Key(key) };
+        let path = self.parent.path.child(segment);
+        Ok(RecordingDeserializer { value, path, findings: self.parent.findings })
+    }
+}
+
 impl<'a> MapAccess<'a> for MapEntries<'a, '_> {
     type Error = TypeMismatch;
 
     fn next_key_seed<K: DeserializeSeed<'a>>(&mut self, seed: K) -> Result<Option<K::Value>, TypeMismatch> {
-        let Some((key, value)) = self.entries.next() else { return Ok(None) };
-        self.value = Some((key, value));
+        let Some(key) = self.advance() else { return Ok(None) };
         seed.deserialize(de::value::BorrowedStrDeserializer::new(key)).map(Some)
     }
 
     fn next_value_seed<V: DeserializeSeed<'a>>(&mut self, seed: V) -> Result<V::Value, TypeMismatch> {
-        let (key, value) = self.value.take().ok_or_else(|| de::Error::custom("a value without a key"))?;
-        let segment = if self.is_struct { PathSegment::Field(key) } else { PathSegment::Key(key) };
-        let path = self.parent.path.child(segment);
-        descend(seed, value, path, self.parent.findings)
+        seed.deserialize(self.value_deserializer()?)
     }
-}
-
-fn descend<'a, S: DeserializeSeed<'a>>(
-    seed: S,
-    value: &'a Value,
-    path: FieldPath<'_>,
-    findings: &RefCell<DecodeFindings>,
-) -> Result<S::Value, TypeMismatch> {
-    seed.deserialize(RecordingDeserializer { value, path, findings })
 }
 
 /// The known field that is most similar to `key`, if it is similar enough.
