@@ -8,7 +8,7 @@ use serde::Deserialize;
 use xebec_api::{config_text, name, text_file};
 
 use crate::error::AgentError;
-use crate::eviction::EvictionConfig;
+use crate::node::eviction_thresholds::EvictionConfig;
 
 /// The default limit of processes and threads in a pod. It is that of large Kubernetes services: far above
 /// what a server needs, and far below the limit of a host.

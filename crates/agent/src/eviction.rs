@@ -9,15 +9,10 @@
 //!
 //! The pressure is forgotten when the agent ends, as in the kubelet.
 
-mod admission;
-mod host_resources;
 mod monitor;
-mod pod_priority;
 mod pod_usage;
 mod rank;
-mod signal;
-mod thresholds;
-mod victim;
+pub(crate) mod victim;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,17 +24,12 @@ use xebec_api::object::Object;
 use xebec_api::pod::is_terminal;
 use xebec_client::Cache;
 
-pub(crate) use self::admission::admission_refusal;
-pub(crate) use self::host_resources::HostMonitor;
-#[cfg(test)]
-pub(crate) use self::host_resources::{HostResources, ResourceLevel};
 use self::monitor::{PressureMonitor, Shortage};
-pub(crate) use self::pod_priority::is_critical;
-use self::signal::Resource;
-pub(crate) use self::signal::Signal;
-pub use self::thresholds::EvictionConfig;
-pub(crate) use self::victim::EvictionVictim;
-use crate::node_pressure::NodePressure;
+use self::victim::EvictionVictim;
+use crate::node::eviction_signal::Resource;
+use crate::node::eviction_thresholds::EvictionConfig;
+use crate::node::host_resources::HostMonitor;
+use crate::node::pressure::NodePressure;
 use crate::pod::machine::is_running;
 use crate::run::Agent;
 

@@ -5,6 +5,8 @@
 //! - A node whose certificate has expired joins again with a token.
 //! - The key never changes: a master binds the name of a Node to it.
 
+mod certificate;
+
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
@@ -20,7 +22,7 @@ use xebec_rpc::pinned::OTHER_CLUSTER;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
-use crate::certificate::{CertificateAction, CertificateValidity};
+use self::certificate::{CertificateAction, CertificateValidity};
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::error::AgentError;
@@ -260,5 +262,4 @@ fn not_signed(error: rcgen::Error) -> AgentError {
 }
 
 #[cfg(test)]
-#[path = "join_tests.rs"]
 mod tests;

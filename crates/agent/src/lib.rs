@@ -6,31 +6,24 @@
 //!                         runtime events, probes, timers
 //! ```
 
-mod certificate;
 mod clock;
 mod config;
-mod config_sources;
-mod downward_api;
-mod environment;
 mod error;
 mod events;
 mod eviction;
 mod folder_lock;
 mod join;
 mod logs;
-mod node_object;
-mod node_pressure;
-mod node_resources;
-mod node_service;
+mod node;
 mod pod;
-mod probe;
 mod run;
 mod session;
-mod stats_service;
-mod volumes;
 
 pub use config::{Config, POD_PIDS_LIMIT};
 pub use error::AgentError;
-pub use eviction::EvictionConfig;
 pub use join::needs_token;
+pub use node::eviction_thresholds::EvictionConfig;
 pub use run::{client, run};
+
+#[cfg(test)]
+mod tests;

@@ -13,14 +13,16 @@ use xebec_runtime::{NodeNetwork, NodeRuntime, Runtime, RuntimeConfig};
 
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::config_sources::SourceCache;
 use crate::error::AgentError;
 use crate::events::{self, EventRecorder};
-use crate::eviction::{self, HostMonitor};
 use crate::folder_lock::FolderLock;
 use crate::join::{self, NodePki};
-use crate::node_pressure::NodePressure;
-use crate::{node_object, pod, session, volumes};
+use crate::node::host_resources::HostMonitor;
+use crate::node::pressure::NodePressure;
+use crate::node::reporter;
+use crate::pod::references::config_sources::SourceCache;
+use crate::pod::{self, volumes};
+use crate::{eviction, session};
 
 /// How long a stop may take.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -93,9 +95,9 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), AgentErr
     let agent = Arc::new(agent);
     let mut tasks = JoinSet::new();
     tasks.spawn(session::run(agent.clone()));
-    tasks.spawn(node_object::run(agent.clone()));
+    tasks.spawn(reporter::run(agent.clone()));
     tasks.spawn(sync_network(agent.clone()));
-    tasks.spawn(pod::source::run(agent.clone()));
+    tasks.spawn(pod::supervisor::run(agent.clone()));
     tasks.spawn(events::run(agent.clone(), queued_events));
     tasks.spawn(keep_renewed(agent.clone(), pki));
     stop.cancelled().await;
@@ -148,7 +150,7 @@ async fn sync_network(agent: Arc<Agent>) {
     let mut cluster_cidr = agent.cluster_cidr.subscribe();
     loop {
         let range = cluster_cidr.borrow_and_update().clone();
-        let now = node_object::network(&agent.config.name, &range, &cache.list());
+        let now = reporter::network(&agent.config.name, &range, &cache.list());
         if cache.is_synced() && now != known {
             match agent.runtime.set_network(now.clone()).await {
                 Ok(()) => known = now,

@@ -1,5 +1,8 @@
 //! The agent's session with a master: it sends a heartbeat every second, and receives orders.
 
+pub(crate) mod node_service;
+mod stats_service;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +18,9 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
 
-use crate::node_service::NodeService;
+use self::node_service::NodeService;
+use self::stats_service::StatsService;
 use crate::run::{Agent, servers};
-use crate::stats_service::StatsService;
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 /// The session ends if the master does not accept a heartbeat within this time.

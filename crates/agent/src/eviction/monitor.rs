@@ -6,10 +6,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::quantity::Quantity;
 
-use super::host_resources::{HostResources, ResourceLevel};
-use super::signal::Signal;
-use super::thresholds::{EvictionConfig, EvictionThreshold};
-use crate::node_pressure::{NodePressure, PressureKind};
+use crate::node::eviction_signal::Signal;
+use crate::node::eviction_thresholds::{EvictionConfig, EvictionThreshold};
+use crate::node::host_resources::{HostResources, ResourceLevel};
+use crate::node::pressure::{NodePressure, PressureKind};
 
 /// A resource of which too little is available.
 #[derive(Clone, Copy, Debug, PartialEq)]

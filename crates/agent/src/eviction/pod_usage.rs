@@ -9,13 +9,13 @@ use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
 use xebec_runtime::{DiskUsage, RuntimeError, disk_usage};
 
-use super::signal::Resource;
 use super::victim::PodUsage;
+use crate::node::eviction_signal::Resource;
 use crate::pod::machine::parse_run;
-use crate::pod::sandboxes::log_dir;
+use crate::pod::runtime_spec::sandbox::log_dir;
+use crate::pod::volumes;
 use crate::pod::worker::{DesiredPod, parse_desired_pod};
 use crate::run::Agent;
-use crate::volumes;
 
 /// Usage by pod uid.
 type UsageByPod = BTreeMap<String, PodUsage>;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use xebec_api::quantity::Quantity;
 
-use super::signal::Resource;
+use crate::node::eviction_signal::Resource;
 
 /// A pod and its usage of the short resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

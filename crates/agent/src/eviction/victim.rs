@@ -10,9 +10,9 @@ use xebec_api::pod;
 use xebec_api::quantity::Quantity;
 
 use super::monitor::Shortage;
-use super::pod_priority::{is_critical, priority};
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
-use super::signal::Resource;
+use crate::node::eviction_signal::Resource;
+use crate::pod::priority::{is_critical, priority};
 
 /// The usage of one resource by a pod, in total and by container.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -109,7 +109,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::eviction::signal::Signal;
+    use crate::node::eviction_signal::Signal;
 
     const MIB: u64 = 1 << 20;
 

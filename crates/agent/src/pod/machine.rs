@@ -66,8 +66,8 @@ use self::container_plan::{ContainerContext, blocks_later_containers, is_finishe
 pub(crate) use self::history::{FailedStart, PendingStop, PodFailure, PodHistory, PreStopState};
 use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
-use crate::pod::containers::find_container;
-use crate::pod::status::{container_statuses, has_final_phase, is_reported_running};
+use super::runtime_spec::container::find_container;
+use super::status::{container_statuses, has_final_phase, is_reported_running};
 
 /// The first pause before a restart, and the longest.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(10);

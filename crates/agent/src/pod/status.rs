@@ -3,7 +3,9 @@
 
 mod conditions;
 mod container;
+pub(crate) mod last_reported;
 mod merge;
+pub(crate) mod reporter;
 
 use std::collections::BTreeMap;
 

@@ -11,11 +11,11 @@ use std::path::PathBuf;
 use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
+use super::machine::parse_run;
+use super::runtime_spec::container::find_container;
+use super::runtime_spec::sandbox::log_dir;
+use super::worker::BoundPod;
 use crate::logs;
-use crate::pod::containers::find_container;
-use crate::pod::machine::parse_run;
-use crate::pod::sandboxes::log_dir;
-use crate::pod::worker::BoundPod;
 use crate::run::Agent;
 
 /// The size limit for the file.

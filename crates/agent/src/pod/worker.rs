@@ -2,6 +2,11 @@
 //! reports the status. Then it waits for a change of the pod, an event of the runtime, a message or a timer.
 //! It makes no decisions itself, and does not wait for a master while there are steps to execute.
 
+mod endpoint_drain;
+mod execute;
+mod hooks;
+mod observe;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,13 +19,13 @@ use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use xebec_api::object::Object;
 use xebec_runtime::{RuntimeError, Sandbox};
 
-use crate::pod::last_reported_status::LastReportedStatus;
-use crate::pod::machine::{self, PodHistory, Step};
-use crate::pod::status::{self, Readiness, StatusInput};
-use crate::pod::status_reporter::StatusReporter;
-use crate::probe::{self, WorkerMessage};
+use super::machine::{self, PodHistory, Step};
+use super::probe::{self, WorkerMessage};
+use super::status::last_reported::LastReportedStatus;
+use super::status::reporter::StatusReporter;
+use super::status::{self, Readiness, StatusInput};
+use super::volumes;
 use crate::run::Agent;
-use crate::volumes;
 
 /// The pause after a failed step.
 const RETRY: Duration = Duration::from_secs(1);
@@ -45,27 +50,27 @@ pub(crate) struct BoundPod {
     pub(crate) pod: Arc<Pod>,
 }
 
-pub(super) struct PodWorker {
-    pub(super) agent: Arc<Agent>,
-    pub(super) uid: String,
-    pub(super) history: PodHistory,
-    pub(super) readiness: Readiness,
-    pub(super) probes: probe::ProbeTasks,
-    pub(super) messages: mpsc::Sender<WorkerMessage>,
-    pub(super) reporter: StatusReporter,
+struct PodWorker {
+    agent: Arc<Agent>,
+    uid: String,
+    history: PodHistory,
+    readiness: Readiness,
+    probes: probe::ProbeTasks,
+    messages: mpsc::Sender<WorkerMessage>,
+    reporter: StatusReporter,
     last_reported: LastReportedStatus,
     /// The attempt of each container whose back-off has an event already.
     recorded_backoffs: BTreeMap<String, u64>,
     /// Running hooks.
-    pub(super) hooks: JoinSet<()>,
+    hooks: JoinSet<()>,
     /// Running `preStop` hooks, by run id.
-    pub(super) pre_stops: BTreeMap<String, AbortHandle>,
+    pre_stops: BTreeMap<String, AbortHandle>,
     /// The pod has finished, and its volumes are removed.
-    pub(super) volumes_removed: bool,
+    volumes_removed: bool,
     /// Node pressure was checked for this pod.
-    pub(super) admission_checked: bool,
+    admission_checked: bool,
     /// The node's address was checked for this pod.
-    pub(super) address_checked: bool,
+    address_checked: bool,
     /// Keeps the pod's volumes up to date.
     refresher: JoinHandle<()>,
 }
@@ -137,7 +142,7 @@ pub(crate) fn parse_desired_pod(desired: &DesiredPod) -> Result<Option<BoundPod>
     }
 }
 
-pub(super) enum SyncOutcome {
+enum SyncOutcome {
     Finished,
     Wait(Duration),
 }
@@ -203,7 +208,7 @@ impl PodWorker {
     }
 
     /// Must be called before the volumes are removed, so that nothing writes to them.
-    pub(super) async fn stop_refresher(&mut self) {
+    async fn stop_refresher(&mut self) {
         self.refresher.abort();
         if !self.refresher.is_finished() {
             // A cancelled task is expected.
@@ -211,13 +216,13 @@ impl PodWorker {
         }
     }
 
-    pub(super) async fn sandbox(&self) -> Result<Option<Sandbox>, RuntimeError> {
+    async fn sandbox(&self) -> Result<Option<Sandbox>, RuntimeError> {
         let all = self.agent.runtime.list().await?;
         Ok(all.into_iter().find(|sandbox| sandbox.pod_uid == self.uid))
     }
 
     /// The address of the pod.
-    pub(super) fn address(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
+    fn address(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
         let spec = bound.and_then(|bound| bound.pod.spec.as_ref());
         if spec.is_some_and(|spec| spec.host_network == Some(true)) {
             return Some(self.agent.config.address);

@@ -1,0 +1,79 @@
+//! The resources of a node, and the part that pods may request. The rest is reserved, so that pods within
+//! their requests do not put the node under pressure. Pure.
+
+use serde_json::{Value, json};
+
+use super::eviction_signal::Signal;
+use super::eviction_thresholds::EvictionConfig;
+
+/// The maximum number of pods on a node.
+const PODS: u32 = 110;
+
+/// The resources of a host.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NodeResources {
+    pub(crate) cpus: usize,
+    pub(crate) memory_bytes: u64,
+    /// The size of the data folder's disk, if it is known.
+    pub(crate) disk_bytes: Option<u64>,
+}
+
+impl NodeResources {
+    /// The resources in the format of the node's status.
+    pub(crate) fn to_json(self) -> Value {
+        let mut resources = json!({
+            "cpu": self.cpus.to_string(),
+            "memory": kibibytes(self.memory_bytes),
+            "pods": PODS.to_string(),
+        });
+        if let Some(bytes) = self.disk_bytes {
+            resources["ephemeral-storage"] = kibibytes(bytes).into();
+        }
+        resources
+    }
+
+    /// The resources without the amounts that must stay available.
+    pub(crate) fn allocatable(self, eviction: &EvictionConfig) -> Self {
+        let left = |signal, all: u64| all.saturating_sub(eviction.reserved_amount(signal, all));
+        Self {
+            memory_bytes: left(Signal::Memory, self.memory_bytes),
+            disk_bytes: self.disk_bytes.map(|all| left(Signal::NodeFs, all)),
+            ..self
+        }
+    }
+}
+
+fn kibibytes(bytes: u64) -> String {
+    format!("{}Ki", bytes >> 10)
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+
+    #[test]
+    fn allocatable_excludes_the_eviction_thresholds() {
+        let has = NodeResources { cpus: 4, memory_bytes: 1000 << 20, disk_bytes: Some(50 << 30) };
+        let configured = |text: &str| toml::from_str::<EvictionConfig>(text).expect("a configuration");
+        let all = [
+            has,
+            has.allocatable(&EvictionConfig::default()),
+            has.allocatable(&configured(
+                "[hard]\n\"memory.available\" = \"0%\"\n\"nodefs.available\" = \"1Gi\"\n",
+            )),
+            has.allocatable(&configured("[hard]\n\"memory.available\" = \"2Ti\"\n")),
+            NodeResources { disk_bytes: None, ..has }.allocatable(&EvictionConfig::default()),
+        ];
+        let output: String = all.iter().map(|resources| format!("{}\n", resources.to_json())).collect();
+        expect![[r#"
+            {"cpu":"4","ephemeral-storage":"52428800Ki","memory":"1024000Ki","pods":"110"}
+            {"cpu":"4","ephemeral-storage":"47185920Ki","memory":"921600Ki","pods":"110"}
+            {"cpu":"4","ephemeral-storage":"51380224Ki","memory":"1024000Ki","pods":"110"}
+            {"cpu":"4","ephemeral-storage":"47185920Ki","memory":"0Ki","pods":"110"}
+            {"cpu":"4","memory":"921600Ki","pods":"110"}
+        "#]]
+        .assert_eq(&output);
+    }
+}

@@ -1,0 +1,70 @@
+//! The kubelet's eviction signals.
+
+use serde::Deserialize;
+
+use super::pressure::PressureKind;
+
+/// An eviction signal. Signals are handled in this order: a node without memory has the least time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub(crate) enum Signal {
+    #[serde(rename = "memory.available")]
+    Memory,
+    /// The disk of the data folder.
+    #[serde(rename = "nodefs.available")]
+    NodeFs,
+    #[serde(rename = "nodefs.inodesFree")]
+    NodeFsInodes,
+    /// The disk of the images, if it is a different one.
+    #[serde(rename = "imagefs.available")]
+    ImageFs,
+    #[serde(rename = "imagefs.inodesFree")]
+    ImageFsInodes,
+    #[serde(rename = "pid.available")]
+    Pids,
+}
+
+/// The resource by which pods are ranked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resource {
+    Memory,
+    EphemeralStorage,
+    Inodes,
+    Pids,
+}
+
+impl Signal {
+    pub(crate) fn resource(self) -> Resource {
+        match self {
+            Self::Memory => Resource::Memory,
+            Self::NodeFs | Self::ImageFs => Resource::EphemeralStorage,
+            Self::NodeFsInodes | Self::ImageFsInodes => Resource::Inodes,
+            Self::Pids => Resource::Pids,
+        }
+    }
+
+    /// The node condition of this signal.
+    pub(crate) fn kind(self) -> PressureKind {
+        match self.resource() {
+            Resource::Memory => PressureKind::Memory,
+            Resource::EphemeralStorage | Resource::Inodes => PressureKind::Disk,
+            Resource::Pids => PressureKind::Pids,
+        }
+    }
+
+    /// Whether the amount is in bytes: messages then use binary suffixes such as `Mi`.
+    pub(crate) fn is_bytes(self) -> bool {
+        matches!(self.resource(), Resource::Memory | Resource::EphemeralStorage)
+    }
+}
+
+impl Resource {
+    /// The name in messages.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Memory => "memory",
+            Self::EphemeralStorage => "ephemeral-storage",
+            Self::Inodes => "inodes",
+            Self::Pids => "pids",
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Eviction thresholds: the `[eviction]` section of the configuration. The defaults are those of the kubelet.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Deserialize;
+use xebec_api::quantity::Quantity;
+
+use super::eviction_signal::Signal;
+
+/// The kubelet's defaults. It has none for process ids.
+const DEFAULTS: [(Signal, DefaultLimit); 6] = [
+    (Signal::Memory, DefaultLimit::Mebibytes(100)),
+    (Signal::NodeFs, DefaultLimit::Percent(10)),
+    (Signal::NodeFsInodes, DefaultLimit::Percent(5)),
+    (Signal::ImageFs, DefaultLimit::Percent(15)),
+    (Signal::ImageFsInodes, DefaultLimit::Percent(5)),
+    (Signal::Pids, DefaultLimit::Percent(5)),
+];
+/// Seconds that a condition stays after its threshold was last crossed.
+const DEFAULT_TRANSITION_SECONDS: u64 = 300;
+/// Shares are stored in units of 1/`WHOLE`.
+const WHOLE: u32 = 100_000;
+
+enum DefaultLimit {
+    Mebibytes(i64),
+    Percent(u32),
+}
+
+impl DefaultLimit {
+    fn limit(self) -> ThresholdAmount {
+        match self {
+            Self::Mebibytes(count) => ThresholdAmount::Amount(Quantity::from_bytes(count << 20)),
+            Self::Percent(percent) => ThresholdAmount::Share(percent * (WHOLE / 100)),
+        }
+    }
+}
+
+/// When a node is under pressure, and evicts pods.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename = "Eviction", deny_unknown_fields, default)]
+pub struct EvictionConfig {
+    /// The amount that must be available, by signal: a quantity such as `"100Mi"`, or a percentage such as
+    /// `"10%"`. `"0%"` disables a signal.
+    hard: BTreeMap<Signal, ThresholdAmount>,
+    /// The additional amount that must be available before a shortage is over, by signal.
+    minimum_reclaim: BTreeMap<Signal, ThresholdAmount>,
+    /// How long a condition stays after its threshold was last crossed.
+    pressure_transition_seconds: u64,
+}
+
+impl Default for EvictionConfig {
+    fn default() -> Self {
+        let (hard, minimum_reclaim) = Default::default();
+        Self { hard, minimum_reclaim, pressure_transition_seconds: DEFAULT_TRANSITION_SECONDS }
+    }
+}
+
+impl EvictionConfig {
+    /// Thresholds for a node that shares its disk with other software: only an almost full disk counts.
+    #[must_use]
+    pub fn on_a_shared_disk() -> Self {
+        let disks = [Signal::NodeFs, Signal::NodeFsInodes, Signal::ImageFs, Signal::ImageFsInodes];
+        let hard = disks.map(|signal| (signal, DefaultLimit::Percent(1).limit())).into();
+        Self { hard, ..Self::default() }
+    }
+
+    /// Checks values that parse but are invalid.
+    ///
+    /// # Errors
+    /// Which field is wrong, and how to fix it.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let is_nothing =
+            |limit: &ThresholdAmount| matches!(limit, ThresholdAmount::Amount(amount) if amount.is_zero());
+        if self.hard.values().any(is_nothing) {
+            return Err("eviction.hard: an amount must be above zero; \"0%\" turns a signal off".to_owned());
+        }
+        Ok(())
+    }
+
+    /// All active thresholds, in the order of [`Signal`].
+    pub(crate) fn thresholds(&self) -> Vec<EvictionThreshold> {
+        let threshold = |(signal, least): (Signal, DefaultLimit)| {
+            let least = self.hard.get(&signal).copied().unwrap_or_else(|| least.limit());
+            let reclaim = self.minimum_reclaim.get(&signal).copied();
+            EvictionThreshold { signal, least, reclaim }
+        };
+        DEFAULTS.map(threshold).into_iter().filter(|threshold| !threshold.least.is_disabled()).collect()
+    }
+
+    /// The amount of a resource that must stay available.
+    pub(crate) fn reserved_amount(&self, signal: Signal, capacity: u64) -> u64 {
+        let threshold = self.thresholds().into_iter().find(|threshold| threshold.signal == signal);
+        let least = threshold.map_or(0, |threshold| threshold.least.amount_of(capacity).value());
+        u64::try_from(least).unwrap_or(u64::MAX)
+    }
+
+    pub(crate) fn transition(&self) -> Duration {
+        Duration::from_secs(self.pressure_transition_seconds)
+    }
+}
+
+/// The threshold of one signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct EvictionThreshold {
+    pub(crate) signal: Signal,
+    /// The amount that must be available.
+    pub(crate) least: ThresholdAmount,
+    /// The additional amount that ends a shortage.
+    pub(crate) reclaim: Option<ThresholdAmount>,
+}
+
+/// An amount, or a share of the capacity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub(crate) enum ThresholdAmount {
+    Amount(Quantity),
+    /// A share in units of 1/[`WHOLE`].
+    Share(u32),
+}
+
+impl ThresholdAmount {
+    /// The amount for a capacity.
+    pub(crate) fn amount_of(self, capacity: u64) -> Quantity {
+        match self {
+            Self::Amount(amount) => amount,
+            Self::Share(share) => {
+                let amount = u128::from(capacity) * u128::from(share) / u128::from(WHOLE);
+                Quantity::from_bytes(i64::try_from(amount).unwrap_or(i64::MAX))
+            }
+        }
+    }
+
+    /// 0% and 100% disable a threshold, as in the kubelet.
+    fn is_disabled(self) -> bool {
+        matches!(self, Self::Share(0 | WHOLE))
+    }
+}
+
+impl TryFrom<String> for ThresholdAmount {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        if let Some(percent) = text.strip_suffix('%') {
+            let share =
+                Quantity::parse(percent).ok().and_then(|percent| u32::try_from(percent.millis()).ok());
+            let share = share.filter(|share| *share <= WHOLE);
+            return share.map(Self::Share).ok_or_else(|| {
+                format!("{text:?} is no share: write a percentage from \"0%\" to \"100%\", such as \"10%\"")
+            });
+        }
+        let amount = Quantity::parse(&text).map_err(|error| error.to_string())?;
+        if amount.is_negative() {
+            return Err(format!("{text:?} is below zero: write an amount such as \"100Mi\""));
+        }
+        Ok(Self::Amount(amount))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+
+    fn parse(text: &str) -> Result<EvictionConfig, String> {
+        let eviction: EvictionConfig = toml::from_str(text).map_err(|error| error.message().to_owned())?;
+        eviction.check().map(|()| eviction)
+    }
+
+    /// Each threshold on a node that has 1000 MiB of everything.
+    fn output(eviction: &EvictionConfig) -> String {
+        let all = eviction.thresholds().into_iter().map(|it| {
+            let reclaim =
+                it.reclaim.map(|more| format!(", and {} more once it was short", more.amount_of(1000 << 20)));
+            format!("{:?} < {}{}\n", it.signal, it.least.amount_of(1000 << 20), reclaim.unwrap_or_default())
+        });
+        format!("{}for {:?}\n", all.collect::<String>(), eviction.transition())
+    }
+
+    #[test]
+    fn defaults_are_those_of_the_kubelet() {
+        expect![[r#"
+            Memory < 100Mi
+            NodeFs < 100Mi
+            NodeFsInodes < 50Mi
+            ImageFs < 150Mi
+            ImageFsInodes < 50Mi
+            Pids < 50Mi
+            for 300s
+        "#]]
+        .assert_eq(&output(&EvictionConfig::default()));
+        let named = r#"
+            pressure_transition_seconds = 7
+            [hard]
+            "memory.available" = "1.5Gi"
+            "nodefs.available" = "7.5%"
+            "nodefs.inodesFree" = "0%"
+            "pid.available" = "1k"
+            [minimum_reclaim]
+            "memory.available" = "0"
+            "nodefs.available" = "1%"
+        "#;
+        expect![[r#"
+            Memory < 1536Mi, and 0 more once it was short
+            NodeFs < 75Mi, and 10Mi more once it was short
+            ImageFs < 150Mi
+            ImageFsInodes < 50Mi
+            Pids < 1k
+            for 7s
+        "#]]
+        .assert_eq(&output(&parse(named).expect("a good one")));
+        assert!(output(&EvictionConfig::on_a_shared_disk()).contains("NodeFs < 10Mi\n"));
+    }
+
+    #[test]
+    fn invalid_values_are_named_in_errors() {
+        let output: String = [
+            "[hard]\n\"memory.free\" = \"1Mi\"",
+            "[hard]\nmemory.available = \"1Mi\"",
+            "[hard]\n\"memory.available\" = 100",
+            "[hard]\n\"memory.available\" = \"lots\"",
+            "[hard]\n\"memory.available\" = \"-1Mi\"",
+            "[hard]\n\"memory.available\" = \"0\"",
+            "[hard]\n\"nodefs.available\" = \"101%\"",
+            "[hard]\n\"nodefs.available\" = \"ten%\"",
+            "[soft]\n\"memory.available\" = \"1Mi\"",
+            "pressure_transition_seconds = -1",
+        ]
+        .iter()
+        .map(|text| format!("{}\n", parse(text).expect_err(text)))
+        .collect();
+        expect![[r#"
+            unknown variant `memory.free`, expected one of `memory.available`, `nodefs.available`, `nodefs.inodesFree`, `imagefs.available`, `imagefs.inodesFree`, `pid.available`
+            unknown variant `memory`, expected one of `memory.available`, `nodefs.available`, `nodefs.inodesFree`, `imagefs.available`, `imagefs.inodesFree`, `pid.available`
+            invalid type: integer `100`, expected a string
+            "lots" is no quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi
+            "-1Mi" is below zero: write an amount such as "100Mi"
+            eviction.hard: an amount must be above zero; "0%" turns a signal off
+            "101%" is no share: write a percentage from "0%" to "100%", such as "10%"
+            "ten%" is no share: write a percentage from "0%" to "100%", such as "10%"
+            unknown field `soft`, expected one of `hard`, `minimum_reclaim`, `pressure_transition_seconds`
+            invalid value: integer `-1`, expected u64
+        "#]]
+        .assert_eq(&output);
+    }
+}

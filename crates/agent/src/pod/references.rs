@@ -1,0 +1,5 @@
+//! Resolves what a pod spec refers to: ConfigMaps, Secrets, fields of the pod, and environment variables.
+
+pub(crate) mod config_sources;
+pub(crate) mod downward_api;
+pub(crate) mod environment;

@@ -1,0 +1,8 @@
+//! Translates a pod into the runtime's specs: one for its sandbox, and one for each run of a container.
+
+pub(crate) mod container;
+mod dns;
+mod oom;
+mod resources;
+pub(crate) mod sandbox;
+mod security_context;

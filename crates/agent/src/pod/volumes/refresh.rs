@@ -1,0 +1,72 @@
+//! Keeps the volumes of a running pod up to date. Changes in the API reach the files within seconds, and
+//! tokens are renewed before they expire. If a source is missing, the files stay as they are. Also reports a
+//! pod whose `emptyDir` exceeds its limit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+
+use super::{api_contents, atomic_writer, empty_dir_usage, secret_memory, service_account, volumes, write};
+use crate::pod::priority::is_critical;
+use crate::pod::probe::WorkerMessage;
+use crate::pod::references::config_sources::Freshness;
+use crate::pod::status::has_final_phase;
+use crate::pod::worker::{self, BoundPod, DesiredPod};
+use crate::run::Agent;
+
+/// How often the volumes are refreshed.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs until the pod's worker ends or the pod has finished.
+pub(crate) async fn keep_updated(
+    agent: Arc<Agent>,
+    mut desired: watch::Receiver<DesiredPod>,
+    messages: mpsc::Sender<WorkerMessage>,
+) {
+    loop {
+        let bound = worker::parse_desired_pod(&desired.borrow_and_update().clone());
+        let Ok(Some(bound)) = bound else { return };
+        if has_final_phase(&bound.pod) {
+            return;
+        }
+        refresh(&agent, &bound).await;
+        // Critical pods are never evicted.
+        if !is_critical(&bound.object)
+            && let Some(message) = empty_dir_usage::exceeded_limit(&agent, &bound).await
+        {
+            // One message is enough. The worker may have ended.
+            let _ = messages.send(WorkerMessage::Evict { message, is_disruption: false }).await;
+            return;
+        }
+        tokio::select! {
+            () = tokio::time::sleep(REFRESH_INTERVAL) => {}
+            // Volumes may contain fields of the pod.
+            changed = desired.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Refreshes only volumes that a container has mounted. The others are written when a container starts.
+async fn refresh(agent: &Agent, bound: &BoundPod) {
+    let is_written = |name: &str| {
+        secret_memory::filled_path(agent, bound, name).is_ok_and(|path| atomic_writer::is_written(&path))
+    };
+    for volume in volumes(bound).filter(|volume| is_written(&volume.name)) {
+        let outcome = match api_contents::volume_files(agent, bound, volume, Freshness::Recent).await {
+            Ok(Some(files)) => write(agent, bound, &volume.name, &files),
+            Ok(None) => Ok(()),
+            Err(why) => Err(why),
+        };
+        if let Err(why) = outcome {
+            tracing::debug!(pod = bound.object.name(), volume = volume.name, why, "not refreshed");
+        }
+    }
+    if is_written(service_account::VOLUME) {
+        let files = service_account::files(agent, bound).await;
+        let outcome = files.and_then(|files| write(agent, bound, service_account::VOLUME, &files));
+        if let Err(why) = outcome {
+            tracing::debug!(pod = bound.object.name(), why, "the token was not refreshed");
+        }
+    }
+}

@@ -1,0 +1,281 @@
+//! Executes the steps of the pod state machine on the runtime, and records events about them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::LifecycleHandler;
+use xebec_api::object::Object;
+use xebec_api::resource_table;
+use xebec_client::{DeleteParams, Reason};
+use xebec_runtime::RuntimeError;
+
+use super::hooks::HookTarget;
+use super::{BoundPod, PodWorker, endpoint_drain};
+use crate::pod::admission::isolation::{self, PodRejection};
+use crate::pod::admission::runtime_class;
+use crate::pod::machine::{FailedStart, PreStopState, Step, parse_run, run_id};
+use crate::pod::probe::WorkerMessage;
+use crate::pod::runtime_spec::container::{StartError, container_spec, find_container};
+use crate::pod::runtime_spec::sandbox::sandbox_spec;
+use crate::pod::status::reporter::StatusReporter;
+use crate::pod::{termination_message, volumes};
+use crate::run::Agent;
+
+/// The limit for a hook that hangs. The pod's grace period also ends a `preStop` hook.
+const MAX_HOOK_DURATION: Duration = Duration::from_secs(3600);
+
+/// A run that has already exited needs no signal.
+async fn signal(agent: &Agent, uid: &str, id: &str, number: i32) -> Result<(), RuntimeError> {
+    match agent.runtime.signal_container(uid, id, number).await {
+        Err(RuntimeError::NoContainer { .. }) => Ok(()),
+        outcome => outcome,
+    }
+}
+
+async fn run_pre_stop(hook_target: &HookTarget, hook: &LifecycleHandler, object: &Object) {
+    if let Err(why) = hook_target.run_hook(hook, MAX_HOOK_DURATION).await {
+        let (name, message) = (&hook_target.container.name, format!("PreStopHook failed: {why}"));
+        hook_target.agent.events.warning(object, name, "FailedPreStopHook", message);
+    }
+}
+
+impl PodWorker {
+    /// Executes one step. Returns `true` when the pod needs no more work.
+    pub(super) async fn execute(
+        &mut self,
+        step: &Step,
+        bound: Option<&BoundPod>,
+    ) -> Result<bool, RuntimeError> {
+        match (step, bound) {
+            (Step::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
+            (Step::Start { container, attempt }, Some(bound)) => self.start(bound, container, *attempt).await,
+            (Step::Terminate { id }, _) => {
+                if self.record_stop_request(bound, id) {
+                    self.terminate(bound, id).await?;
+                }
+            }
+            (Step::Insist { id }, _) => {
+                if let Some(hook) = self.pre_stops.remove(id) {
+                    hook.abort();
+                }
+                self.history.pre_stops.insert(id.clone(), PreStopState::SigtermSent(self.agent.clock.now()));
+                self.signal(id, libc::SIGTERM).await?;
+            }
+            (Step::Kill { id }, _) => self.signal(id, libc::SIGKILL).await?,
+            (Step::StopSandbox, _) => {
+                self.stop_refresher().await;
+                self.agent.runtime.stop_sandbox(&self.uid).await?;
+            }
+            (Step::RemoveSandbox, _) => self.agent.runtime.remove_sandbox(&self.uid).await?,
+            (Step::Forget, _) => {
+                self.stop_refresher().await;
+                volumes::remove_pod_files(&self.agent, &self.uid);
+                return match bound {
+                    Some(bound) => self.delete_from_api(bound).await,
+                    None => Ok(true),
+                };
+            }
+            (Step::RunSandbox | Step::Start { .. }, None) => {}
+        }
+        Ok(false)
+    }
+
+    /// Creates the sandbox, unless this node cannot give the pod the isolation that it requests.
+    async fn run_sandbox(&mut self, bound: &BoundPod) -> Result<(), RuntimeError> {
+        if let Some(PodRejection { reason, message }) = isolation::find_rejection(&bound.pod) {
+            if isolation::must_delay_rejection(&bound.pod, self.agent.clock.now()) {
+                return Err(RuntimeError::Invalid(message));
+            }
+            self.reject(bound, reason, message);
+            return Ok(());
+        }
+        isolation::check_user_namespace(&bound.pod).map_err(RuntimeError::Invalid)?;
+        runtime_class::check(&self.agent, &bound.pod).await.map_err(RuntimeError::Invalid)?;
+        let prepared = volumes::prepare_sandbox(&self.agent, bound);
+        prepared.map_err(|error| RuntimeError::io("mounting an emptyDir in memory", error))?;
+        let spec = sandbox_spec(&self.agent, bound);
+        self.agent.runtime.run_sandbox(spec).await.map(drop)
+    }
+
+    /// Records that a run, or the whole pod, was told to stop. Returns whether the run still needs its
+    /// SIGTERM: a run that was already stopping has had it.
+    fn record_stop_request(&mut self, bound: Option<&BoundPod>, id: &str) -> bool {
+        let now = self.agent.clock.now();
+        let pending_stop = self.history.pending_stops.get_mut(id);
+        let had_sigterm =
+            pending_stop.as_ref().is_some_and(|pending_stop| pending_stop.requested_at.is_some());
+        if let Some(pending_stop) = pending_stop.filter(|_| !had_sigterm) {
+            pending_stop.requested_at = Some(now);
+            return true;
+        }
+        self.history.terminating_since.get_or_insert(now);
+        self.history.sigterm_requested.insert(id.to_owned());
+        if let (Some(bound), Some((container, _))) = (bound, parse_run(id)) {
+            let message = format!("Stopping container {container}");
+            self.agent.events.normal(&bound.object, container, "Killing", message);
+        }
+        !had_sigterm
+    }
+
+    async fn signal(&self, id: &str, number: i32) -> Result<(), RuntimeError> {
+        signal(&self.agent, &self.uid, id, number).await
+    }
+
+    /// Sends SIGTERM to a run after its `preStop` hook, and after the Services have dropped the pod. The
+    /// grace period runs meanwhile.
+    async fn terminate(&mut self, bound: Option<&BoundPod>, id: &str) -> Result<(), RuntimeError> {
+        let head_start =
+            bound.map_or(Duration::ZERO, |bound| endpoint_drain::drain_delay(&self.agent, bound));
+        let hook_target = self.hook_target(bound, id).await;
+        let hook = hook_target.and_then(|it| Some((it.clone(), it.pre_stop()?)));
+        if head_start.is_zero() && hook.is_none() {
+            return self.signal(id, libc::SIGTERM).await;
+        }
+        let (agent, uid, run) = (self.agent.clone(), self.uid.clone(), id.to_owned());
+        let (object, messages) = (bound.map(|bound| bound.object.clone()), self.messages.clone());
+        let task = self.hooks.spawn(async move {
+            let pre_stop = async {
+                if let (Some((hook_target, hook)), Some(object)) = (hook, object) {
+                    run_pre_stop(&hook_target, &hook, &object).await;
+                }
+            };
+            tokio::join!(tokio::time::sleep(head_start), pre_stop);
+            if let Err(error) = signal(&agent, &uid, &run, libc::SIGTERM).await {
+                tracing::warn!(%error, run, "not asked to end; it is killed when its grace is over");
+            }
+            // The worker may have ended.
+            let _ = messages.send(WorkerMessage::SigtermSent { run }).await;
+        });
+        self.pre_stops.insert(id.to_owned(), task);
+        self.history.pre_stops.insert(id.to_owned(), PreStopState::Running);
+        Ok(())
+    }
+
+    /// Starts the `postStart` hook of a run. The run counts as running when the hook succeeds, and stops when
+    /// it fails.
+    async fn start_post_start_hook(&mut self, bound: &BoundPod, id: &str) {
+        let hook_target = self.hook_target(Some(bound), id).await;
+        let Some((hook_target, hook)) = hook_target.and_then(|it| Some((it.clone(), it.post_start()?)))
+        else {
+            return;
+        };
+        let (object, messages) = (bound.object.clone(), self.messages.clone());
+        self.history.post_start_pending.insert(id.to_owned());
+        self.hooks.spawn(async move {
+            let worker_message = match hook_target.run_hook(&hook, MAX_HOOK_DURATION).await {
+                Ok(()) => WorkerMessage::PostStartSucceeded { run: hook_target.run },
+                Err(why) => {
+                    let (name, message) =
+                        (&hook_target.container.name, format!("PostStartHook failed: {why}"));
+                    hook_target.agent.events.warning(&object, name, "FailedPostStartHook", message);
+                    WorkerMessage::RunFailed {
+                        run: hook_target.run,
+                        failed: "its postStart hook",
+                        grace_seconds: None,
+                    }
+                }
+            };
+            // The worker may have ended.
+            let _ = messages.send(worker_message).await;
+        });
+    }
+
+    async fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
+        let container = find_container(&bound?.pod, parse_run(id)?.0)?.clone();
+        container.lifecycle.as_ref()?;
+        let ip = self.address(bound, self.sandbox().await.ok()?.as_ref());
+        Some(HookTarget {
+            agent: self.agent.clone(),
+            pod_uid: self.uid.clone(),
+            run: id.to_owned(),
+            container,
+            ip,
+        })
+    }
+
+    /// Starts a run. A failed start is recorded, and the state machine plans the next attempt.
+    async fn start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
+        let Err(why) = self.try_start(bound, container, attempt).await else {
+            return self.finish_start(bound, container, attempt).await;
+        };
+        tracing::warn!(pod = bound.object.name(), container, reason = why.reason, why.message, "not started");
+        for (reason, message) in why.events() {
+            self.agent.events.warning(&bound.object, container, reason, message);
+        }
+        let times = self.history.failed_starts.get(container).map_or(0, |failed| failed.times);
+        let failed = FailedStart {
+            attempt,
+            at: self.agent.clock.now(),
+            reason: why.reason,
+            message: why.message,
+            exit_code: why.exit_code,
+            times: times + 1,
+        };
+        self.history.failed_starts.insert(container.to_owned(), failed);
+    }
+
+    /// Completes a successful start: events, clean-up, and the `postStart` hook.
+    pub(super) async fn finish_start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
+        self.history.failed_starts.remove(container);
+        self.remove_old_runs(bound, container, attempt).await;
+        let events = &self.agent.events;
+        events.normal(&bound.object, container, "Created", format!("Created container: {container}"));
+        events.normal(&bound.object, container, "Started", format!("Started container {container}"));
+        self.start_post_start_hook(bound, &run_id(container, attempt)).await;
+    }
+
+    async fn try_start(&self, bound: &BoundPod, container: &str, attempt: u32) -> Result<(), StartError> {
+        let pod_ip = self.pod_ip().await;
+        let spec = container_spec(&self.agent, bound, container, attempt, pod_ip).await?;
+        let image = spec.image.clone();
+        if let Ok(Some(_)) = self.agent.runtime.image_status(&image).await {
+            let message = format!("Container image {image:?} already present on machine");
+            self.agent.events.normal(&bound.object, container, "Pulled", message);
+        }
+        let started = self.agent.runtime.start_container(&self.uid, spec).await;
+        started.map_err(|error| StartError::from_runtime_error(&error, bound, container))
+    }
+
+    /// Removes all but the last two runs. The previous run is still needed for `logs --previous` and
+    /// `lastState`.
+    async fn remove_old_runs(&self, bound: &BoundPod, container: &str, attempt: u32) {
+        let Some(sandbox) = self.sandbox().await.ok().flatten() else { return };
+        let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run(&state.id)?, state)));
+        for ((_, old), state) in runs.filter(|((name, n), _)| *name == container && n + 1 < attempt) {
+            if let Err(error) = self.agent.runtime.remove_container(&self.uid, &state.id).await {
+                tracing::debug!(%error, run = state.id, "an old run was not removed; the sandbox's end does it");
+            }
+            termination_message::remove_run_files(&self.agent, bound, container, old);
+        }
+    }
+
+    async fn pod_ip(&self) -> String {
+        let sandbox = self.sandbox().await.ok().flatten();
+        sandbox.and_then(|sandbox| sandbox.ips.first().map(ToString::to_string)).unwrap_or_default()
+    }
+
+    pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &Step, error: &RuntimeError) {
+        tracing::warn!(uid = self.uid, ?step, %error, "a step failed; tried again");
+        if let (Some(bound), Step::RunSandbox) = (bound, step) {
+            let message = format!("Failed to create pod sandbox: {error}");
+            self.agent.events.warning(&bound.object, "", "FailedCreatePodSandBox", message);
+        }
+    }
+
+    /// Deletes the pod from the API after its last status is written.
+    async fn delete_from_api(&mut self, bound: &BoundPod) -> Result<bool, RuntimeError> {
+        let next = StatusReporter::start(Arc::clone(&self.agent));
+        std::mem::replace(&mut self.reporter, next).finish().await;
+        let row = resource_table::find("", "pods").expect("a built-in kind");
+        let params =
+            DeleteParams { grace_period_seconds: Some(0), uid: self.uid.clone(), ..DeleteParams::default() };
+        let (namespace, name) = (bound.object.namespace(), bound.object.name());
+        match self.agent.client.delete(row, namespace, name, &params).await {
+            Ok(_) => Ok(true),
+            Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(true),
+            Err(error) => {
+                Err(RuntimeError::io("telling the API of the pod's end", std::io::Error::other(error)))
+            }
+        }
+    }
+}

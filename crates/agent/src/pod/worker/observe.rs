@@ -1,0 +1,297 @@
+//! Updates a worker's view of its pod before each plan: probes, exits, deadlines, node pressure, and messages
+//! from probes and volumes.
+
+use std::collections::btree_map::Entry;
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use xebec_runtime::{ContainerState, Sandbox};
+
+use super::{BoundPod, PodWorker};
+use crate::pod::admission::node_pressure::admission_refusal;
+use crate::pod::machine::{
+    self, FailedStart, PendingStop, PodFailure, PreStopState, is_running, is_sidecar, parse_run,
+};
+use crate::pod::probe::{self, WorkerMessage};
+use crate::pod::{status, termination_message, volumes};
+
+/// The grace period of an evicted pod. It is short because the node needs the resources now.
+const EVICTION_GRACE_SECONDS: i64 = 1;
+
+/// The status in the API of this very run, if it is shown as running. After a restart the agent continues
+/// from it, so that the pod stays ready.
+fn reported_running<'a>(pod: &'a Pod, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
+    let id = status::container_id(uid, run);
+    status::container_statuses(pod)
+        .find(|it| status::is_reported_running(it) && it.container_id.as_deref() == Some(&id))
+}
+
+impl PodWorker {
+    /// Starts probes for new runs and stops those of runs that have ended.
+    pub(super) fn sync_probes(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let running: Vec<&ContainerState> = sandbox
+            .into_iter()
+            .filter(|sandbox| sandbox.alive)
+            .flat_map(|s| &s.containers)
+            .filter(|state| is_running(state))
+            .collect();
+        let runs = |id: &str| running.iter().any(|state| state.id == id);
+        self.readiness.retain(|id, _| runs(id));
+        self.history.pending_stops.retain(|id, _| runs(id));
+        self.history.started.retain(|id| runs(id));
+        self.history.post_start_pending.retain(|id| runs(id));
+        self.history.pre_stops.retain(|id, _| runs(id));
+        self.pre_stops.retain(|id, _| runs(id));
+        self.probes.retain_runs(runs);
+        let Some(spec) = bound.and_then(|bound| bound.pod.spec.as_ref()) else { return };
+        let ip = self.address(bound, sandbox);
+        for state in running.into_iter().filter(|state| !self.history.post_start_pending.contains(&state.id))
+        {
+            let Some((name, _)) = parse_run(&state.id) else { continue };
+            // A plain init container has no probes and is never ready.
+            let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
+            let container = spec.containers.iter().chain(sidecars).find(|container| container.name == name);
+            let Some(container) = container.filter(|_| !self.readiness.contains_key(&state.id)) else {
+                continue;
+            };
+            let unprobed = container.readiness_probe.is_none() && container.startup_probe.is_none();
+            let reported = bound.and_then(|bound| reported_running(&bound.pod, &self.uid, &state.id));
+            let started = reported.is_some_and(|reported| reported.started == Some(true));
+            let ready = started
+                && (container.readiness_probe.is_none() || reported.is_some_and(|reported| reported.ready));
+            self.readiness.insert(state.id.clone(), unprobed || ready);
+            if container.startup_probe.is_none() || started {
+                self.history.started.insert(state.id.clone());
+            }
+            let age = self.agent.clock.now().duration_since(state.started_at);
+            let known = probe::InitialProbeState { started, ready, age: age.try_into().unwrap_or_default() };
+            let target = probe::ProbeTarget {
+                runtime: self.agent.runtime.clone(),
+                pod_uid: self.uid.clone(),
+                run: state.id.clone(),
+                ip,
+            };
+            self.probes.start(target, container, known, self.messages.clone());
+        }
+    }
+
+    /// Completes starts that the runtime finished after its timeout.
+    pub(super) async fn finish_late_starts(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let Some(bound) = bound else { return };
+        let is_there = |container: &str, failed: &FailedStart| {
+            machine::newest_run(sandbox, container).is_some_and(|(attempt, _)| attempt == failed.attempt)
+        };
+        let starts = self.history.failed_starts.iter().filter(|(container, it)| is_there(container, it));
+        let late: Vec<(String, u32)> =
+            starts.map(|(container, failed)| (container.clone(), failed.attempt)).collect();
+        for (container, attempt) in late {
+            self.finish_start(bound, &container, attempt).await;
+        }
+    }
+
+    /// Records attempts and termination messages, and drops those of runs that the runtime no longer knows.
+    pub(super) fn record_exits(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let runs: Vec<&ContainerState> =
+            sandbox.into_iter().flat_map(|sandbox| &sandbox.containers).collect();
+        let is_known = |id: &str| runs.iter().any(|state| state.id == id);
+        self.history.termination_messages.retain(|id, _| is_known(id));
+        self.history.replaced.retain(|id| is_known(id));
+        for (container, attempt) in runs.iter().filter_map(|state| parse_run(&state.id)) {
+            let newest = self.history.newest_attempts.entry(container.to_owned()).or_default();
+            *newest = attempt.max(*newest);
+        }
+        self.history.count_exits(sandbox);
+        let Some(bound) = bound else { return };
+        for state in runs.into_iter().filter(|state| !is_running(state)) {
+            if !self.history.termination_messages.contains_key(&state.id) {
+                let message = termination_message::read_message(&self.agent, bound, state);
+                self.history.termination_messages.insert(state.id.clone(), message);
+            }
+        }
+    }
+
+    /// Restarts containers whose image has changed.
+    pub(super) fn replace_outdated_runs(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
+        let Some(spec) = &bound.pod.spec else { return };
+        let is_over = self.history.failure.is_some() || status::has_final_phase(&bound.pod);
+        if is_over || bound.object.is_terminating() {
+            return;
+        }
+        let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
+        for container in spec.containers.iter().chain(sidecars) {
+            let run = machine::newest_run(Some(sandbox), &container.name);
+            let Some((_, state)) = run.filter(|(_, state)| machine::is_outdated(container, state)) else {
+                continue;
+            };
+            self.replace(bound, &container.name, &state.id, "definition changed");
+        }
+    }
+
+    /// Restarts the containers of a `hostNetwork` pod after the node's address has changed: they may have
+    /// been configured with the old one, as the proxy is with the masters' addresses. Checked once, when the
+    /// agent starts.
+    pub(super) fn replace_runs_with_old_address(
+        &mut self,
+        bound: Option<&BoundPod>,
+        sandbox: Option<&Sandbox>,
+    ) {
+        if std::mem::replace(&mut self.address_checked, true) {
+            return;
+        }
+        let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
+        let Some(spec) = bound.pod.spec.as_ref().filter(|spec| spec.host_network == Some(true)) else {
+            return;
+        };
+        let reported =
+            bound.pod.status.as_ref().and_then(|status| status.pod_ip.as_deref()).unwrap_or_default();
+        let has_moved = !reported.is_empty() && reported != self.agent.config.address.to_string();
+        if !has_moved || bound.object.is_terminating() || status::has_final_phase(&bound.pod) {
+            return;
+        }
+        let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
+        for container in spec.containers.iter().chain(sidecars) {
+            let policy =
+                container.restart_policy.as_deref().unwrap_or(machine::pod_restart_policy(&bound.pod));
+            let run =
+                machine::newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state));
+            if let Some((_, state)) = run.filter(|_| policy == "Always") {
+                self.replace(bound, &container.name, &state.id, "runs by an earlier address of the node");
+            }
+        }
+    }
+
+    /// Stops a run and lets the next one start at once.
+    fn replace(&mut self, bound: &BoundPod, container: &str, run: &str, why: &str) {
+        if !self.history.replaced.insert(run.to_owned()) {
+            return;
+        }
+        let message = format!("Container {container} {why}, will be restarted");
+        self.agent.events.normal(&bound.object, container, "Killing", message);
+        let pending_stop = PendingStop { grace_seconds: None, requested_at: None };
+        self.history.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
+    }
+
+    /// Rejects a new pod while the node is under pressure. Checked once: a pod that was admitted, also by an
+    /// earlier agent, stays until it is evicted.
+    pub(super) fn reject_under_pressure(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        if std::mem::replace(&mut self.admission_checked, true) {
+            return;
+        }
+        let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
+        let was_admitted = bound.pod.status.as_ref().is_some_and(|status| status.start_time.is_some());
+        if was_admitted || sandbox.is_some() || status::has_final_phase(&bound.pod) {
+            return;
+        }
+        let pressure = *self.agent.pressure.borrow();
+        let Some(why) = admission_refusal(&bound.object, pressure) else { return };
+        self.reject(bound, "Evicted", why);
+    }
+
+    /// Rejects the pod: it fails, and none of its containers run.
+    pub(super) fn reject(&mut self, bound: &BoundPod, reason: &'static str, why: String) {
+        let message = format!("Pod was rejected: {why}");
+        self.agent.events.warning(&bound.object, "", reason, why);
+        self.history.failure =
+            Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
+    }
+
+    /// Fails a pod that exceeds its `activeDeadlineSeconds`.
+    pub(super) fn enforce_deadline(&mut self, bound: Option<&BoundPod>, now: Timestamp) {
+        let Some(bound) = bound.filter(|_| self.history.failure.is_none()) else { return };
+        if status::has_final_phase(&bound.pod) || machine::deadline(&bound.pod).is_none_or(|end| now < end) {
+            return;
+        }
+        let message = "Pod was active on the node longer than the specified deadline".to_owned();
+        self.agent.events.normal(&bound.object, "", "DeadlineExceeded", message.clone());
+        self.history.failure = Some(PodFailure {
+            reason: "DeadlineExceeded",
+            message,
+            grace_seconds: None,
+            is_disruption: false,
+        });
+    }
+
+    /// Removes the volumes of a finished pod once its sandbox is stopped and nothing has them mounted.
+    pub(super) fn remove_finished_volumes(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let stopped = sandbox.is_some_and(|sandbox| sandbox.stopped);
+        if stopped
+            && !self.volumes_removed
+            && bound.is_some_and(|bound| machine::is_final_status_stored(&bound.pod))
+        {
+            volumes::remove_volumes(&self.agent, &self.uid);
+            self.volumes_removed = true;
+        }
+    }
+
+    pub(super) fn handle_message(&mut self, bound: Option<&BoundPod>, worker_message: WorkerMessage) {
+        let container = |run: &str| parse_run(run).map_or_else(String::new, |(name, _)| name.to_owned());
+        match worker_message {
+            WorkerMessage::PostStartSucceeded { run } => {
+                self.history.post_start_pending.remove(&run);
+            }
+            WorkerMessage::SigtermSent { run } => {
+                let now = self.agent.clock.now();
+                if let Some(pre_stop) = self.history.pre_stops.get_mut(&run) {
+                    *pre_stop = PreStopState::SigtermSent(now);
+                }
+            }
+            WorkerMessage::StartupSucceeded { run } => {
+                if self.readiness.contains_key(&run) {
+                    self.history.started.insert(run);
+                }
+            }
+            WorkerMessage::ReadinessChanged { run, ready } => {
+                if let Some(known) = self.readiness.get_mut(&run) {
+                    *known = ready;
+                }
+            }
+            WorkerMessage::ProbeFailed { run, why } => {
+                if let Some(bound) = bound {
+                    self.agent.events.warning(&bound.object, &container(&run), "Unhealthy", why);
+                }
+            }
+            WorkerMessage::RunFailed { run, failed, grace_seconds } => {
+                self.stop_failed_run(bound, run, failed, grace_seconds);
+            }
+            WorkerMessage::Evict { message, is_disruption } => self.evict(bound, message, is_disruption),
+        }
+    }
+
+    /// Stops a run that failed a probe or a hook, unless the whole pod is ending.
+    fn stop_failed_run(
+        &mut self,
+        bound: Option<&BoundPod>,
+        run: String,
+        failed: &str,
+        grace_seconds: Option<i64>,
+    ) {
+        let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
+        if self.history.failure.is_some() || status::has_final_phase(&bound.pod) {
+            return;
+        }
+        let Some((name, _)) = parse_run(&run) else { return };
+        let name = name.to_owned();
+        // A run that is already stopping keeps its grace period.
+        let Entry::Vacant(entry) = self.history.pending_stops.entry(run) else { return };
+        entry.insert(PendingStop { grace_seconds, requested_at: None });
+        let is_followed = machine::restarts_on_failure(&bound.pod, &name);
+        let next = if is_followed { ", will be restarted" } else { "" };
+        let message = format!("Container {name} failed {failed}{next}");
+        self.agent.events.normal(&bound.object, &name, "Killing", message);
+    }
+
+    fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool) {
+        // A pod that has already failed keeps its first reason.
+        let is_over =
+            self.history.failure.is_some() || bound.is_some_and(|it| status::has_final_phase(&it.pod));
+        if is_over {
+            return;
+        }
+        if let Some(bound) = bound {
+            self.agent.events.warning(&bound.object, "", "Evicted", message.clone());
+        }
+        let grace_seconds = Some(EVICTION_GRACE_SECONDS);
+        self.history.failure = Some(PodFailure { reason: "Evicted", message, grace_seconds, is_disruption });
+    }
+}

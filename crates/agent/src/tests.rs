@@ -1,0 +1,18 @@
+//! Tests of whole pods, from the object to the status, with a runtime and an API in memory. Time is paused,
+//! and advances when every task waits.
+
+mod events;
+mod eviction;
+mod failures;
+mod hooks;
+mod isolation;
+mod node;
+mod probes;
+mod sandboxes;
+mod sidecars;
+mod startup;
+mod status_writes;
+mod streams;
+mod termination;
+mod test_cluster;
+mod volumes;

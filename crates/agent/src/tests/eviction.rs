@@ -1,0 +1,151 @@
+//! A node under pressure evicts pods and rejects new ones.
+
+use expect_test::expect;
+use serde_json::{Value, json};
+use xebec_runtime::fake::Behaviour;
+
+use super::test_cluster::{TestCluster, single_container};
+use crate::node::eviction_signal::Signal;
+use crate::node::reporter;
+
+const MIB: u64 = 1 << 20;
+
+/// A container with this memory request, or without one.
+fn spec(memory: &str) -> Value {
+    let mut spec = single_container("nginx", "Always");
+    if !memory.is_empty() {
+        spec["containers"][0]["resources"] = json!({"requests": {"memory": memory}});
+    }
+    spec
+}
+
+/// Starts pods that use this many mebibytes. Returns their uids.
+async fn run_pods_with_memory(cluster: &TestCluster, pods: &[(&str, Value, u64)]) -> Vec<String> {
+    cluster.runtime.add_image("nginx", Behaviour::Run);
+    let mut uids = Vec::new();
+    for (name, spec, mebibytes) in pods {
+        let uid = cluster.bind(name, spec.clone());
+        cluster.until_running(name).await;
+        cluster.runtime.set_memory(&uid, "web.0", mebibytes * MIB);
+        uids.push(uid);
+    }
+    uids
+}
+
+fn phases(cluster: &TestCluster, pods: &[&str]) -> Vec<String> {
+    pods.iter().map(|name| cluster.status(name)["phase"].as_str().unwrap_or("gone").to_owned()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn memory_pressure_evicts_the_pod_above_its_request() {
+    let cluster = TestCluster::start().await;
+    let mut proxy = spec("");
+    proxy["priorityClassName"] = "system-node-critical".into();
+    let pods = [("modest", spec("1Gi"), 800), ("greedy", spec("64Mi"), 100), ("proxy", proxy, 900)];
+    run_pods_with_memory(&cluster, &pods).await;
+    cluster.leave(Signal::Memory, 100 * MIB, 2000 * MIB);
+    cluster.pass(60).await;
+    let names = ["modest", "greedy", "proxy"];
+    assert_eq!(phases(&cluster, &names), ["Running", "Running", "Running"], "it is just enough");
+    cluster.leave(Signal::Memory, 99 * MIB, 2000 * MIB);
+    cluster.until("evicted", |cluster| cluster.status("greedy")["phase"] == "Failed").await;
+    cluster.leave(Signal::Memory, 199 * MIB, 2000 * MIB);
+    cluster.until("ended", |cluster| cluster.container("greedy")["state"]["terminated"].is_object()).await;
+    let message = "The node was low on resource: memory. Threshold quantity: 100Mi, available: 99Mi. \
+                   Container web was using 100Mi, request is 64Mi, has larger consumption of memory. ";
+    let status = cluster.status("greedy");
+    assert_eq!((&status["reason"], &status["message"]), (&json!("Evicted"), &json!(message)));
+    let conditions = status["conditions"].as_array().expect("conditions");
+    let target =
+        conditions.iter().find(|condition| condition["type"] == "DisruptionTarget").expect("it is said");
+    let expected = (&json!("True"), &json!("TerminationByKubelet"), &json!(message));
+    assert_eq!((&target["status"], &target["reason"], &target["message"]), expected);
+    cluster.until_event(&format!("1 Warning Evicted {message}")).await;
+    cluster.pass(100).await;
+    assert_eq!(phases(&cluster, &names), ["Running", "Failed", "Running"], "there is enough again");
+    assert_eq!(cluster.container("greedy")["restartCount"], 0);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pods_are_evicted_one_at_a_time_and_critical_pods_stay() {
+    let cluster = TestCluster::start().await;
+    let mut dns = spec("");
+    dns["priorityClassName"] = "system-cluster-critical".into();
+    let pods = [("a", spec(""), 300), ("b", spec(""), 200), ("c", spec("1Gi"), 100), ("dns", dns, 900)];
+    run_pods_with_memory(&cluster, &pods).await;
+    cluster.leave(Signal::Memory, MIB, 2000 * MIB);
+    let names = ["a", "b", "c", "dns"];
+    let mut seen = vec![phases(&cluster, &names).join(" ")];
+    for _ in 0..600 {
+        cluster.pass(1).await;
+        let now = phases(&cluster, &names).join(" ");
+        if seen.last() != Some(&now) {
+            seen.push(now);
+        }
+    }
+    expect![[r#"
+        Running Running Running Running
+        Failed Running Running Running
+        Failed Failed Running Running
+        Failed Failed Failed Running"#]]
+    .assert_eq(&seen.join("\n"));
+    cluster.stop().await;
+}
+
+/// The agent continues with the next pod even though it cannot report the first eviction.
+#[tokio::test(start_paused = true)]
+async fn pods_are_evicted_while_no_master_is_reachable() {
+    let mut cluster = TestCluster::start().await;
+    let uids = run_pods_with_memory(&cluster, &[("a", spec(""), 300), ("b", spec(""), 200)]).await;
+    cluster.fake.stop().await;
+    cluster.runtime.take_calls();
+    cluster.leave(Signal::Memory, MIB, 2000 * MIB);
+    cluster.pass(60).await;
+    let expected = uids.iter().map(|uid| format!("signal_container {uid} web.0 15")).collect::<Vec<_>>();
+    assert_eq!(cluster.runtime.take_calls(), expected);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_under_pressure_rejects_new_pods() {
+    let eviction = toml::from_str("pressure_transition_seconds = 60").expect("a configuration");
+    let mut cluster = TestCluster::start_with(eviction).await;
+    cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "spec": {}}));
+    let keeper = tokio::spawn(reporter::run(cluster.agent.clone()));
+    cluster.runtime.add_image("nginx", Behaviour::Run);
+    let says = |cluster: &TestCluster, kind: &str| {
+        let node = cluster.fake.store.get("nodes", "", "n1").expect("a node");
+        let conditions =
+            node.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
+        let found = conditions.into_iter().find(|condition| condition["type"] == kind);
+        found.map(|condition| condition["status"].clone()).unwrap_or_default()
+    };
+    cluster.until("its status", |cluster| says(cluster, "DiskPressure") == "False").await;
+    cluster.leave(Signal::NodeFs, 9, 100);
+    cluster.until("pressure", |cluster| says(cluster, "DiskPressure") == "True").await;
+    cluster.leave(Signal::NodeFs, 90, 100);
+    assert_eq!(says(&cluster, "MemoryPressure"), "False");
+    let uid = cluster.bind("after", spec("1Gi"));
+    cluster.until("refused", |cluster| cluster.status("after")["phase"] == "Failed").await;
+    let status = cluster.status("after");
+    let expected = "Pod was rejected: The node had condition: [DiskPressure]. ";
+    assert_eq!((&status["reason"], &status["message"]), (&json!("Evicted"), &json!(expected)));
+    assert_eq!(status["containerStatuses"], Value::Null, "nothing of it was begun");
+    cluster.until_event("1 Warning Evicted The node had condition: [DiskPressure]. ").await;
+    assert!(cluster.runtime.sandbox_spec(&uid).is_none());
+    cluster.until("its end", |cluster| says(cluster, "DiskPressure") == "False").await;
+    cluster.bind("later", spec(""));
+    cluster.until_running("later").await;
+    assert_eq!(cluster.status("after")["phase"], "Failed", "once and for good");
+    // An admitted pod is not new to the next agent, even if it does not run yet.
+    cluster.bind("waits", single_container("absent", "Always"));
+    cluster.until_state("waits", "waiting", "ErrImagePull").await;
+    cluster.leave(Signal::NodeFs, 9, 100);
+    cluster.restart().await;
+    cluster.until("evicted", |cluster| cluster.status("waits")["phase"] == "Failed").await;
+    let why = cluster.status("waits")["message"].as_str().expect("a message").to_owned();
+    assert!(why.starts_with("The node was low on resource: ephemeral-storage. "), "{why}");
+    cluster.stop().await;
+    keeper.await.expect("it ends with the agent");
+}

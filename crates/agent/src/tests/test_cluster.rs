@@ -1,0 +1,244 @@
+//! Runs the pod workers of an agent with a fake API, a fake runtime and a shared clock.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
+use xebec_api::resource_table;
+use xebec_client::fake::{Fake, client_of};
+use xebec_client::{Cache, Client, Selection};
+use xebec_runtime::fake::FakeRuntime;
+
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::events::{self, EventRecorder};
+use crate::eviction;
+use crate::node::eviction_signal::Signal;
+use crate::node::eviction_thresholds::EvictionConfig;
+use crate::node::host_resources::{HostMonitor, HostResources, ResourceLevel};
+use crate::pod::supervisor;
+use crate::run::Agent;
+
+/// How long a test waits for a condition, in paused time.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(1000);
+/// The pause between two checks.
+const STEP: Duration = Duration::from_millis(100);
+
+pub(super) struct TestCluster {
+    pub(super) fake: Fake,
+    pub(super) runtime: Arc<FakeRuntime>,
+    pub(super) agent: Arc<Agent>,
+    /// The resource levels of the fake host.
+    resources: Arc<Mutex<HostResources>>,
+    tasks: JoinSet<()>,
+    _dir: TempDir,
+}
+
+impl TestCluster {
+    /// Starts an agent without pods.
+    pub(super) async fn start() -> Self {
+        Self::start_with(EvictionConfig::default()).await
+    }
+
+    /// Starts an agent with these eviction thresholds.
+    pub(super) async fn start_with(eviction: EvictionConfig) -> Self {
+        let fake = Fake::start().await;
+        let client = client_of(&[&fake]);
+        let dir = TempDir::new().expect("a folder");
+        let config = Config {
+            name: "n1".into(),
+            data_dir: dir.path().to_owned(),
+            address: [192, 0, 2, 1].into(),
+            masters: Vec::new(),
+            token_file: None,
+            images_dir: None,
+            labels: [("tier".to_owned(), "front".to_owned())].into(),
+            eviction,
+            pod_pids_limit: 4096,
+        };
+        std::fs::create_dir(dir.path().join("pki")).expect("a folder");
+        std::fs::write(dir.path().join("pki/ca.crt"), "the CA").expect("a file");
+        let runtime = Arc::new(FakeRuntime::new());
+        let (base, started) = ("2026-01-01T00:00:00Z".parse::<Timestamp>().expect("a time"), Instant::now());
+        let clock = Clock::new(move || base + started.elapsed());
+        let resources = Arc::new(Mutex::new(HostResources::new()));
+        let measured = resources.clone();
+        let host = HostMonitor::new(move || measured.lock().expect("no panic").clone());
+        let (agent, tasks) = run(config, client, runtime.clone(), clock, host);
+        Self { fake, runtime, agent, resources, tasks, _dir: dir }
+    }
+
+    /// Restarts the agent. The new one knows only the data folder, the runtime and the API.
+    pub(super) async fn restart(&mut self) {
+        self.restart_after(|_| ()).await;
+    }
+
+    /// Restarts the agent, and calls `meanwhile` before the new one starts.
+    pub(super) async fn restart_after(&mut self, meanwhile: impl FnOnce(&Self)) {
+        self.restart_with(|cluster| {
+            meanwhile(cluster);
+            cluster.agent.config.clone()
+        })
+        .await;
+    }
+
+    /// Restarts the agent with another configuration.
+    pub(super) async fn restart_with(&mut self, configure: impl FnOnce(&Self) -> Config) {
+        self.agent.stop.cancel();
+        while let Some(ended) = self.tasks.join_next().await {
+            ended.expect("no task panics");
+        }
+        let config = configure(self);
+        let Agent { clock, host, .. } = &*self.agent;
+        let (clock, host) = (clock.clone(), host.clone());
+        (self.agent, self.tasks) = run(config, client_of(&[&self.fake]), self.runtime.clone(), clock, host);
+    }
+
+    /// Sets the level of a host resource.
+    pub(super) fn leave(&self, signal: Signal, available: u64, capacity: u64) {
+        self.resources.lock().expect("no panic").insert(signal, ResourceLevel { available, capacity });
+    }
+
+    /// Binds a pod to this node, as the API would store it. Returns its uid.
+    pub(super) fn bind(&self, name: &str, mut spec: Value) -> String {
+        spec["nodeName"] = "n1".into();
+        spec["automountServiceAccountToken"] =
+            spec["automountServiceAccountToken"].as_bool().unwrap_or(false).into();
+        self.put(json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default"},
+            "spec": spec, "status": {"phase": "Pending", "qosClass": "BestEffort"},
+        }))
+    }
+
+    /// Stores an object. Returns its uid.
+    pub(super) fn put(&self, object: Value) -> String {
+        let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
+        self.fake.store.put(object).uid().to_owned()
+    }
+
+    pub(super) fn pod(&self, name: &str) -> Option<Object> {
+        self.fake.store.get("pods", "default", name)
+    }
+
+    /// Changes a stored pod, as another client would.
+    pub(super) fn change(&self, name: &str, change: impl FnOnce(&mut Object)) {
+        let mut pod = self.pod(name).expect("a pod");
+        change(&mut pod);
+        self.fake.store.put(pod);
+    }
+
+    pub(super) fn status(&self, name: &str) -> Value {
+        self.pod(name).and_then(|pod| pod.get(&["status"]).cloned()).unwrap_or_default()
+    }
+
+    /// The status of the pod's only container.
+    pub(super) fn container(&self, name: &str) -> Value {
+        self.status(name)["containerStatuses"][0].clone()
+    }
+
+    /// The status of one of the pod's conditions.
+    pub(super) fn condition(&self, name: &str, kind: &str) -> Value {
+        let conditions = self.status(name)["conditions"].as_array().cloned().unwrap_or_default();
+        conditions.into_iter().find(|c| c["type"] == kind).map(|c| c["status"].clone()).unwrap_or_default()
+    }
+
+    /// Waits for a condition, in steps of paused time.
+    pub(super) async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while !is_so(self) {
+            if Instant::now() > deadline {
+                let pods = self.fake.store.list("pods", "");
+                panic!("{what}: {pods:#?}");
+            }
+            tokio::time::sleep(STEP).await;
+        }
+    }
+
+    /// Waits until the pod's only container is in a state for a reason.
+    pub(super) async fn until_state(&self, name: &str, state: &str, reason: &str) {
+        let what = format!("{name} {state} {reason}");
+        self.until(&what, |cluster| cluster.container(name)["state"][state]["reason"] == reason).await;
+    }
+
+    pub(super) async fn until_running(&self, name: &str) {
+        self.until(name, |cluster| cluster.container(name)["state"]["running"].is_object()).await;
+    }
+
+    /// Advances the paused time, in small steps because requests are answered in real time.
+    pub(super) async fn pass(&self, seconds: u64) {
+        for _ in 0..seconds * 10 {
+            tokio::time::sleep(STEP).await;
+        }
+    }
+
+    /// All events in order of creation, as `COUNT TYPE REASON MESSAGE`.
+    pub(super) fn events(&self) -> Vec<String> {
+        let mut events = self.fake.store.list("events", "");
+        events.sort_by_key(|event| event.uid().trim_start_matches("uid-").parse::<u64>().expect("a number"));
+        let line = |event: &Object| {
+            let count = event.get(&["count"]).cloned().unwrap_or_default();
+            let (kind, reason) = (event.text(&["type"]), event.text(&["reason"]));
+            format!("{count} {kind} {reason} {}", event.text(&["message"]))
+        };
+        events.iter().map(line).collect()
+    }
+
+    /// Waits for an event.
+    pub(super) async fn until_event(&self, line: &str) {
+        self.until(line, |cluster| cluster.events().iter().any(|event| event == line)).await;
+    }
+
+    /// Stops the agent.
+    pub(super) async fn stop(mut self) {
+        self.agent.stop.cancel();
+        while let Some(ended) = self.tasks.join_next().await {
+            ended.expect("no task panics");
+        }
+    }
+}
+
+fn run(
+    config: Config,
+    client: Client,
+    runtime: Arc<FakeRuntime>,
+    clock: Clock,
+    host: HostMonitor,
+) -> (Arc<Agent>, JoinSet<()>) {
+    let services = resource_table::find("", "services").expect("a kind");
+    let (services, _) = Cache::start(client.clone(), Selection::all(services));
+    let (events, queued_events) = EventRecorder::new(clock.clone());
+    let (sources, volumes) = Default::default();
+    let stop = CancellationToken::new();
+    let pressure = watch::Sender::new(eviction::initial_pressure(&config.eviction, &host, clock.now()));
+    let cluster_cidr = watch::Sender::default();
+    let agent = Agent {
+        config,
+        client,
+        runtime,
+        stop,
+        services,
+        clock,
+        events,
+        sources,
+        volumes,
+        host,
+        pressure,
+        cluster_cidr,
+    };
+    let (agent, mut tasks) = (Arc::new(agent), JoinSet::new());
+    tasks.spawn(supervisor::run(agent.clone()));
+    tasks.spawn(events::run(agent.clone(), queued_events));
+    (agent, tasks)
+}
+
+/// A spec of one container named `web`.
+pub(super) fn single_container(image: &str, policy: &str) -> Value {
+    json!({"restartPolicy": policy, "containers": [{"name": "web", "image": image}]})
+}
