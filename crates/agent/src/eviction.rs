@@ -12,7 +12,7 @@
 mod monitor;
 mod pod_usage;
 mod rank;
-pub(crate) mod victim;
+mod victim;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,12 +25,12 @@ use xebec_api::pod::is_terminal;
 use xebec_client::Cache;
 
 use self::monitor::{PressureMonitor, Shortage};
-use self::victim::EvictionVictim;
 use crate::node::eviction_signal::Resource;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::HostMonitor;
 use crate::node::pressure::NodePressure;
-use crate::pod::machine::is_running;
+use crate::pod::container_run::is_running;
+use crate::pod::model::EvictionVictim;
 use crate::run::Agent;
 
 /// How often the node is checked.

@@ -2,7 +2,10 @@
 //! each. The worker asks the state [`machine`] for steps, executes them, and reports the [`status`].
 
 pub(crate) mod admission;
-pub(crate) mod machine;
+mod api_status;
+pub(crate) mod container_run;
+mod machine;
+pub(crate) mod model;
 pub(crate) mod priority;
 mod probe;
 pub(crate) mod references;
@@ -11,4 +14,4 @@ mod status;
 pub(crate) mod supervisor;
 mod termination_message;
 pub(crate) mod volumes;
-pub(crate) mod worker;
+mod worker;

@@ -11,10 +11,10 @@ use xebec_runtime::{DiskUsage, RuntimeError, disk_usage};
 
 use super::victim::PodUsage;
 use crate::node::eviction_signal::Resource;
-use crate::pod::machine::parse_run;
+use crate::pod::container_run::parse_run;
+use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::sandbox::log_dir;
 use crate::pod::volumes;
-use crate::pod::worker::{DesiredPod, parse_desired_pod};
 use crate::run::Agent;
 
 /// Usage by pod uid.
@@ -64,7 +64,7 @@ async fn disk(
 ) -> Result<UsageByPod, RuntimeError> {
     let mut by_pod = UsageByPod::new();
     for pod in pods {
-        let Ok(Some(bound)) = parse_desired_pod(&DesiredPod::Bound(pod.clone())) else { continue };
+        let Some(bound) = BoundPod::parse(pod) else { continue };
         let (volumes, logs) = (volumes::disk_folders(agent, &bound), log_dir(agent, pod.uid()));
         // A failed walk counts as no usage.
         let (volumes, logs) = spawn_blocking(move || walk(&volumes, &logs)).await.unwrap_or_default();

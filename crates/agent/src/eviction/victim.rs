@@ -12,6 +12,7 @@ use xebec_api::quantity::Quantity;
 use super::monitor::Shortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
 use crate::node::eviction_signal::Resource;
+use crate::pod::model::EvictionVictim;
 use crate::pod::priority::{is_critical, priority};
 
 /// The usage of one resource by a pod, in total and by container.
@@ -19,14 +20,6 @@ use crate::pod::priority::{is_critical, priority};
 pub(crate) struct PodUsage {
     pub(crate) total: u64,
     pub(crate) containers: BTreeMap<String, u64>,
-}
-
-/// The pod to evict, and the reason in the words of the kubelet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct EvictionVictim {
-    pub(crate) uid: String,
-    pub(crate) name: String,
-    pub(crate) message: String,
 }
 
 /// Chooses the first pod in the ranking that is not critical.

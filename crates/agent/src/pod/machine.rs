@@ -50,9 +50,11 @@
 //! - The sandbox of a finished pod is stopped only after the API has the final status: until then it is the
 //!   only record of how the containers ended.
 
+pub(crate) mod backoff;
 mod container_plan;
-mod history;
+pub(crate) mod history;
 pub(crate) mod lost_sandbox;
+pub(crate) mod plan;
 pub(crate) mod restart_policy;
 mod stop_order;
 
@@ -60,78 +62,20 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
-use xebec_runtime::{ContainerPhase, ContainerState, Sandbox};
+use xebec_runtime::Sandbox;
 
+use self::backoff::after;
 use self::container_plan::{ContainerContext, blocks_later_containers, is_finished, plan_container};
-pub(crate) use self::history::{FailedStart, PendingStop, PodFailure, PodHistory, PreStopState};
+use self::history::PodHistory;
+use self::plan::{PodPlan, Step};
 use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
-use super::runtime_spec::container::find_container;
-use super::status::{container_statuses, has_final_phase, is_reported_running};
+use super::api_status::{has_final_phase, is_final_status_stored};
+use super::container_run::{exit_code, is_running, newest_run};
+use super::model::{is_sidecar, pod_restart_policy};
 
-/// The first pause before a restart, and the longest.
-const INITIAL_BACKOFF: Duration = Duration::from_secs(10);
-const MAX_BACKOFF: Duration = Duration::from_secs(300);
-/// A run of this length resets the back-off.
-const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
-/// The pause before a start is retried that lacked an input: an image, a ConfigMap, a volume.
-const MISSING_INPUT_RETRY: Duration = Duration::from_secs(5);
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
-
-/// The agent repeats SIGKILL after this time.
-const KILL_RETRY: Duration = Duration::from_secs(1);
-/// The time between SIGTERM and SIGKILL for a run whose `preStop` hook used up the grace period.
-const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
-
-/// One action for the worker. Log lines show it by its `Debug` form.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
-    /// Create the sandbox.
-    RunSandbox,
-    /// Start this run of a container.
-    Start { container: String, attempt: u32 },
-    /// Run the `preStop` hook of a run, then send SIGTERM.
-    Terminate { id: String },
-    /// Abort the `preStop` hook of a run, and send SIGTERM now.
-    Insist { id: String },
-    /// Send SIGKILL to a run.
-    Kill { id: String },
-    /// Release the resources of the sandbox. The states of its containers and their logs stay.
-    StopSandbox,
-    /// Remove the sandbox and everything in it.
-    RemoveSandbox,
-    /// Remove the pod's files from this node, and the pod from the API.
-    Forget,
-}
-
-/// The steps to execute now, and when to plan again even if nothing happens.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PodPlan {
-    pub(crate) steps: Vec<Step>,
-    pub(crate) wake_at: Option<Timestamp>,
-}
-
-/// The id of a container's run.
-pub(crate) fn run_id(container: &str, attempt: u32) -> String {
-    format!("{container}.{attempt}")
-}
-
-/// The container and the attempt of a run's id.
-pub(crate) fn parse_run(id: &str) -> Option<(&str, u32)> {
-    let (container, attempt) = id.rsplit_once('.')?;
-    Some((container, attempt.parse().ok()?))
-}
-
-/// The latest run of a container, with its attempt.
-pub(crate) fn newest_run<'a>(
-    sandbox: Option<&'a Sandbox>,
-    container: &str,
-) -> Option<(u32, &'a ContainerState)> {
-    let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-    let runs = runs.filter_map(|state| Some((parse_run(&state.id)?, state)));
-    runs.filter(|((name, _), _)| *name == container).map(|((_, n), state)| (n, state)).max_by_key(|(n, _)| *n)
-}
 
 /// Plans the next steps for a pod. `pod` is `None` when the API no longer has it.
 pub(crate) fn plan_pod(
@@ -260,16 +204,6 @@ fn plan_init_containers(
     true
 }
 
-/// The `restartPolicy` of the pod.
-pub(crate) fn pod_restart_policy(pod: &Pod) -> &str {
-    pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref()).unwrap_or("Always")
-}
-
-/// Whether an init container keeps running beside the main containers.
-pub(crate) fn is_sidecar(container: &Container) -> bool {
-    container.restart_policy.as_deref() == Some("Always")
-}
-
 /// When a pod with `activeDeadlineSeconds` must end.
 pub(crate) fn deadline(pod: &Pod) -> Option<Timestamp> {
     let seconds = pod.spec.as_ref()?.active_deadline_seconds?;
@@ -299,18 +233,6 @@ pub(crate) fn is_init_done(
     up || later.any(|other| newest_run(Some(sandbox), &other.name).is_some())
 }
 
-/// Whether a run uses another image than its container has now. The image is the only field of a container
-/// that may change, and needs a new run.
-pub(crate) fn is_outdated(container: &Container, state: &ContainerState) -> bool {
-    is_running(state) && container.image.as_deref().unwrap_or_default() != state.image
-}
-
-/// Whether a main container or sidecar restarts after a failure.
-pub(crate) fn restarts_on_failure(pod: &Pod, container: &str) -> bool {
-    let own = find_container(pod, container).and_then(|container| container.restart_policy.as_deref());
-    own.unwrap_or_else(|| pod_restart_policy(pod)) != "Never"
-}
-
 /// Plans for a finished pod: stops what still runs. When the API has the final status, the node keeps only
 /// the record of the sandbox and its logs.
 fn plan_finished_pod(pod: &Pod, sandbox: &Sandbox, history: &PodHistory, now: Timestamp) -> PodPlan {
@@ -321,66 +243,6 @@ fn plan_finished_pod(pod: &Pod, sandbox: &Sandbox, history: &PodHistory, now: Ti
     let steps =
         if is_final_status_stored(pod) && !sandbox.stopped { vec![Step::StopSandbox] } else { Vec::new() };
     PodPlan { steps, wake_at: None }
-}
-
-/// Whether the API has the pod's final phase and shows no container as running. Before that, the sandbox must
-/// stay: after a restart of the agent it is the only source of the exit codes.
-pub(crate) fn is_final_status_stored(pod: &Pod) -> bool {
-    has_final_phase(pod) && !container_statuses(pod).any(is_reported_running)
-}
-
-impl PodPlan {
-    /// Adds the step if it is due, otherwise the time to wake up for it.
-    fn push_at(&mut self, at: Timestamp, now: Timestamp, step: Step) {
-        if now < at {
-            self.wake_by(at);
-        } else {
-            self.steps.push(step);
-        }
-    }
-
-    /// Adds the step that ends a run after its grace period. A run whose `preStop` hook is still running gets
-    /// SIGTERM first, and a short time to react.
-    fn push_kill(&mut self, id: &str, history: &PodHistory, now: Timestamp) {
-        let id = id.to_owned();
-        match history.pre_stops.get(&id) {
-            Some(PreStopState::Running) => self.steps.push(Step::Insist { id }),
-            Some(PreStopState::SigtermSent(sent_at)) if now < after(*sent_at, GRACE_AFTER_PRE_STOP) => {
-                self.wake_by(after(*sent_at, GRACE_AFTER_PRE_STOP));
-            }
-            _ => {
-                self.steps.push(Step::Kill { id });
-                self.wake_by(after(now, KILL_RETRY));
-            }
-        }
-    }
-
-    fn wake_by(&mut self, at: Timestamp) {
-        self.wake_at = Some(self.wake_at.map_or(at, |earlier| earlier.min(at)));
-    }
-}
-
-/// The `n`th pause in a row: 10 s, doubling up to 5 min.
-pub(crate) fn backoff(n: u32) -> Duration {
-    match n {
-        0 => Duration::ZERO,
-        n => MAX_BACKOFF.min(INITIAL_BACKOFF * 2_u32.saturating_pow((n - 1).min(10))),
-    }
-}
-
-pub(crate) fn is_running(state: &ContainerState) -> bool {
-    matches!(state.phase, ContainerPhase::Running)
-}
-
-fn exit_code(state: &ContainerState) -> Option<i32> {
-    match state.phase {
-        ContainerPhase::Exited { code, .. } => Some(code),
-        ContainerPhase::Running => None,
-    }
-}
-
-fn after(time: Timestamp, pause: Duration) -> Timestamp {
-    time.checked_add(pause).unwrap_or(time)
 }
 
 #[cfg(test)]

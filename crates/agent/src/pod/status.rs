@@ -3,32 +3,18 @@
 
 mod conditions;
 mod container;
+pub(crate) mod input;
 pub(crate) mod last_reported;
 mod merge;
 pub(crate) mod reporter;
 
-use std::collections::BTreeMap;
-
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_runtime::Sandbox;
 
 use self::container::{ContainerSummary, container_status};
+use self::input::StatusInput;
 pub(crate) use self::merge::{is_equivalent, merge};
-use crate::pod::machine::PodHistory;
-
-/// The results of readiness probes, by run id.
-pub(crate) type Readiness = BTreeMap<String, bool>;
-
-/// The inputs of a pod's status.
-pub(crate) struct StatusInput<'a> {
-    pub(crate) pod: &'a Pod,
-    pub(crate) sandbox: Option<&'a Sandbox>,
-    pub(crate) history: &'a PodHistory,
-    pub(crate) readiness: &'a Readiness,
-    pub(crate) host_ip: String,
-}
+use super::api_status::container_statuses;
 
 /// Builds every field that the agent owns. The conditions have no times yet.
 pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
@@ -74,34 +60,6 @@ fn has_started(input: &StatusInput<'_>) -> bool {
     input.sandbox.is_some()
         || !input.history.newest_attempts.is_empty()
         || container_statuses(input.pod).next().is_some()
-}
-
-/// Whether a phase is final.
-pub(crate) fn is_final(phase: &str) -> bool {
-    matches!(phase, "Succeeded" | "Failed")
-}
-
-/// Whether the API has a final phase for the pod: nothing in it starts again.
-pub(crate) fn has_final_phase(pod: &Pod) -> bool {
-    pod.status.as_ref().and_then(|status| status.phase.as_deref()).is_some_and(is_final)
-}
-
-/// The container statuses that the API has, init containers first.
-pub(crate) fn container_statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    pod.status.iter().flat_map(|status| {
-        let init = status.init_container_statuses.iter().flatten();
-        init.chain(status.container_statuses.iter().flatten())
-    })
-}
-
-/// Whether the API shows a container as running.
-pub(crate) fn is_reported_running(status: &ContainerStatus) -> bool {
-    status.state.as_ref().is_some_and(|state| state.running.is_some())
-}
-
-/// A run's id in the API.
-pub(crate) fn container_id(uid: &str, run: &str) -> String {
-    format!("xebec://{uid}/{run}")
 }
 
 /// A pod's name in messages of Kubernetes: `NAME_NAMESPACE(UID)`.

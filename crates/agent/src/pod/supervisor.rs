@@ -10,10 +10,9 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_client::{Cache, Change, Selection};
 
-use super::probe::WorkerMessage;
-use super::worker::{self, DesiredPod};
+use super::model::{DesiredPod, EvictionVictim, WorkerMessage};
+use super::worker;
 use crate::eviction;
-use crate::eviction::victim::EvictionVictim;
 use crate::run::Agent;
 
 /// The length of a worker's message queue.

@@ -11,10 +11,9 @@ use std::path::PathBuf;
 use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
-use super::machine::parse_run;
-use super::runtime_spec::container::find_container;
+use super::container_run::parse_run;
+use super::model::{BoundPod, find_container};
 use super::runtime_spec::sandbox::log_dir;
-use super::worker::BoundPod;
 use crate::logs;
 use crate::run::Agent;
 

@@ -22,8 +22,8 @@ use k8s_openapi::api::core::v1::{Container, Volume};
 pub(crate) use self::mounts::mounts;
 pub(crate) use self::refresh::keep_updated;
 pub(crate) use self::secret_memory::memory_dirs;
+use super::model::BoundPod;
 use super::references::config_sources::Freshness;
-use super::worker::BoundPod;
 use crate::run::Agent;
 
 /// State that the volumes of all pods share.
@@ -41,7 +41,7 @@ pub(crate) struct VolumeState {
 /// A folder or a mount cannot be created.
 pub(crate) fn prepare_sandbox(agent: &Agent, bound: &BoundPod) -> std::io::Result<()> {
     secret_memory::make_dirs(agent, bound)?;
-    for volume in volumes(bound) {
+    for volume in bound.volumes() {
         if let Some(source) = volume.empty_dir.as_ref().filter(|source| empty_dir::is_memory(source)) {
             let path = path(agent, bound, &volume.name);
             empty_dir::mount_memory(&path, source)?;
@@ -61,7 +61,7 @@ pub(crate) async fn set_up_container(
     container: &Container,
 ) -> Result<(), String> {
     for mount in container.volume_mounts.iter().flatten() {
-        let volume = volumes(bound).find(|volume| volume.name == mount.name);
+        let volume = bound.volumes().find(|volume| volume.name == mount.name);
         let volume = volume.ok_or_else(|| format!("volume {:?} is not in the pod's volumes", mount.name))?;
         let done = set_up_volume(agent, bound, volume).await;
         done.map_err(|why| format!("MountVolume.SetUp failed for volume {:?} : {why}", volume.name))?;
@@ -134,10 +134,6 @@ fn remove_folder(folder: &Path) {
     }
 }
 
-fn volumes(bound: &BoundPod) -> impl Iterator<Item = &Volume> {
-    bound.pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten())
-}
-
 fn folder(data_dir: &Path, uid: &str) -> PathBuf {
     data_dir.join("volumes").join(uid)
 }
@@ -147,7 +143,7 @@ pub(crate) fn disk_folders(agent: &Agent, bound: &BoundPod) -> Vec<PathBuf> {
     let is_memory = |volume: &Volume| {
         secret_memory::is_secret(volume) || volume.empty_dir.as_ref().is_some_and(empty_dir::is_memory)
     };
-    let own = volumes(bound).filter(|volume| volume.host_path.is_none() && !is_memory(volume));
+    let own = bound.volumes().filter(|volume| volume.host_path.is_none() && !is_memory(volume));
     own.map(|volume| path(agent, bound, &volume.name)).collect()
 }
 

@@ -12,19 +12,19 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
-use xebec_api::object::Object;
 use xebec_runtime::{RuntimeError, Sandbox};
 
-use super::machine::{self, PodHistory, Step};
-use super::probe::{self, WorkerMessage};
+use super::api_status::has_final_phase;
+use super::machine::history::PodHistory;
+use super::machine::plan::Step;
+use super::model::{BoundPod, DesiredPod, WorkerMessage};
+use super::status::input::{Readiness, StatusInput};
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
-use super::status::{self, Readiness, StatusInput};
-use super::volumes;
+use super::{machine, probe, status, volumes};
 use crate::run::Agent;
 
 /// The pause after a failed step.
@@ -33,22 +33,6 @@ const RETRY: Duration = Duration::from_secs(1);
 const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// The limit of rounds in one sync. A pod that still has steps then is synced again after a pause.
 const MAX_ROUNDS: usize = 16;
-
-/// The pod as the API wants it on this node.
-#[derive(Clone, Debug)]
-pub(crate) enum DesiredPod {
-    /// The pod is bound to this node.
-    Bound(Arc<Object>),
-    /// The API no longer has the pod.
-    Deleted,
-}
-
-/// A pod that is bound to this node, as an object and as a typed value.
-#[derive(Clone)]
-pub(crate) struct BoundPod {
-    pub(crate) object: Arc<Object>,
-    pub(crate) pod: Arc<Pod>,
-}
 
 struct PodWorker {
     agent: Arc<Agent>,
@@ -105,11 +89,15 @@ pub(crate) async fn run(
         agent,
     };
     loop {
-        let bound = parse_desired_pod(&desired.borrow_and_update().clone());
-        let Ok(mut bound) = bound else { break };
-        if let Some(bound) = &mut bound {
-            worker.last_reported.overlay(&mut bound.pod);
-        }
+        let desired_pod = desired.borrow_and_update().clone();
+        let bound = match desired_pod {
+            DesiredPod::Bound(object) => {
+                let Some(mut bound) = BoundPod::parse(&object) else { break };
+                worker.last_reported.overlay(&mut bound.pod);
+                Some(bound)
+            }
+            DesiredPod::Deleted => None,
+        };
         let wait = match worker.sync(bound.as_ref()).await {
             SyncOutcome::Finished => break,
             SyncOutcome::Wait(wait) => wait,
@@ -128,18 +116,6 @@ pub(crate) async fn run(
     worker.probes.stop().await;
     worker.reporter.finish().await;
     uid
-}
-
-/// Parses the pod; `None` if the API no longer has it.
-pub(crate) fn parse_desired_pod(desired: &DesiredPod) -> Result<Option<BoundPod>, ()> {
-    let DesiredPod::Bound(object) = desired else { return Ok(None) };
-    match object.typed() {
-        Ok(pod) => Ok(Some(BoundPod { object: object.clone(), pod: Arc::new(pod) })),
-        Err(error) => {
-            tracing::error!(%error, pod = object.name(), "a pod of the API cannot be read");
-            Err(())
-        }
-    }
 }
 
 enum SyncOutcome {
@@ -233,7 +209,7 @@ impl PodWorker {
     /// Reports the status, and records events for containers in back-off.
     fn report(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let Some(bound) = bound else { return };
-        if sandbox.is_none_or(|sandbox| !sandbox.alive) && status::has_final_phase(&bound.pod) {
+        if sandbox.is_none_or(|sandbox| !sandbox.alive) && has_final_phase(&bound.pod) {
             // The final status is complete.
             return;
         }

@@ -17,7 +17,7 @@ use xebec_rpc::node::v1::node_server::Node;
 use xebec_rpc::v1;
 use xebec_runtime::{RuntimeError, Sandbox};
 
-use crate::pod::machine::{is_running, newest_run, parse_run};
+use crate::pod::container_run::{is_running, newest_run, parse_run};
 use crate::run::Agent;
 
 /// The number of messages in a stream's buffer.

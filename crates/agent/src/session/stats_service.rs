@@ -12,7 +12,7 @@ use xebec_rpc::node::v1::{UsageRequest, UsageResponse, usage_response};
 use xebec_rpc::v1;
 use xebec_runtime::{CgroupUsage, ContainerUsage};
 
-use crate::pod::machine::parse_run;
+use crate::pod::container_run::parse_run;
 use crate::run::Agent;
 
 /// The time between the two samples.

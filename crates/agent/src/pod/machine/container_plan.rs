@@ -6,11 +6,13 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use xebec_runtime::{ContainerPhase, Sandbox};
 
+use super::backoff::{after, backoff};
+use super::history::{PendingStop, PodHistory};
+use super::lost_sandbox;
+use super::plan::{PodPlan, Step};
 use super::restart_policy::{effective_restart_policy, restarts_after};
-use super::{
-    PendingStop, PodHistory, PodPlan, Step, after, backoff, exit_code, is_running, lost_sandbox, newest_run,
-};
-use crate::pod::status::container_statuses;
+use crate::pod::api_status::container_statuses;
+use crate::pod::container_run::{exit_code, is_running, newest_run};
 
 /// The inputs for the plan of one container.
 #[derive(Clone, Copy)]

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use xebec_runtime::{ContainerPhase, Sandbox};
 
-use super::{BACKOFF_RESET_AFTER, MISSING_INPUT_RETRY, after, backoff, parse_run};
+use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_RETRY, after, backoff};
+use crate::pod::container_run::parse_run;
 
 /// What the worker remembers about its pod. Runs are keyed by their id.
 #[derive(Clone, Debug, Default)]

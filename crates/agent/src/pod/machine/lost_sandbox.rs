@@ -5,8 +5,9 @@ use k8s_openapi::api::core::v1::{Container, Pod};
 use xebec_runtime::Sandbox;
 
 use super::restart_policy::{effective_restart_policy, restarts_after};
-use super::{exit_code, is_sidecar, newest_run, pod_restart_policy};
-use crate::pod::status::{container_statuses, is_reported_running};
+use crate::pod::api_status::{container_statuses, is_reported_running};
+use crate::pod::container_run::{exit_code, newest_run};
+use crate::pod::model::{is_sidecar, pod_restart_policy};
 
 /// How a container's last run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

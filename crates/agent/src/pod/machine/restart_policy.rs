@@ -1,7 +1,9 @@
 //! Whether a container restarts after it has exited. Its exit-code rules come first, then its own
 //! `restartPolicy`, then the policy of its pod.
 
-use k8s_openapi::api::core::v1::{Container, ContainerRestartRule};
+use k8s_openapi::api::core::v1::{Container, ContainerRestartRule, Pod};
+
+use crate::pod::model::{find_container, pod_restart_policy};
 
 /// The restart policy of a container in a pod with `pod_policy`. A plain init container (`init`) never
 /// restarts after it has succeeded.
@@ -30,6 +32,12 @@ fn rule_restarts(rule: &ContainerRestartRule, code: i32) -> bool {
         "NotIn" => !is_listed,
         _ => false,
     }
+}
+
+/// Whether a main container or sidecar restarts after a failure.
+pub(crate) fn restarts_on_failure(pod: &Pod, container: &str) -> bool {
+    let own = find_container(pod, container).and_then(|container| container.restart_policy.as_deref());
+    own.unwrap_or_else(|| pod_restart_policy(pod)) != "Never"
 }
 
 #[cfg(test)]

@@ -8,7 +8,11 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use xebec_runtime::{ContainerState, Sandbox};
 
-use super::{KILL_RETRY, PodHistory, PodPlan, Step, after, is_running, is_sidecar, parse_run};
+use super::backoff::after;
+use super::history::PodHistory;
+use super::plan::{KILL_RETRY, PodPlan, Step};
+use crate::pod::container_run::{is_running, parse_run};
+use crate::pod::model::is_sidecar;
 
 /// Stops every running container: SIGTERM first, SIGKILL after the grace period.
 pub(super) fn stop_containers(

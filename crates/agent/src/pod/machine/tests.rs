@@ -2,8 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::*;
 use serde_json::json;
+use xebec_runtime::{ContainerPhase, ContainerState};
+
+use super::backoff::backoff;
+use super::history::{FailedStart, PendingStop, PodFailure, PreStopState};
+use super::*;
+use crate::pod::container_run::{is_outdated, run_id};
 
 fn pod(policy: &str) -> Pod {
     serde_json::from_value(json!({

@@ -1,13 +1,24 @@
 //! Executes one attempt of a probe of any kind.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Container, ExecAction, HTTPGetAction, Probe};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use tokio::net::TcpStream;
+use xebec_runtime::Runtime;
 
-use super::{ProbeTarget, grpc, http};
+use super::{grpc, http};
+
+/// The run to probe.
+#[derive(Clone)]
+pub(crate) struct ProbeTarget {
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) pod_uid: String,
+    pub(crate) run: String,
+    pub(crate) ip: Option<IpAddr>,
+}
 
 /// Probes once, within the probe's timeout.
 ///

@@ -7,13 +7,25 @@ use k8s_openapi::api::core::v1::{Container, Probe};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-use super::attempt::{seconds, try_once};
-use super::{InitialProbeState, ProbeTarget, WorkerMessage};
+use super::attempt::{ProbeTarget, seconds, try_once};
+use crate::pod::model::WorkerMessage;
 
 /// The first pause between attempts while a container starts. It is short, so that the container is ready
 /// soon after its first success.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
+/// What the worker knows about a run when its probes start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct InitialProbeState {
+    /// Its startup probe has succeeded.
+    pub(crate) started: bool,
+    /// It was ready before the agent restarted.
+    pub(crate) ready: bool,
+    /// How long it has been running.
+    pub(crate) age: Duration,
+}
+
+/// Runs the probes of one run, and sends their results to the worker.
 pub(super) async fn run_probes(
     target: ProbeTarget,
     container: Container,

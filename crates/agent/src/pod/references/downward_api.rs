@@ -1,6 +1,5 @@
 //! The downward API: fields of a pod and resources of its containers, as values for variables and files.
 
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ResourceFieldSelector};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 use xebec_api::object::Object;
@@ -83,11 +82,6 @@ pub(crate) fn resource(
         return Err(format!("resourceFieldRef: the divisor of {:?} must be above zero", field.resource));
     }
     Ok((own.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
-}
-
-/// When to renew something that expires: after four fifths of its life.
-pub(crate) fn renewal(issued: Timestamp, expires: Timestamp) -> Timestamp {
-    issued.checked_add(expires.duration_since(issued) * 4 / 5).unwrap_or(expires)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use xebec_api::resource_table;
 use super::config_sources::{self, Freshness, SourceRef};
 use super::downward_api;
 use crate::node::reporter;
-use crate::pod::worker::BoundPod;
+use crate::pod::model::BoundPod;
 use crate::run::Agent;
 
 /// Returns all variables in order. A later one replaces an earlier one of the same name.

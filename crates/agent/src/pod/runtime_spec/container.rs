@@ -6,9 +6,9 @@ use xebec_runtime::{ContainerSpec, Resources, RuntimeError};
 use super::sandbox::log_dir;
 use super::{oom, resources, security_context};
 use crate::node::reporter;
-use crate::pod::machine::run_id;
+use crate::pod::container_run::run_id;
+use crate::pod::model::{BoundPod, find_container};
 use crate::pod::references::environment::{self, expand};
-use crate::pod::worker::BoundPod;
 use crate::pod::{termination_message, volumes};
 use crate::run::Agent;
 
@@ -112,11 +112,6 @@ fn unexpanded_command<'a>(bound: &'a BoundPod, container: &str, expanded: &'a st
 
 fn never_pulls(pod: &Pod, name: &str) -> bool {
     find_container(pod, name).is_some_and(|container| container.image_pull_policy.as_deref() == Some("Never"))
-}
-
-pub(crate) fn find_container<'a>(pod: &'a Pod, name: &str) -> Option<&'a Container> {
-    let spec = pod.spec.as_ref()?;
-    spec.init_containers.iter().flatten().chain(&spec.containers).find(|container| container.name == name)
 }
 
 /// Builds the spec of one run.

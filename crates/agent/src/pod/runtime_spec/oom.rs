@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::qos_class;
 use xebec_api::quantity::Quantity;
 
-use crate::pod::machine::is_sidecar;
+use crate::pod::model::is_sidecar;
 
 /// For `Guaranteed` pods and node-critical pods.
 const GUARANTEED: i64 = -997;

@@ -7,8 +7,8 @@ use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
 use super::{dns, resources};
 use crate::pod::admission::sysctls;
+use crate::pod::model::BoundPod;
 use crate::pod::volumes;
-use crate::pod::worker::BoundPod;
 use crate::run::Agent;
 
 /// The kernel's limit for a host name.

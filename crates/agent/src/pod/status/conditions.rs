@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::StatusInput;
 use super::container::ContainerSummary;
+use super::input::StatusInput;
 
 const FINISHED_REASONS: [(&str, &str); 2] = [("Succeeded", "PodCompleted"), ("Failed", "PodFailed")];
 

@@ -3,14 +3,17 @@
 use k8s_openapi::api::core::v1::{Container, ContainerStatus};
 use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
-use xebec_runtime::{ContainerPhase, ContainerState, Sandbox};
+use xebec_runtime::{ContainerPhase, ContainerState};
 
-use super::{StatusInput, container_id, container_statuses, has_final_phase};
+use super::input::StatusInput;
+use crate::pod::api_status::{container_id, container_statuses, has_final_phase};
+use crate::pod::container_run::{find_run, is_running, newest_run};
+use crate::pod::machine::backoff::backoff;
+use crate::pod::machine::history::FailedStart;
 use crate::pod::machine::lost_sandbox::LastRun;
 use crate::pod::machine::restart_policy::{self, effective_restart_policy};
-use crate::pod::machine::{
-    self, FailedStart, backoff, is_init_done, is_running, is_sidecar, newest_run, parse_run,
-};
+use crate::pod::machine::{self, is_init_done};
+use crate::pod::model::{is_sidecar, pod_restart_policy};
 
 /// The exit code of a run whose end nobody observed.
 const UNKNOWN_EXIT_CODE: i32 = 137;
@@ -65,7 +68,7 @@ pub(super) fn container_status(
         is_init_done: allows_next_container(input, container),
         runs_again: false,
     };
-    let policy = effective_restart_policy(container, machine::pod_restart_policy(input.pod), init);
+    let policy = effective_restart_policy(container, pod_restart_policy(input.pod), init);
     status.runs_again =
         status.exit_code().is_some_and(|code| restart_policy::restarts_after(container, policy, code));
     status
@@ -236,11 +239,6 @@ fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Val
     }
 }
 
-fn find_run<'a>(sandbox: Option<&'a Sandbox>, container: &str, attempt: u32) -> Option<&'a ContainerState> {
-    let mut runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-    runs.find(|state| parse_run(&state.id) == Some((container, attempt)))
-}
-
 fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {
     match run {
         Some((_, state)) if init => matches!(state.phase, ContainerPhase::Exited { code: 0, .. }),
@@ -251,7 +249,7 @@ fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {
 
 /// Whether a container restarts after this exit code.
 fn restarts_after(input: &StatusInput<'_>, container: &Container, code: i32, init: bool) -> bool {
-    let policy = effective_restart_policy(container, machine::pod_restart_policy(input.pod), init);
+    let policy = effective_restart_policy(container, pod_restart_policy(input.pod), init);
     restart_policy::restarts_after(container, policy, code) && may_restart(input)
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use serde_json::{Value, json};
 
-use crate::pod::status::has_final_phase;
+use crate::pod::api_status::has_final_phase;
 
 /// The last reported container statuses.
 #[derive(Default)]

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
 
-use super::is_final;
+use crate::pod::api_status::is_final;
 
 /// Returns the status to store.
 pub(crate) fn merge(old: &Value, reported: &Value, now: Timestamp) -> Value {

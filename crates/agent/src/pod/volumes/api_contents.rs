@@ -10,9 +10,9 @@ use k8s_openapi::api::core::v1::{
 use super::atomic_writer::{VolumeFile, VolumeFiles};
 use super::token;
 use crate::node::reporter;
+use crate::pod::model::BoundPod;
 use crate::pod::references::config_sources::{self, Entries, Freshness, SourceRef};
 use crate::pod::references::downward_api;
-use crate::pod::worker::BoundPod;
 use crate::run::Agent;
 
 /// The default file mode of Kubernetes.

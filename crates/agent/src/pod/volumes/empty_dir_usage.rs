@@ -5,13 +5,13 @@ use k8s_openapi::api::core::v1::Volume;
 use xebec_api::quantity::Quantity;
 use xebec_runtime::disk_usage;
 
-use super::{empty_dir, path, volumes};
-use crate::pod::worker::BoundPod;
+use super::{empty_dir, path};
+use crate::pod::model::BoundPod;
 use crate::run::Agent;
 
 /// Why the pod must be evicted, in the words of Kubernetes.
 pub(super) async fn exceeded_limit(agent: &Agent, bound: &BoundPod) -> Option<String> {
-    for volume in volumes(bound) {
+    for volume in bound.volumes() {
         let Some((text, limit)) = size_limit(volume) else { continue };
         let path = path(agent, bound, &volume.name);
         // The walk over the files blocks on the disk.

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use k8s_openapi::api::core::v1::{Container, Volume, VolumeMount};
 use xebec_runtime::{Mount, MountSource};
 
-use super::{path, service_account, volumes};
+use super::{path, service_account};
+use crate::pod::model::BoundPod;
 use crate::pod::references::environment::expand;
-use crate::pod::worker::BoundPod;
 use crate::run::Agent;
 
 /// The mounts of a container, in their order.
@@ -22,7 +22,7 @@ pub(crate) fn mounts(
 ) -> Result<Vec<Mount>, String> {
     let mut mounts = Vec::new();
     for mount in container.volume_mounts.iter().flatten() {
-        let volume = volumes(bound).find(|volume| volume.name == mount.name);
+        let volume = bound.volumes().find(|volume| volume.name == mount.name);
         let volume = volume.ok_or_else(|| format!("volume {:?} is not in the pod's volumes", mount.name))?;
         let folder = match &volume.host_path {
             Some(host) => PathBuf::from(&host.path),

@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 
-use super::{api_contents, atomic_writer, empty_dir_usage, secret_memory, service_account, volumes, write};
+use super::{api_contents, atomic_writer, empty_dir_usage, secret_memory, service_account, write};
+use crate::pod::api_status::has_final_phase;
+use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
 use crate::pod::priority::is_critical;
-use crate::pod::probe::WorkerMessage;
 use crate::pod::references::config_sources::Freshness;
-use crate::pod::status::has_final_phase;
-use crate::pod::worker::{self, BoundPod, DesiredPod};
 use crate::run::Agent;
 
 /// How often the volumes are refreshed.
@@ -25,8 +24,8 @@ pub(crate) async fn keep_updated(
     messages: mpsc::Sender<WorkerMessage>,
 ) {
     loop {
-        let bound = worker::parse_desired_pod(&desired.borrow_and_update().clone());
-        let Ok(Some(bound)) = bound else { return };
+        let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
+        let Some(bound) = BoundPod::parse(&object) else { return };
         if has_final_phase(&bound.pod) {
             return;
         }
@@ -52,7 +51,7 @@ async fn refresh(agent: &Agent, bound: &BoundPod) {
     let is_written = |name: &str| {
         secret_memory::filled_path(agent, bound, name).is_ok_and(|path| atomic_writer::is_written(&path))
     };
-    for volume in volumes(bound).filter(|volume| is_written(&volume.name)) {
+    for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
         let outcome = match api_contents::volume_files(agent, bound, volume, Freshness::Recent).await {
             Ok(Some(files)) => write(agent, bound, &volume.name, &files),
             Ok(None) => Ok(()),

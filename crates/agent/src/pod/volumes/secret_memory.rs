@@ -9,8 +9,8 @@ use std::{fs, io};
 
 use k8s_openapi::api::core::v1::Volume;
 
-use super::{path, service_account, volumes};
-use crate::pod::worker::BoundPod;
+use super::{path, service_account};
+use crate::pod::model::BoundPod;
 use crate::run::Agent;
 
 pub(super) fn is_secret(volume: &Volume) -> bool {
@@ -22,7 +22,7 @@ pub(crate) fn memory_dirs(agent: &Agent, bound: &BoundPod) -> Vec<PathBuf> {
     let wants_token =
         bound.pod.spec.as_ref().is_none_or(|spec| spec.automount_service_account_token != Some(false));
     let token = wants_token.then_some(service_account::VOLUME);
-    let names = volumes(bound).filter(|volume| is_secret(volume)).map(|volume| volume.name.as_str());
+    let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume.name.as_str());
     names.chain(token).map(|name| path(agent, bound, name)).collect()
 }
 

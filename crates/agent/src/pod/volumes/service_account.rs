@@ -9,7 +9,7 @@ use xebec_api::resource_table;
 
 use super::atomic_writer::{self, VolumeFile, VolumeFiles};
 use super::{secret_memory, token};
-use crate::pod::worker::BoundPod;
+use crate::pod::model::BoundPod;
 use crate::run::Agent;
 
 /// The path in containers.

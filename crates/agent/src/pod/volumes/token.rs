@@ -10,7 +10,6 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_api::time::parse;
 
-use crate::pod::references::downward_api::renewal;
 use crate::run::Agent;
 
 /// The default life of a token.
@@ -106,4 +105,9 @@ async fn request(
     let expires = parse(made.text(&["status", "expirationTimestamp"])).unwrap_or(requested_expiry);
     let text = made.text(&["status", "token"]).to_owned();
     Ok(ServiceAccountToken { text, renewal: renewal(issued, expires), expires })
+}
+
+/// When to renew a token: after four fifths of its life.
+fn renewal(issued: Timestamp, expires: Timestamp) -> Timestamp {
+    issued.checked_add(expires.duration_since(issued) * 4 / 5).unwrap_or(expires)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
-use crate::pod::worker::BoundPod;
+use crate::pod::model::BoundPod;
 use crate::run::Agent;
 
 /// The time until the last proxy has dropped an endpoint, with a margin for a busy host.

@@ -10,12 +10,14 @@ use xebec_client::{DeleteParams, Reason};
 use xebec_runtime::RuntimeError;
 
 use super::hooks::HookTarget;
-use super::{BoundPod, PodWorker, endpoint_drain};
+use super::{PodWorker, endpoint_drain};
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::runtime_class;
-use crate::pod::machine::{FailedStart, PreStopState, Step, parse_run, run_id};
-use crate::pod::probe::WorkerMessage;
-use crate::pod::runtime_spec::container::{StartError, container_spec, find_container};
+use crate::pod::container_run::{parse_run, run_id};
+use crate::pod::machine::history::{FailedStart, PreStopState};
+use crate::pod::machine::plan::Step;
+use crate::pod::model::{BoundPod, WorkerMessage, find_container};
+use crate::pod::runtime_spec::container::{StartError, container_spec};
 use crate::pod::runtime_spec::sandbox::sandbox_spec;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::{termination_message, volumes};

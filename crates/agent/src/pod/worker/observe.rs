@@ -4,27 +4,19 @@
 use std::collections::btree_map::Entry;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use xebec_runtime::{ContainerState, Sandbox};
 
-use super::{BoundPod, PodWorker};
+use super::PodWorker;
 use crate::pod::admission::node_pressure::admission_refusal;
-use crate::pod::machine::{
-    self, FailedStart, PendingStop, PodFailure, PreStopState, is_running, is_sidecar, parse_run,
-};
-use crate::pod::probe::{self, WorkerMessage};
-use crate::pod::{status, termination_message, volumes};
+use crate::pod::api_status::{has_final_phase, is_final_status_stored, reported_running};
+use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run};
+use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
+use crate::pod::machine::restart_policy::restarts_on_failure;
+use crate::pod::model::{BoundPod, WorkerMessage, is_sidecar, pod_restart_policy};
+use crate::pod::{machine, probe, termination_message, volumes};
 
 /// The grace period of an evicted pod. It is short because the node needs the resources now.
 const EVICTION_GRACE_SECONDS: i64 = 1;
-
-/// The status in the API of this very run, if it is shown as running. After a restart the agent continues
-/// from it, so that the pod stays ready.
-fn reported_running<'a>(pod: &'a Pod, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
-    let id = status::container_id(uid, run);
-    status::container_statuses(pod)
-        .find(|it| status::is_reported_running(it) && it.container_id.as_deref() == Some(&id))
-}
 
 impl PodWorker {
     /// Starts probes for new runs and stops those of runs that have ended.
@@ -79,7 +71,7 @@ impl PodWorker {
     pub(super) async fn finish_late_starts(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let Some(bound) = bound else { return };
         let is_there = |container: &str, failed: &FailedStart| {
-            machine::newest_run(sandbox, container).is_some_and(|(attempt, _)| attempt == failed.attempt)
+            newest_run(sandbox, container).is_some_and(|(attempt, _)| attempt == failed.attempt)
         };
         let starts = self.history.failed_starts.iter().filter(|(container, it)| is_there(container, it));
         let late: Vec<(String, u32)> =
@@ -114,14 +106,14 @@ impl PodWorker {
     pub(super) fn replace_outdated_runs(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
         let Some(spec) = &bound.pod.spec else { return };
-        let is_over = self.history.failure.is_some() || status::has_final_phase(&bound.pod);
+        let is_over = self.history.failure.is_some() || has_final_phase(&bound.pod);
         if is_over || bound.object.is_terminating() {
             return;
         }
         let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
         for container in spec.containers.iter().chain(sidecars) {
-            let run = machine::newest_run(Some(sandbox), &container.name);
-            let Some((_, state)) = run.filter(|(_, state)| machine::is_outdated(container, state)) else {
+            let run = newest_run(Some(sandbox), &container.name);
+            let Some((_, state)) = run.filter(|(_, state)| is_outdated(container, state)) else {
                 continue;
             };
             self.replace(bound, &container.name, &state.id, "definition changed");
@@ -146,15 +138,13 @@ impl PodWorker {
         let reported =
             bound.pod.status.as_ref().and_then(|status| status.pod_ip.as_deref()).unwrap_or_default();
         let has_moved = !reported.is_empty() && reported != self.agent.config.address.to_string();
-        if !has_moved || bound.object.is_terminating() || status::has_final_phase(&bound.pod) {
+        if !has_moved || bound.object.is_terminating() || has_final_phase(&bound.pod) {
             return;
         }
         let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
         for container in spec.containers.iter().chain(sidecars) {
-            let policy =
-                container.restart_policy.as_deref().unwrap_or(machine::pod_restart_policy(&bound.pod));
-            let run =
-                machine::newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state));
+            let policy = container.restart_policy.as_deref().unwrap_or(pod_restart_policy(&bound.pod));
+            let run = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state));
             if let Some((_, state)) = run.filter(|_| policy == "Always") {
                 self.replace(bound, &container.name, &state.id, "runs by an earlier address of the node");
             }
@@ -180,7 +170,7 @@ impl PodWorker {
         }
         let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
         let was_admitted = bound.pod.status.as_ref().is_some_and(|status| status.start_time.is_some());
-        if was_admitted || sandbox.is_some() || status::has_final_phase(&bound.pod) {
+        if was_admitted || sandbox.is_some() || has_final_phase(&bound.pod) {
             return;
         }
         let pressure = *self.agent.pressure.borrow();
@@ -199,7 +189,7 @@ impl PodWorker {
     /// Fails a pod that exceeds its `activeDeadlineSeconds`.
     pub(super) fn enforce_deadline(&mut self, bound: Option<&BoundPod>, now: Timestamp) {
         let Some(bound) = bound.filter(|_| self.history.failure.is_none()) else { return };
-        if status::has_final_phase(&bound.pod) || machine::deadline(&bound.pod).is_none_or(|end| now < end) {
+        if has_final_phase(&bound.pod) || machine::deadline(&bound.pod).is_none_or(|end| now < end) {
             return;
         }
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
@@ -215,10 +205,7 @@ impl PodWorker {
     /// Removes the volumes of a finished pod once its sandbox is stopped and nothing has them mounted.
     pub(super) fn remove_finished_volumes(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let stopped = sandbox.is_some_and(|sandbox| sandbox.stopped);
-        if stopped
-            && !self.volumes_removed
-            && bound.is_some_and(|bound| machine::is_final_status_stored(&bound.pod))
-        {
+        if stopped && !self.volumes_removed && bound.is_some_and(|bound| is_final_status_stored(&bound.pod)) {
             volumes::remove_volumes(&self.agent, &self.uid);
             self.volumes_removed = true;
         }
@@ -267,7 +254,7 @@ impl PodWorker {
         grace_seconds: Option<i64>,
     ) {
         let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
-        if self.history.failure.is_some() || status::has_final_phase(&bound.pod) {
+        if self.history.failure.is_some() || has_final_phase(&bound.pod) {
             return;
         }
         let Some((name, _)) = parse_run(&run) else { return };
@@ -275,7 +262,7 @@ impl PodWorker {
         // A run that is already stopping keeps its grace period.
         let Entry::Vacant(entry) = self.history.pending_stops.entry(run) else { return };
         entry.insert(PendingStop { grace_seconds, requested_at: None });
-        let is_followed = machine::restarts_on_failure(&bound.pod, &name);
+        let is_followed = restarts_on_failure(&bound.pod, &name);
         let next = if is_followed { ", will be restarted" } else { "" };
         let message = format!("Container {name} failed {failed}{next}");
         self.agent.events.normal(&bound.object, &name, "Killing", message);
@@ -283,8 +270,7 @@ impl PodWorker {
 
     fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool) {
         // A pod that has already failed keeps its first reason.
-        let is_over =
-            self.history.failure.is_some() || bound.is_some_and(|it| status::has_final_phase(&it.pod));
+        let is_over = self.history.failure.is_some() || bound.is_some_and(|it| has_final_phase(&it.pod));
         if is_over {
             return;
         }

@@ -14,7 +14,7 @@ use xebec_rpc::v1;
 
 use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, bad_request, resolve_container};
 use crate::logs;
-use crate::pod::machine::{is_running, run_id};
+use crate::pod::container_run::{is_running, run_id};
 use crate::run::Agent;
 
 impl NodeService {

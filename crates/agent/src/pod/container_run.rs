@@ -1,0 +1,53 @@
+//! Container runs. A run is one execution of a container. Its ID in the runtime is `CONTAINER.ATTEMPT`.
+
+use k8s_openapi::api::core::v1::Container;
+use xebec_runtime::{ContainerPhase, ContainerState, Sandbox};
+
+/// The id of a container's run.
+pub(crate) fn run_id(container: &str, attempt: u32) -> String {
+    format!("{container}.{attempt}")
+}
+
+/// The container and the attempt of a run's id.
+pub(crate) fn parse_run(id: &str) -> Option<(&str, u32)> {
+    let (container, attempt) = id.rsplit_once('.')?;
+    Some((container, attempt.parse().ok()?))
+}
+
+/// The latest run of a container, with its attempt.
+pub(crate) fn newest_run<'a>(
+    sandbox: Option<&'a Sandbox>,
+    container: &str,
+) -> Option<(u32, &'a ContainerState)> {
+    let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
+    let runs = runs.filter_map(|state| Some((parse_run(&state.id)?, state)));
+    runs.filter(|((name, _), _)| *name == container).map(|((_, n), state)| (n, state)).max_by_key(|(n, _)| *n)
+}
+
+/// The run of a container with this attempt number.
+pub(super) fn find_run<'a>(
+    sandbox: Option<&'a Sandbox>,
+    container: &str,
+    attempt: u32,
+) -> Option<&'a ContainerState> {
+    let mut runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
+    runs.find(|state| parse_run(&state.id) == Some((container, attempt)))
+}
+
+pub(crate) fn is_running(state: &ContainerState) -> bool {
+    matches!(state.phase, ContainerPhase::Running)
+}
+
+/// The exit code of a run; `None` while it is running.
+pub(super) fn exit_code(state: &ContainerState) -> Option<i32> {
+    match state.phase {
+        ContainerPhase::Exited { code, .. } => Some(code),
+        ContainerPhase::Running => None,
+    }
+}
+
+/// Whether a run uses another image than its container has now. The image is the only field of a container
+/// that may change, and needs a new run.
+pub(crate) fn is_outdated(container: &Container, state: &ContainerState) -> bool {
+    is_running(state) && container.image.as_deref().unwrap_or_default() != state.image
+}

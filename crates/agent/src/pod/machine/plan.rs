@@ -1,0 +1,73 @@
+//! The output of the state machine: the steps for the worker, and when to plan again.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use super::backoff::after;
+use super::history::{PodHistory, PreStopState};
+
+/// The agent repeats SIGKILL after this time.
+pub(super) const KILL_RETRY: Duration = Duration::from_secs(1);
+
+/// The time between SIGTERM and SIGKILL for a run whose `preStop` hook used up the grace period.
+const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
+
+/// One action for the worker. Log lines show it by its `Debug` form.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// Create the sandbox.
+    RunSandbox,
+    /// Start this run of a container.
+    Start { container: String, attempt: u32 },
+    /// Run the `preStop` hook of a run, then send SIGTERM.
+    Terminate { id: String },
+    /// Abort the `preStop` hook of a run, and send SIGTERM now.
+    Insist { id: String },
+    /// Send SIGKILL to a run.
+    Kill { id: String },
+    /// Release the resources of the sandbox. The states of its containers and their logs stay.
+    StopSandbox,
+    /// Remove the sandbox and everything in it.
+    RemoveSandbox,
+    /// Remove the pod's files from this node, and the pod from the API.
+    Forget,
+}
+
+/// The steps to execute now, and when to plan again even if nothing happens.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PodPlan {
+    pub(crate) steps: Vec<Step>,
+    pub(crate) wake_at: Option<Timestamp>,
+}
+
+impl PodPlan {
+    /// Adds the step if it is due, otherwise the time to wake up for it.
+    pub(super) fn push_at(&mut self, at: Timestamp, now: Timestamp, step: Step) {
+        if now < at {
+            self.wake_by(at);
+        } else {
+            self.steps.push(step);
+        }
+    }
+
+    /// Adds the step that ends a run after its grace period. A run whose `preStop` hook is still running gets
+    /// SIGTERM first, and a short time to react.
+    pub(super) fn push_kill(&mut self, id: &str, history: &PodHistory, now: Timestamp) {
+        let id = id.to_owned();
+        match history.pre_stops.get(&id) {
+            Some(PreStopState::Running) => self.steps.push(Step::Insist { id }),
+            Some(PreStopState::SigtermSent(sent_at)) if now < after(*sent_at, GRACE_AFTER_PRE_STOP) => {
+                self.wake_by(after(*sent_at, GRACE_AFTER_PRE_STOP));
+            }
+            _ => {
+                self.steps.push(Step::Kill { id });
+                self.wake_by(after(now, KILL_RETRY));
+            }
+        }
+    }
+
+    pub(super) fn wake_by(&mut self, at: Timestamp) {
+        self.wake_at = Some(self.wake_at.map_or(at, |earlier| earlier.min(at)));
+    }
+}

@@ -1,0 +1,84 @@
+//! The data types that the parts of a pod share, and accessors for its spec.
+
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::{Container, Pod, Volume};
+use xebec_api::object::Object;
+
+/// The pod as the API wants it on this node.
+#[derive(Clone, Debug)]
+pub(crate) enum DesiredPod {
+    /// The pod is bound to this node.
+    Bound(Arc<Object>),
+    /// The API no longer has the pod.
+    Deleted,
+}
+
+/// A pod that is bound to this node, as an object and as a typed value.
+#[derive(Clone)]
+pub(crate) struct BoundPod {
+    pub(crate) object: Arc<Object>,
+    pub(crate) pod: Arc<Pod>,
+}
+
+impl BoundPod {
+    /// Parses a pod from the API. Logs the error and returns `None` if the pod is malformed.
+    pub(crate) fn parse(object: &Arc<Object>) -> Option<Self> {
+        match object.typed() {
+            Ok(pod) => Some(Self { object: object.clone(), pod: Arc::new(pod) }),
+            Err(error) => {
+                tracing::error!(%error, pod = object.name(), "failed to parse pod");
+                None
+            }
+        }
+    }
+
+    /// The volumes in the pod's spec.
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = &Volume> {
+        self.pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten())
+    }
+}
+
+/// A message to a pod's worker from its probes, hooks, volumes or the eviction loop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum WorkerMessage {
+    /// The run's `postStart` hook has succeeded.
+    PostStartSucceeded { run: String },
+    /// The run got its SIGTERM, after its `preStop` hook.
+    SigtermSent { run: String },
+    /// The run's startup probe has succeeded.
+    StartupSucceeded { run: String },
+    /// The run became ready or unready.
+    ReadinessChanged { run: String, ready: bool },
+    /// One attempt of a probe failed.
+    ProbeFailed { run: String, why: String },
+    /// The run failed a liveness probe, a startup probe or a hook, and must stop.
+    RunFailed { run: String, failed: &'static str, grace_seconds: Option<i64> },
+    /// The pod must be evicted. `is_disruption` is true when the node is under pressure, false when the pod
+    /// exceeds its own limit.
+    Evict { message: String, is_disruption: bool },
+}
+
+/// The pod to evict, and the reason in the words of the kubelet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct EvictionVictim {
+    pub(crate) uid: String,
+    pub(crate) name: String,
+    pub(crate) message: String,
+}
+
+/// Finds an init container or a main container by name.
+pub(crate) fn find_container<'a>(pod: &'a Pod, name: &str) -> Option<&'a Container> {
+    let spec = pod.spec.as_ref()?;
+    spec.init_containers.iter().flatten().chain(&spec.containers).find(|container| container.name == name)
+}
+
+/// Whether an init container keeps running beside the main containers.
+pub(crate) fn is_sidecar(container: &Container) -> bool {
+    container.restart_policy.as_deref() == Some("Always")
+}
+
+/// The `restartPolicy` of the pod.
+pub(crate) fn pod_restart_policy(pod: &Pod) -> &str {
+    pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref()).unwrap_or("Always")
+}

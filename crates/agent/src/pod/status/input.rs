@@ -1,0 +1,20 @@
+//! The facts from which a pod's status is built.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::Pod;
+use xebec_runtime::Sandbox;
+
+use crate::pod::machine::history::PodHistory;
+
+/// The results of readiness probes, by run id.
+pub(crate) type Readiness = BTreeMap<String, bool>;
+
+/// The inputs of a pod's status.
+pub(crate) struct StatusInput<'a> {
+    pub(crate) pod: &'a Pod,
+    pub(crate) sandbox: Option<&'a Sandbox>,
+    pub(crate) history: &'a PodHistory,
+    pub(crate) readiness: &'a Readiness,
+    pub(crate) host_ip: String,
+}
