@@ -2,20 +2,13 @@
 //! waiting, and one task sends them.
 
 mod correlator;
-
-use std::sync::Arc;
+pub(crate) mod sender;
 
 use jiff::Timestamp;
-use serde_json::json;
 use tokio::sync::mpsc;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
-use xebec_api::time::rfc3339;
-use xebec_client::{Patch, Reason};
 
-use self::correlator::{EventCorrelator, SendAction, SentEvent};
 use crate::clock::Clock;
-use crate::run::Agent;
 
 /// The length of the queue. Further events are dropped.
 const QUEUE_LEN: usize = 256;
@@ -40,16 +33,17 @@ pub(crate) struct PodEvent {
 }
 
 /// Queues events without waiting.
+#[derive(Clone)]
 pub(crate) struct EventRecorder {
     queue: mpsc::Sender<PodEvent>,
     clock: Clock,
 }
 
 impl EventRecorder {
-    /// Returns a recorder, and the queue for [`run`].
+    /// Returns a recorder, and the queue for the [`sender`].
     pub(crate) fn new(clock: Clock) -> (Self, mpsc::Receiver<PodEvent>) {
-        let (queue, event) = mpsc::channel(QUEUE_LEN);
-        (Self { queue, clock }, event)
+        let (queue, receiver) = mpsc::channel(QUEUE_LEN);
+        (Self { queue, clock }, receiver)
     }
 
     pub(crate) fn normal(&self, pod: &Object, container: &str, reason: &'static str, message: String) {
@@ -92,77 +86,6 @@ fn field_path(pod: &Object, container: &str) -> String {
     let init = pod.get(&["spec", "initContainers"]).and_then(|list| list.as_array());
     let init = init.into_iter().flatten().any(|c| c["name"] == container);
     format!("spec.{}{{{container}}}", if init { "initContainers" } else { "containers" })
-}
-
-/// Sends queued events until the agent stops.
-pub(crate) async fn run(agent: Arc<Agent>, mut queue: mpsc::Receiver<PodEvent>) {
-    let mut correlator = EventCorrelator::default();
-    loop {
-        let event = tokio::select! {
-            event = queue.recv() => event,
-            () = agent.stop.cancelled() => return,
-        };
-        let Some(event) = event else { return };
-        let sent = agent.stop.run_until_cancelled(send(&agent, &mut correlator, &event)).await;
-        if let Some(Err(error)) = sent {
-            tracing::debug!(%error, reason = event.reason, "an event was not taken");
-        }
-    }
-}
-
-async fn send(
-    agent: &Agent,
-    correlator: &mut EventCorrelator,
-    event: &PodEvent,
-) -> Result<(), xebec_client::ApiError> {
-    let row = resource_table::find("", "events").expect("a built-in kind");
-    match correlator.admit(event) {
-        SendAction::Drop => Ok(()),
-        SendAction::Create => {
-            let made = agent.client.create(row, &event_object(&agent.config.name, event)).await?;
-            correlator.record_created(event, made.name());
-            Ok(())
-        }
-        SendAction::UpdateCount(SentEvent { name, count, .. }) => {
-            let again = json!({"count": count, "lastTimestamp": rfc3339(event.at)});
-            match agent.client.patch(row, &event.namespace, &name, &Patch::Merge(again)).await {
-                // The event has expired: create a new one.
-                Err(error) if error.reason == Reason::NotFound => {
-                    correlator.forget(event);
-                    let made = agent.client.create(row, &event_object(&agent.config.name, event)).await?;
-                    correlator.record_created(event, made.name());
-                    Ok(())
-                }
-                outcome => outcome.map(drop),
-            }
-        }
-    }
-}
-
-fn event_object(node: &str, event: &PodEvent) -> Object {
-    let time = rfc3339(event.at);
-    let name = format!("{}.{:016x}", event.pod, rand::random::<u64>());
-    let mut about = json!({
-        "apiVersion": "v1", "kind": "Pod", "namespace": event.namespace, "name": event.pod, "uid": event.uid,
-    });
-    if !event.field_path.is_empty() {
-        about["fieldPath"] = event.field_path.as_str().into();
-    }
-    let mut object = Object::default();
-    object.set(&["apiVersion"], "v1");
-    object.set(&["kind"], "Event");
-    object.set(&["metadata"], json!({"name": name, "namespace": event.namespace}));
-    object.set(&["involvedObject"], about);
-    object.set(&["type"], if event.warning { "Warning" } else { "Normal" });
-    object.set(&["reason"], event.reason);
-    object.set(&["message"], event.message.as_str());
-    object.set(&["source"], json!({"component": "kubelet", "host": node}));
-    object.set(&["reportingComponent"], "kubelet");
-    object.set(&["reportingInstance"], node);
-    object.set(&["firstTimestamp"], time.as_str());
-    object.set(&["lastTimestamp"], time);
-    object.set(&["count"], 1);
-    object
 }
 
 #[cfg(test)]

@@ -18,20 +18,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Timestamp;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_api::pod::is_terminal;
 use xebec_client::Cache;
+use xebec_runtime::Runtime;
 
 use self::monitor::{PressureMonitor, Shortage};
+use crate::clock::Clock;
+use crate::data_dir::DataDir;
 use crate::node::eviction_signal::Resource;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::HostMonitor;
 use crate::node::pressure::NodePressure;
 use crate::pod::container_run::is_running;
 use crate::pod::model::EvictionVictim;
-use crate::run::Agent;
 
 /// How often the node is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -40,44 +42,54 @@ const EVICTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often an evicted pod is checked.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The node's pressure when the agent starts.
-pub(crate) fn initial_pressure(
-    eviction: &EvictionConfig,
-    host: &HostMonitor,
-    now: Timestamp,
-) -> NodePressure {
-    PressureMonitor::new(eviction).observe(&host.measure(), now).pressure
-}
-
-/// Monitors the node until the agent stops, and sends the pods to evict to `victims`, one at a time.
-pub(crate) async fn run(agent: Arc<Agent>, pods: Arc<Cache>, victims: mpsc::Sender<EvictionVictim>) {
-    let mut eviction_loop = EvictionLoop {
-        monitor: PressureMonitor::new(&agent.config.eviction),
-        agent: agent.clone(),
-        pods,
-        victims,
-        ended: BTreeSet::new(),
-    };
-    while agent.stop.run_until_cancelled(eviction_loop.evict_if_short()).await.is_some() {
-        agent.stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await;
-    }
-}
-
-struct EvictionLoop {
-    agent: Arc<Agent>,
-    monitor: PressureMonitor,
+/// Monitors the node's resources and chooses the pods to evict.
+pub(crate) struct EvictionLoop {
+    host: HostMonitor,
+    runtime: Arc<dyn Runtime>,
+    data_dir: DataDir,
+    clock: Clock,
+    /// The pods that are bound to this node.
     pods: Arc<Cache>,
-    victims: mpsc::Sender<EvictionVictim>,
+    monitor: PressureMonitor,
+    pressure: watch::Sender<NodePressure>,
     /// Evicted pods that have ended, until the API shows it.
     ended: BTreeSet<String>,
 }
 
 impl EvictionLoop {
+    /// Measures the node once, so that its pressure is known before the first pod is admitted.
+    pub(crate) fn new(
+        config: &EvictionConfig,
+        host: HostMonitor,
+        runtime: Arc<dyn Runtime>,
+        data_dir: DataDir,
+        clock: Clock,
+        pods: Arc<Cache>,
+    ) -> Self {
+        let initial = PressureMonitor::new(config).observe(&host.measure(), clock.now());
+        let pressure = watch::Sender::new(initial.pressure);
+        let monitor = PressureMonitor::new(config);
+        Self { host, runtime, data_dir, clock, pods, monitor, pressure, ended: BTreeSet::new() }
+    }
+
+    /// Subscribes to the node's pressure.
+    pub(crate) fn pressure(&self) -> watch::Receiver<NodePressure> {
+        self.pressure.subscribe()
+    }
+
+    /// Monitors the node until the agent stops, and sends the pods to evict to `victims`, one at a time.
+    pub(crate) async fn run(mut self, victims: mpsc::Sender<EvictionVictim>, stop: CancellationToken) {
+        while stop.run_until_cancelled(self.evict_if_short(&victims)).await.is_some() {
+            stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await;
+        }
+    }
+
     /// Checks the node once, and evicts at most one pod.
-    async fn evict_if_short(&mut self) {
+    async fn evict_if_short(&mut self, victims: &mpsc::Sender<EvictionVictim>) {
         let Some(shortage) = self.remaining_shortage().await else { return };
         let (resource, pods) = (shortage.signal.resource(), self.running_pods().await);
-        let usage = pod_usage::measure_pods(&self.agent, resource, &pods).await.unwrap_or_else(|error| {
+        let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &pods).await;
+        let usage = usage.unwrap_or_else(|error| {
             tracing::error!(%error, "what pods take cannot be measured");
             Default::default()
         });
@@ -89,7 +101,7 @@ impl EvictionLoop {
         };
         tracing::warn!(pod = victim.name, why = victim.message, "evicted");
         let uid = victim.uid.clone();
-        if self.victims.send(victim).await.is_ok() && self.has_ended(&uid).await {
+        if victims.send(victim).await.is_ok() && self.has_ended(&uid).await {
             self.ended.insert(uid);
         }
     }
@@ -100,7 +112,7 @@ impl EvictionLoop {
         if !matches!(shortage.signal.resource(), Resource::EphemeralStorage | Resource::Inodes) {
             return Some(shortage);
         }
-        match self.agent.runtime.reclaim_images().await {
+        match self.runtime.reclaim_images().await {
             Ok(true) => self.update_pressure(),
             Ok(false) => Some(shortage),
             Err(error) => {
@@ -112,8 +124,8 @@ impl EvictionLoop {
 
     /// Measures the node and updates its pressure.
     fn update_pressure(&mut self) -> Option<Shortage> {
-        let report = self.monitor.observe(&self.agent.host.measure(), self.agent.clock.now());
-        self.agent.pressure.send_if_modified(|pressure| {
+        let report = self.monitor.observe(&self.host.measure(), self.clock.now());
+        self.pressure.send_if_modified(|pressure| {
             let before = std::mem::replace(pressure, report.pressure);
             before != report.pressure
         });
@@ -124,7 +136,7 @@ impl EvictionLoop {
     async fn running_pods(&mut self) -> Vec<Arc<Object>> {
         let mut pods = self.pods.list();
         self.ended.retain(|uid| pods.iter().any(|pod| pod.uid() == uid));
-        let sandboxes = self.agent.runtime.list().await.unwrap_or_default();
+        let sandboxes = self.runtime.list().await.unwrap_or_default();
         let is_held = |uid: &str| sandboxes.iter().any(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
         pods.retain(|pod| !is_terminal(pod) && is_held(pod.uid()) && !self.ended.contains(pod.uid()));
         pods
@@ -135,7 +147,7 @@ impl EvictionLoop {
         let ended = async {
             loop {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;
-                let Ok(sandboxes) = self.agent.runtime.list().await else { continue };
+                let Ok(sandboxes) = self.runtime.list().await else { continue };
                 let own = sandboxes.iter().filter(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
                 if !own.flat_map(|sandbox| &sandbox.containers).any(is_running) {
                     return;

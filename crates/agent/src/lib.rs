@@ -1,29 +1,34 @@
 //! The node agent. It keeps one session with any master, and runs the pods that the API binds to this node.
 //!
 //! ```text
-//!   API ─► pod source (list + watch) ─► worker per pod ─► state machine (pure) ─► Runtime
-//!                                          ▲        └─► status ─► API
-//!                         runtime events, probes, timers
+//!   API ─► pod supervisor (list + watch) ─► worker per pod ─► state machine (pure) ─► Runtime
+//!                                              ▲        └─► status ─► API
+//!                             runtime events, probes, timers
 //! ```
+//!
+//! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
+//! point one way: `session` and `eviction` use `pod`, and `pod` uses `node` and `events`.
 
 mod clock;
 mod config;
+mod data_dir;
 mod error;
 mod events;
 mod eviction;
-mod folder_lock;
 mod join;
 mod logs;
 mod node;
 mod pod;
 mod run;
+mod runtime;
 mod session;
 
 pub use config::{Config, POD_PIDS_LIMIT};
 pub use error::AgentError;
+pub use join::masters::client;
 pub use join::needs_token;
 pub use node::eviction_thresholds::EvictionConfig;
-pub use run::{client, run};
+pub use run::run;
 
 #[cfg(test)]
 mod tests;

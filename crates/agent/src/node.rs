@@ -1,8 +1,12 @@
 //! This node: its resources, its pressure, its pod network, and the Node object that reports them.
 
-mod capacity;
+pub(crate) mod capacity;
 pub(crate) mod eviction_signal;
 pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
+pub(crate) mod network;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
+
+/// The handler that runs every pod on this node.
+pub(crate) const RUNTIME_HANDLER: &str = "runc";

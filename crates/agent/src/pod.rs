@@ -1,7 +1,7 @@
 //! The pods of this node. The [`supervisor`] watches the pods that are bound here and starts a [`worker`] for
 //! each. The worker asks the state [`machine`] for steps, executes them, and reports the [`status`].
 
-pub(crate) mod admission;
+mod admission;
 mod api_status;
 pub(crate) mod container_run;
 mod machine;
@@ -14,4 +14,4 @@ mod status;
 pub(crate) mod supervisor;
 mod termination_message;
 pub(crate) mod volumes;
-mod worker;
+pub(crate) mod worker;

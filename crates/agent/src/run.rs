@@ -1,54 +1,48 @@
-//! Runs one agent, from joining the cluster until it stops. The pods keep running after that.
+//! Wires the parts of an agent together and runs them. Each part gets only the handles that it uses, and
+//! none imports this module. The pods keep running after the agent stops.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::resource_table;
-use xebec_client::{Cache, Client, Selection, Server};
-use xebec_runtime::image::ImageStore;
-use xebec_runtime::{NodeNetwork, NodeRuntime, Runtime, RuntimeConfig};
+use xebec_client::{Cache, Client, Selection};
+use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
 use crate::config::Config;
+use crate::data_dir::DataDir;
+use crate::data_dir::lock::FolderLock;
 use crate::error::AgentError;
-use crate::events::{self, EventRecorder};
-use crate::folder_lock::FolderLock;
-use crate::join::{self, NodePki};
+use crate::events::EventRecorder;
+use crate::events::sender::EventSender;
+use crate::eviction::EvictionLoop;
+use crate::join;
+use crate::join::masters::connect;
+use crate::join::pki::NodePki;
+use crate::join::renewal::keep_renewed;
+use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
+use crate::node::network::NetworkSync;
 use crate::node::pressure::NodePressure;
-use crate::node::reporter;
+use crate::node::reporter::NodeReporter;
 use crate::pod::references::config_sources::SourceCache;
-use crate::pod::{self, volumes};
-use crate::{eviction, session};
+use crate::pod::references::environment::EnvResolver;
+use crate::pod::runtime_spec::container::ContainerSpecBuilder;
+use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
+use crate::pod::supervisor::PodSupervisor;
+use crate::pod::volumes::VolumeStore;
+use crate::pod::worker::factory::WorkerFactory;
+use crate::runtime::open_runtime;
+use crate::session::MasterSession;
+use crate::session::node_service::NodeService;
+use crate::session::stats_service::StatsService;
+use crate::session::tunnel::TunnelServer;
 
 /// How long a stop may take.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often the certificate is checked. It is valid for 30 days. The check is frequent because a sleeping
-/// host does not count the hours, and masters may be away when a renewal is due.
-const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
-
-/// What the parts of an agent share.
-pub(crate) struct Agent {
-    pub(crate) config: Config,
-    pub(crate) client: Client,
-    pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) stop: CancellationToken,
-    /// All Services of the cluster: pods get variables for those of their namespace.
-    pub(crate) services: Arc<Cache>,
-    pub(crate) clock: Clock,
-    pub(crate) events: EventRecorder,
-    pub(crate) sources: SourceCache,
-    pub(crate) volumes: volumes::VolumeState,
-    /// Measures the host's resources.
-    pub(crate) host: HostMonitor,
-    /// The current node pressure.
-    pub(crate) pressure: watch::Sender<NodePressure>,
-    /// The range of all pod addresses; "" until a master sends it.
-    pub(crate) cluster_cidr: watch::Sender<String>,
-}
 
 /// Runs an agent until `stop` is cancelled.
 ///
@@ -64,42 +58,33 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), AgentErr
     let config = Config { data_dir, ..config };
     join::join(&config, &pki, clock.now()).await?;
     let client = connect(&config, &pki)?;
-    import_images(&config)?;
-    let runtime = NodeRuntime::open(RuntimeConfig {
-        data_dir: config.data_dir.clone(),
-        run_dir: config.data_dir.join("run"),
-        cgroup_root: format!("/xebec/{}", config.name),
-        system_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-    });
-    let runtime: Arc<dyn Runtime> = Arc::new(runtime.await?);
-    let row = |group, plural| resource_table::find(group, plural).expect("a built-in kind");
-    let (services, _) = Cache::start(client.clone(), Selection::all(row("", "services")));
-    let (events, queued_events) = EventRecorder::new(clock.clone());
-    let (sources, volumes) = Default::default();
+    let runtime = open_runtime(&config).await?;
     let host = HostMonitor::for_data_dir(&config.data_dir);
-    let pressure = watch::Sender::new(eviction::initial_pressure(&config.eviction, &host, clock.now()));
-    let agent = Agent {
-        config,
-        client,
-        runtime,
-        stop: stop.clone(),
-        services,
-        clock,
-        events,
-        sources,
-        volumes,
-        host,
-        pressure,
-        cluster_cidr: watch::Sender::default(),
+
+    let PodTasks { mut tasks, pressure } =
+        spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
+    let tunnels = TunnelServer {
+        node: node_service(&config, &runtime, &clock, &stop),
+        stats: StatsService { runtime: runtime.clone() },
     };
-    let agent = Arc::new(agent);
-    let mut tasks = JoinSet::new();
-    tasks.spawn(session::run(agent.clone()));
-    tasks.spawn(reporter::run(agent.clone()));
-    tasks.spawn(sync_network(agent.clone()));
-    tasks.spawn(pod::supervisor::run(agent.clone()));
-    tasks.spawn(events::run(agent.clone(), queued_events));
-    tasks.spawn(keep_renewed(agent.clone(), pki));
+    let session = MasterSession {
+        node_name: config.name.clone(),
+        client: client.clone(),
+        tunnels,
+        cluster_cidr: watch::Sender::default(),
+        stop: stop.clone(),
+    };
+    let network = NetworkSync {
+        node_name: config.name.clone(),
+        client: client.clone(),
+        runtime,
+        cluster_cidr: session.cluster_cidr.subscribe(),
+    };
+    tasks.spawn(session.run());
+    tasks.spawn(node_reporter(&config, &client, &clock, &host, pressure).run(stop.clone()));
+    tasks.spawn(network.run(stop.clone()));
+    tasks.spawn(keep_renewed(config, client, pki, clock, stop.clone()));
+
     stop.cancelled().await;
     let all = async { while tasks.join_next().await.is_some() {} };
     if tokio::time::timeout(STOP_TIMEOUT, all).await.is_err() {
@@ -108,77 +93,146 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), AgentErr
     Ok(())
 }
 
-/// Returns a client with the identity of this node, which must have joined.
-///
-/// # Errors
-/// The certificate cannot be used.
-pub fn client(config: &Config) -> Result<Client, AgentError> {
-    connect(config, &NodePki::open(&config.data_dir)?)
+/// The tasks that run the pods, evict them and send their events.
+pub(crate) struct PodTasks {
+    pub(crate) tasks: JoinSet<()>,
+    /// The node pressure that the eviction task measures.
+    pub(crate) pressure: watch::Receiver<NodePressure>,
 }
 
-fn connect(config: &Config, pki: &NodePki) -> Result<Client, AgentError> {
-    let client = Client::new(servers(&config.masters)?, &pki.credentials()?);
-    client.map_err(|error| AgentError::Certificate(error.to_string()))
-}
-
-pub(crate) fn servers(addresses: &[String]) -> Result<Vec<Server>, AgentError> {
-    let parse = |address: &String| {
-        let url = format!("https://{address}");
-        url.parse().map_err(|error| AgentError::Join(format!("masters: {address:?}: {error}")))
+pub(crate) fn spawn_pod_tasks(
+    config: &Config,
+    client: &Client,
+    runtime: &Arc<dyn Runtime>,
+    clock: &Clock,
+    host: &HostMonitor,
+    services: &Arc<Cache>,
+    stop: &CancellationToken,
+) -> PodTasks {
+    let data_dir = DataDir::new(&config.data_dir);
+    let (pods, pod_changes) = Cache::start(client.clone(), pods_on_node(&config.name));
+    let (events, queued_events) = EventRecorder::new(clock.clone());
+    let event_sender = EventSender { node_name: config.name.clone(), client: client.clone() };
+    let eviction = EvictionLoop::new(
+        &config.eviction,
+        host.clone(),
+        runtime.clone(),
+        data_dir.clone(),
+        clock.clone(),
+        pods.clone(),
+    );
+    let pressure = eviction.pressure();
+    let container_specs = container_spec_builder(config, client, runtime, clock, host, services);
+    let sandbox_specs = SandboxSpecBuilder {
+        data_dir: data_dir.clone(),
+        services: services.clone(),
+        pids_limit: config.pids_limit(),
     };
-    addresses.iter().map(parse).collect()
+    let factory = WorkerFactory {
+        node_address: config.address,
+        data_dir,
+        client: client.clone(),
+        runtime: runtime.clone(),
+        clock: clock.clone(),
+        events,
+        services: services.clone(),
+        pressure: pressure.clone(),
+        volumes: container_specs.volumes.clone(),
+        sandbox_specs: Arc::new(sandbox_specs),
+        container_specs: Arc::new(container_specs),
+    };
+    let supervisor = PodSupervisor::new(factory, runtime.clone(), stop.clone());
+
+    // A pod needs the Services for its variables and its DNS server.
+    let caches = [pods.clone(), services.clone()];
+    let (victims, evictions) = mpsc::channel(1);
+    let mut tasks = JoinSet::new();
+    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
+    tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
+    tasks.spawn(event_sender.run(queued_events, stop.clone()));
+    PodTasks { tasks, pressure }
 }
 
-fn import_images(config: &Config) -> Result<(), AgentError> {
-    let Some(dir) = &config.images_dir else { return Ok(()) };
-    let store = ImageStore::open(&config.data_dir)?;
-    for (path, outcome) in store.import_dir(dir) {
-        match outcome {
-            Ok(names) => tracing::info!(path = %path.display(), ?names, "imported"),
-            // A broken archive must not stop the node.
-            Err(error) => tracing::warn!(path = %path.display(), %error, "not imported"),
-        }
-    }
-    Ok(())
-}
-
-/// Keeps the runtime informed about the pod network: the ranges of this node and the routes to the others.
-async fn sync_network(agent: Arc<Agent>) {
-    let nodes = resource_table::find("", "nodes").expect("a built-in kind");
-    let (cache, mut changes) = Cache::start(agent.client.clone(), Selection::all(nodes));
-    let mut known = NodeNetwork::default();
-    let mut cluster_cidr = agent.cluster_cidr.subscribe();
-    loop {
-        let range = cluster_cidr.borrow_and_update().clone();
-        let now = reporter::network(&agent.config.name, &range, &cache.list());
-        if cache.is_synced() && now != known {
-            match agent.runtime.set_network(now.clone()).await {
-                Ok(()) => known = now,
-                Err(error) => tracing::error!(%error, "the pod network was not set"),
-            }
-        }
-        tokio::select! {
-            // The whole list is read again, even if changes were missed.
-            _ = changes.recv() => {}
-            Ok(()) = cluster_cidr.changed() => {}
-            () = tokio::time::sleep(Duration::from_secs(1)), if !cache.is_synced() || known.pod_cidrs.is_empty() => {}
-            () = agent.stop.cancelled() => return,
-        }
-    }
-}
-
-/// Checks the certificate at the start and then every hour, so that agents which restart often renew it too.
-async fn keep_renewed(agent: Arc<Agent>, pki: NodePki) {
-    loop {
-        let look = async {
-            let now = agent.clock.now();
-            if let Err(error) = join::renew_if_due(&agent.config, &agent.client, &pki, now).await {
-                tracing::error!(%error, "the certificate was not renewed; tried again in an hour");
-            }
-            tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
-        };
-        if agent.stop.run_until_cancelled(look).await.is_none() {
+/// Runs a task once each cache has its first complete list, unless the agent stops before that.
+async fn run_when_synced(caches: [Arc<Cache>; 2], stop: CancellationToken, task: impl Future<Output = ()>) {
+    for cache in &caches {
+        if stop.run_until_cancelled(cache.synced()).await != Some(true) {
             return;
         }
     }
+    task.await;
+}
+
+fn container_spec_builder(
+    config: &Config,
+    client: &Client,
+    runtime: &Arc<dyn Runtime>,
+    clock: &Clock,
+    host: &HostMonitor,
+    services: &Arc<Cache>,
+) -> ContainerSpecBuilder {
+    let data_dir = DataDir::new(&config.data_dir);
+    let sources = Arc::new(SourceCache::new(client.clone()));
+    let resources = CapacityReader { host: host.clone(), eviction: config.eviction.clone() };
+    let environment = EnvResolver {
+        node_name: config.name.clone(),
+        node_address: config.address,
+        services: services.clone(),
+        sources: sources.clone(),
+        resources: resources.clone(),
+    };
+    let volumes = VolumeStore::new(
+        data_dir.clone(),
+        client.clone(),
+        runtime.clone(),
+        clock.clone(),
+        sources,
+        resources,
+    );
+    ContainerSpecBuilder { node_name: config.name.clone(), data_dir, environment, volumes: Arc::new(volumes) }
+}
+
+pub(crate) fn node_reporter(
+    config: &Config,
+    client: &Client,
+    clock: &Clock,
+    host: &HostMonitor,
+    pressure: watch::Receiver<NodePressure>,
+) -> NodeReporter {
+    NodeReporter {
+        name: config.name.clone(),
+        address: config.address,
+        configured_labels: config.labels.clone(),
+        client: client.clone(),
+        clock: clock.clone(),
+        resources: CapacityReader { host: host.clone(), eviction: config.eviction.clone() },
+        pressure,
+    }
+}
+
+pub(crate) fn node_service(
+    config: &Config,
+    runtime: &Arc<dyn Runtime>,
+    clock: &Clock,
+    stop: &CancellationToken,
+) -> NodeService {
+    NodeService {
+        runtime: runtime.clone(),
+        data_dir: DataDir::new(&config.data_dir),
+        clock: clock.clone(),
+        stop: stop.clone(),
+    }
+}
+
+/// Starts a cache of all Services of the cluster.
+pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
+    let services = resource_table::find("", "services").expect("a built-in kind");
+    let (cache, _) = Cache::start(client.clone(), Selection::all(services));
+    cache
+}
+
+fn pods_on_node(node_name: &str) -> Selection {
+    let mut selection = Selection::all(resource_table::find("", "pods").expect("a built-in kind"));
+    selection.field_selector = format!("spec.nodeName={node_name}");
+    selection
 }

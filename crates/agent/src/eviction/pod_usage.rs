@@ -7,15 +7,14 @@ use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
-use xebec_runtime::{DiskUsage, RuntimeError, disk_usage};
+use xebec_runtime::{DiskUsage, Runtime, RuntimeError, disk_usage};
 
 use super::victim::PodUsage;
+use crate::data_dir::DataDir;
 use crate::node::eviction_signal::Resource;
 use crate::pod::container_run::parse_run;
 use crate::pod::model::BoundPod;
-use crate::pod::runtime_spec::sandbox::log_dir;
 use crate::pod::volumes;
-use crate::run::Agent;
 
 /// Usage by pod uid.
 type UsageByPod = BTreeMap<String, PodUsage>;
@@ -25,29 +24,30 @@ type UsageByPod = BTreeMap<String, PodUsage>;
 /// # Errors
 /// The runtime does not answer.
 pub(super) async fn measure_pods(
-    agent: &Agent,
+    runtime: &dyn Runtime,
+    data_dir: &DataDir,
     resource: Resource,
     pods: &[Arc<Object>],
 ) -> Result<UsageByPod, RuntimeError> {
     match resource {
-        Resource::Memory => memory(agent).await,
+        Resource::Memory => memory(runtime).await,
         Resource::Pids => {
-            let pods = agent.runtime.pod_usage().await?.into_iter();
+            let pods = runtime.pod_usage().await?.into_iter();
             Ok(pods
                 .map(|pod| (pod.pod_uid, PodUsage { total: pod.processes, ..PodUsage::default() }))
                 .collect())
         }
-        Resource::EphemeralStorage => disk(agent, pods, |used| used.bytes).await,
-        Resource::Inodes => disk(agent, pods, |used| used.inodes).await,
+        Resource::EphemeralStorage => disk(runtime, data_dir, pods, |used| used.bytes).await,
+        Resource::Inodes => disk(runtime, data_dir, pods, |used| used.inodes).await,
     }
 }
 
-async fn memory(agent: &Agent) -> Result<UsageByPod, RuntimeError> {
-    let pods = agent.runtime.pod_usage().await?.into_iter();
+async fn memory(runtime: &dyn Runtime) -> Result<UsageByPod, RuntimeError> {
+    let pods = runtime.pod_usage().await?.into_iter();
     let mut by_pod: UsageByPod = pods
         .map(|pod| (pod.pod_uid, PodUsage { total: pod.working_set_bytes, ..PodUsage::default() }))
         .collect();
-    for container in agent.runtime.usage().await? {
+    for container in runtime.usage().await? {
         if let (Some(usage), Some((name, _))) = (by_pod.get_mut(&container.pod_uid), parse_run(&container.id))
         {
             usage.containers.insert(name.to_owned(), container.usage.working_set_bytes);
@@ -58,14 +58,15 @@ async fn memory(agent: &Agent) -> Result<UsageByPod, RuntimeError> {
 
 /// Volumes on the disk, logs, and the writable layers of containers.
 async fn disk(
-    agent: &Agent,
+    runtime: &dyn Runtime,
+    data_dir: &DataDir,
     pods: &[Arc<Object>],
     amount: fn(DiskUsage) -> u64,
 ) -> Result<UsageByPod, RuntimeError> {
     let mut by_pod = UsageByPod::new();
     for pod in pods {
         let Some(bound) = BoundPod::parse(pod) else { continue };
-        let (volumes, logs) = (volumes::disk_folders(agent, &bound), log_dir(agent, pod.uid()));
+        let (volumes, logs) = (volumes::disk_folders(data_dir, &bound), data_dir.pod_logs(pod.uid()));
         // A failed walk counts as no usage.
         let (volumes, logs) = spawn_blocking(move || walk(&volumes, &logs)).await.unwrap_or_default();
         let mut usage = PodUsage { total: amount(volumes), ..PodUsage::default() };
@@ -74,7 +75,7 @@ async fn disk(
         }
         by_pod.insert(pod.uid().to_owned(), usage);
     }
-    for layer in agent.runtime.layer_usage().await? {
+    for layer in runtime.layer_usage().await? {
         if let (Some(usage), Some((name, _))) = (by_pod.get_mut(&layer.pod_uid), parse_run(&layer.id)) {
             add_container_usage(usage, name, amount(layer.disk));
         }

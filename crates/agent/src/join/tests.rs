@@ -1,16 +1,20 @@
 //! Tests joining and renewing against a fake master with its own CA and TLS.
 
+use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex};
 
 use futures::stream::BoxStream;
-use rcgen::{BasicConstraints, CertificateSigningRequestParams, IsCa, Issuer};
+use rcgen::{BasicConstraints, CertificateParams, CertificateSigningRequestParams, IsCa, Issuer, KeyPair};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Certificate, Identity as ServerIdentity, Server, ServerTlsConfig};
 use tonic::{Request, Response, Status, Streaming};
+use xebec_client::Client;
 use xebec_rpc::v1::nodes_server::{Nodes, NodesServer};
 
+use super::masters::servers;
+use super::renewal::{renew, renew_if_due};
 use super::*;
 
 /// The validity of issued certificates. TLS uses the wall clock, so they must be valid today. They are due
@@ -157,7 +161,7 @@ impl TestNode {
     }
 
     fn client(&self) -> Client {
-        let servers = crate::run::servers(&self.config.masters).expect("servers");
+        let servers = servers(&self.config.masters).expect("servers");
         Client::new(servers, &self.pki.credentials().expect("files")).expect("usable")
     }
 
@@ -171,7 +175,7 @@ impl TestNode {
 
     /// The files in the folder, with their modes.
     fn files(&self) -> Vec<(String, u32)> {
-        let entries = fs::read_dir(&self.pki.0).expect("a folder").map(|entry| {
+        let entries = fs::read_dir(self.config.data_dir.join("pki")).expect("a folder").map(|entry| {
             let entry = entry.expect("an entry");
             let mode = entry.metadata().expect("it is there").permissions().mode() & 0o777;
             (entry.file_name().to_string_lossy().into_owned(), mode)
@@ -232,8 +236,8 @@ fn data_folder_becomes_private() {
         fs::create_dir_all(&path).expect("made");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("set");
     }
-    let pki = NodePki::open(dir.path()).expect("made");
-    assert_eq!((mode(dir.path()), mode(&pki.0)), (0o700, 0o700));
+    NodePki::open(dir.path()).expect("made");
+    assert_eq!((mode(dir.path()), mode(&dir.path().join("pki"))), (0o700, 0o700));
 }
 
 #[tokio::test]
@@ -263,7 +267,7 @@ async fn certificate_is_renewed_when_it_is_due() {
 async fn an_expired_certificate_is_replaced_by_the_token() {
     let mut node = TestNode::new(false, EXPIRED).await;
     let (now, expired) = (in_year(2026), node.shown());
-    let crt = node.pki.0.join("node.crt");
+    let crt = node.pki.path("node.crt");
     let crt = crt.display();
     let error = join(&node.config, &node.pki, now).await.expect_err("no token").to_string();
     let fix = "token_file: name a file with a node token (`xctl token create`)";
@@ -300,7 +304,7 @@ async fn repeated_join_request_uses_the_same_key() {
     fs::write(&token, format!("xbc1{}.1234.5678\n", node.fake.authority.hash())).expect("a token");
     node.config.token_file = Some(token);
     for name in ["node.key", "node.crt"] {
-        fs::remove_file(node.pki.0.join(name)).expect("it is there");
+        fs::remove_file(node.pki.path(name)).expect("it is there");
     }
     let mut keys = Vec::new();
     for _ in 0..2 {

@@ -1,10 +1,11 @@
 //! The resources of a node, and the part that pods may request. The rest is reserved, so that pods within
-//! their requests do not put the node under pressure. Pure.
+//! their requests do not put the node under pressure.
 
 use serde_json::{Value, json};
 
 use super::eviction_signal::Signal;
 use super::eviction_thresholds::EvictionConfig;
+use super::host_resources::HostMonitor;
 
 /// The maximum number of pods on a node.
 const PODS: u32 = 110;
@@ -45,6 +46,50 @@ impl NodeResources {
 
 fn kibibytes(bytes: u64) -> String {
     format!("{}Ki", bytes >> 10)
+}
+
+/// The node's resources, which apply to containers without limits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NodeCapacity {
+    pub(crate) cpu_millis: i64,
+    pub(crate) memory_bytes: i64,
+}
+
+/// Reads the node's capacity from the host.
+#[derive(Clone)]
+pub(crate) struct CapacityReader {
+    pub(crate) host: HostMonitor,
+    pub(crate) eviction: EvictionConfig,
+}
+
+impl CapacityReader {
+    /// All resources of the host.
+    pub(crate) fn capacity(&self) -> NodeResources {
+        NodeResources {
+            cpus: std::thread::available_parallelism().map_or(1, usize::from),
+            memory_bytes: total_memory_bytes(),
+            disk_bytes: self.host.measure().get(&Signal::NodeFs).map(|disk| disk.capacity),
+        }
+    }
+
+    /// The resources that pods may request.
+    pub(crate) fn allocatable(&self) -> NodeResources {
+        self.capacity().allocatable(&self.eviction)
+    }
+
+    /// The resources that containers without limits may use.
+    pub(crate) fn default_limits(&self) -> NodeCapacity {
+        let NodeResources { cpus, memory_bytes, .. } = self.allocatable();
+        let signed = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+        NodeCapacity { cpu_millis: signed(cpus as u64 * 1000), memory_bytes: signed(memory_bytes) }
+    }
+}
+
+/// The total memory of the host.
+pub(crate) fn total_memory_bytes() -> u64 {
+    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
+    line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok()).unwrap_or(1 << 20) << 10
 }
 
 #[cfg(test)]

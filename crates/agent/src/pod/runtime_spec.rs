@@ -6,3 +6,4 @@ mod oom;
 mod resources;
 pub(crate) mod sandbox;
 mod security_context;
+pub(crate) mod start_error;

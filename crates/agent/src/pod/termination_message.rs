@@ -6,16 +6,14 @@
 use std::fs;
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
 
 use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
 use super::container_run::parse_run;
 use super::model::{BoundPod, find_container};
-use super::runtime_spec::sandbox::log_dir;
+use crate::data_dir::DataDir;
 use crate::logs;
-use crate::run::Agent;
 
 /// The size limit for the file.
 const FILE_BYTES: u64 = 4096;
@@ -25,20 +23,12 @@ const LOG_LINES: usize = 80;
 /// How much of a log is searched for its last lines.
 const LOG_WINDOW_BYTES: u64 = 64 << 10;
 
-fn log_folder(agent: &Agent, bound: &BoundPod, container: &str) -> PathBuf {
-    log_dir(agent, bound.object.uid()).join(container)
-}
-
-fn message_file(agent: &Agent, bound: &BoundPod, container: &str, attempt: u32) -> PathBuf {
-    log_folder(agent, bound, container).join(format!("{attempt}.termination"))
-}
-
 /// Creates the message file of a run, writable by any user, and returns its mount.
 ///
 /// # Errors
 /// The node's disk does not accept the file.
 pub(super) fn prepare_message_file(
-    agent: &Agent,
+    data_dir: &DataDir,
     bound: &BoundPod,
     container: &Container,
     attempt: u32,
@@ -46,35 +36,35 @@ pub(super) fn prepare_message_file(
     let Some(path) = container.termination_message_path.as_deref().filter(|path| !path.is_empty()) else {
         return Ok(None);
     };
-    let file = message_file(agent, bound, &container.name, attempt);
-    fs::create_dir_all(log_folder(agent, bound, &container.name))?;
+    let file = data_dir.termination_message(bound.object.uid(), &container.name, attempt);
+    fs::create_dir_all(data_dir.container_logs(bound.object.uid(), &container.name))?;
     fs::write(&file, "")?;
     fs::set_permissions(&file, fs::Permissions::from_mode(0o666))?;
     Ok(Some(Mount::bind(file, path, false)))
 }
 
 /// Reads the termination message of a run; empty if there is none.
-pub(super) fn read_message(agent: &Agent, bound: &BoundPod, state: &ContainerState) -> String {
+pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &ContainerState) -> String {
     let Some((name, attempt)) = parse_run(&state.id) else { return String::new() };
     let Some(container) = find_container(&bound.pod, name) else { return String::new() };
     let mut message = Vec::new();
-    if let Ok(file) = fs::File::open(message_file(agent, bound, name, attempt)) {
+    if let Ok(file) = fs::File::open(data_dir.termination_message(bound.object.uid(), name, attempt)) {
         // An unreadable file counts as empty.
         let _ = file.take(FILE_BYTES).read_to_end(&mut message);
     }
     let failed = matches!(state.phase, ContainerPhase::Exited { code, .. } if code != 0);
     let falls_back = container.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
     if message.is_empty() && failed && falls_back {
-        let log = log_folder(agent, bound, name).join(format!("{attempt}.log"));
+        let log = data_dir.run_log(bound.object.uid(), name, attempt);
         return logs::read_tail(&log, LOG_WINDOW_BYTES, LOG_LINES, LOG_BYTES);
     }
     String::from_utf8_lossy(&message).into_owned()
 }
 
 /// Removes the message and the log of an old run.
-pub(super) fn remove_run_files(agent: &Agent, bound: &BoundPod, container: &str, attempt: u32) {
-    let log = log_folder(agent, bound, container).join(format!("{attempt}.log"));
-    for path in [message_file(agent, bound, container, attempt), log] {
+pub(super) fn remove_run_files(data_dir: &DataDir, bound: &BoundPod, container: &str, attempt: u32) {
+    let log = data_dir.run_log(bound.object.uid(), container, attempt);
+    for path in [data_dir.termination_message(bound.object.uid(), container, attempt), log] {
         // The file may not exist.
         let _ = fs::remove_file(path);
     }

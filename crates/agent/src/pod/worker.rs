@@ -4,6 +4,7 @@
 
 mod endpoint_drain;
 mod execute;
+pub(crate) mod factory;
 mod hooks;
 mod observe;
 
@@ -15,17 +16,25 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
-use xebec_runtime::{RuntimeError, Sandbox};
+use tokio_util::sync::CancellationToken;
+use xebec_client::{Cache, Client};
+use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use super::api_status::has_final_phase;
 use super::machine::history::PodHistory;
 use super::machine::plan::Step;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
+use super::runtime_spec::container::ContainerSpecBuilder;
+use super::runtime_spec::sandbox::SandboxSpecBuilder;
 use super::status::input::{Readiness, StatusInput};
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
-use super::{machine, probe, status, volumes};
-use crate::run::Agent;
+use super::volumes::VolumeStore;
+use super::{machine, probe, status};
+use crate::clock::Clock;
+use crate::data_dir::DataDir;
+use crate::events::EventRecorder;
+use crate::node::pressure::NodePressure;
 
 /// The pause after a failed step.
 const RETRY: Duration = Duration::from_secs(1);
@@ -34,8 +43,20 @@ const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// The limit of rounds in one sync. A pod that still has steps then is synced again after a pause.
 const MAX_ROUNDS: usize = 16;
 
-struct PodWorker {
-    agent: Arc<Agent>,
+/// Drives one pod toward the state that the API asks for.
+pub(crate) struct PodWorker {
+    node_address: IpAddr,
+    data_dir: DataDir,
+    client: Client,
+    runtime: Arc<dyn Runtime>,
+    clock: Clock,
+    events: EventRecorder,
+    services: Arc<Cache>,
+    pressure: watch::Receiver<NodePressure>,
+    volumes: Arc<VolumeStore>,
+    sandbox_specs: Arc<SandboxSpecBuilder>,
+    container_specs: Arc<ContainerSpecBuilder>,
+
     uid: String,
     history: PodHistory,
     readiness: Readiness,
@@ -59,65 +80,6 @@ struct PodWorker {
     refresher: JoinHandle<()>,
 }
 
-/// Both ends of a worker's message queue.
-pub(crate) type WorkerChannel = (mpsc::Sender<WorkerMessage>, mpsc::Receiver<WorkerMessage>);
-
-/// Runs until the pod is removed from this node or the agent stops. Returns the pod's uid.
-pub(crate) async fn run(
-    agent: Arc<Agent>,
-    uid: String,
-    mut desired: watch::Receiver<DesiredPod>,
-    (messages, mut inbox): WorkerChannel,
-) -> String {
-    let mut runtime_events = agent.runtime.events();
-    let stop = agent.stop.clone();
-    let mut worker = PodWorker {
-        uid: uid.clone(),
-        history: PodHistory::default(),
-        readiness: Readiness::new(),
-        probes: probe::ProbeTasks::default(),
-        reporter: StatusReporter::start(agent.clone()),
-        last_reported: LastReportedStatus::default(),
-        recorded_backoffs: BTreeMap::new(),
-        hooks: JoinSet::new(),
-        pre_stops: BTreeMap::new(),
-        volumes_removed: false,
-        admission_checked: false,
-        address_checked: false,
-        refresher: tokio::spawn(volumes::keep_updated(agent.clone(), desired.clone(), messages.clone())),
-        messages,
-        agent,
-    };
-    loop {
-        let desired_pod = desired.borrow_and_update().clone();
-        let bound = match desired_pod {
-            DesiredPod::Bound(object) => {
-                let Some(mut bound) = BoundPod::parse(&object) else { break };
-                worker.last_reported.overlay(&mut bound.pod);
-                Some(bound)
-            }
-            DesiredPod::Deleted => None,
-        };
-        let wait = match worker.sync(bound.as_ref()).await {
-            SyncOutcome::Finished => break,
-            SyncOutcome::Wait(wait) => wait,
-        };
-        tokio::select! {
-            changed = desired.changed() => if changed.is_err() { break },
-            () = wait_for_runtime_event(&mut runtime_events, &uid) => {}
-            Some(worker_message) = inbox.recv() => worker.handle_message(bound.as_ref(), worker_message),
-            () = tokio::time::sleep(wait) => {}
-            Some(_) = worker.hooks.join_next() => {}
-            () = stop.cancelled() => break,
-        }
-    }
-    worker.stop_refresher().await;
-    worker.hooks.shutdown().await;
-    worker.probes.stop().await;
-    worker.reporter.finish().await;
-    uid
-}
-
 enum SyncOutcome {
     Finished,
     Wait(Duration),
@@ -139,6 +101,44 @@ async fn wait_for_runtime_event(
 }
 
 impl PodWorker {
+    /// Runs until the pod is removed from this node or the agent stops. Returns the pod's uid.
+    pub(crate) async fn run(
+        mut self,
+        mut desired: watch::Receiver<DesiredPod>,
+        mut inbox: mpsc::Receiver<WorkerMessage>,
+        stop: CancellationToken,
+    ) -> String {
+        let mut runtime_events = self.runtime.events();
+        loop {
+            let desired_pod = desired.borrow_and_update().clone();
+            let bound = match desired_pod {
+                DesiredPod::Bound(object) => {
+                    let Some(mut bound) = BoundPod::parse(&object) else { break };
+                    self.last_reported.overlay(&mut bound.pod);
+                    Some(bound)
+                }
+                DesiredPod::Deleted => None,
+            };
+            let wait = match self.sync(bound.as_ref()).await {
+                SyncOutcome::Finished => break,
+                SyncOutcome::Wait(wait) => wait,
+            };
+            tokio::select! {
+                changed = desired.changed() => if changed.is_err() { break },
+                () = wait_for_runtime_event(&mut runtime_events, &self.uid) => {}
+                Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
+                () = tokio::time::sleep(wait) => {}
+                Some(_) = self.hooks.join_next() => {}
+                () = stop.cancelled() => break,
+            }
+        }
+        self.stop_refresher().await;
+        self.hooks.shutdown().await;
+        self.probes.stop().await;
+        self.reporter.finish().await;
+        self.uid
+    }
+
     /// Executes steps until none are left, then reports the status.
     async fn sync(&mut self, bound: Option<&BoundPod>) -> SyncOutcome {
         for _ in 0..MAX_ROUNDS {
@@ -154,7 +154,7 @@ impl PodWorker {
             self.sync_probes(bound, sandbox.as_ref());
             self.record_exits(bound, sandbox.as_ref());
             self.replace_outdated_runs(bound, sandbox.as_ref());
-            let now = self.agent.clock.now();
+            let now = self.clock.now();
             self.reject_under_pressure(bound, sandbox.as_ref());
             self.enforce_deadline(bound, now);
             self.remove_finished_volumes(bound, sandbox.as_ref());
@@ -193,7 +193,7 @@ impl PodWorker {
     }
 
     async fn sandbox(&self) -> Result<Option<Sandbox>, RuntimeError> {
-        let all = self.agent.runtime.list().await?;
+        let all = self.runtime.list().await?;
         Ok(all.into_iter().find(|sandbox| sandbox.pod_uid == self.uid))
     }
 
@@ -201,7 +201,7 @@ impl PodWorker {
     fn address(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
         let spec = bound.and_then(|bound| bound.pod.spec.as_ref());
         if spec.is_some_and(|spec| spec.host_network == Some(true)) {
-            return Some(self.agent.config.address);
+            return Some(self.node_address);
         }
         sandbox.and_then(|sandbox| sandbox.ips.first().copied())
     }
@@ -218,7 +218,7 @@ impl PodWorker {
             sandbox,
             history: &self.history,
             readiness: &self.readiness,
-            host_ip: self.agent.config.address.to_string(),
+            host_ip: self.node_address.to_string(),
         };
         let status = status::pod_status(&input);
         self.record_backoffs(bound, &status);
@@ -247,11 +247,11 @@ impl PodWorker {
                 continue;
             }
             if kind == "Warning" {
-                self.agent.events.warning(&bound.object, name, "BackOff", message);
+                self.events.warning(&bound.object, name, "BackOff", message);
             } else {
-                self.agent.events.normal(&bound.object, name, "BackOff", message);
+                self.events.normal(&bound.object, name, "BackOff", message);
                 let message = "Error: ImagePullBackOff".to_owned();
-                self.agent.events.warning(&bound.object, name, "Failed", message);
+                self.events.warning(&bound.object, name, "Failed", message);
             }
         }
     }

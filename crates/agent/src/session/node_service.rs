@@ -10,29 +10,33 @@ mod port_forward;
 use std::sync::Arc;
 
 use futures::stream::BoxStream;
+use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::node_server::Node;
 use xebec_rpc::v1;
-use xebec_runtime::{RuntimeError, Sandbox};
+use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
+use crate::clock::Clock;
+use crate::data_dir::DataDir;
 use crate::pod::container_run::{is_running, newest_run, parse_run};
-use crate::run::Agent;
 
 /// The number of messages in a stream's buffer.
 const STREAM_BUFFER: usize = 16;
 
-/// The gRPC service.
-pub(crate) struct NodeService(Arc<Agent>);
+/// Serves logs, exec, attach and port-forward.
+#[derive(Clone)]
+pub(crate) struct NodeService {
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) data_dir: DataDir,
+    pub(crate) clock: Clock,
+    pub(crate) stop: CancellationToken,
+}
 
 impl NodeService {
-    pub(crate) fn new(agent: Arc<Agent>) -> Self {
-        Self(agent)
-    }
-
     async fn sandbox(&self, pod: PodRef<'_>) -> Result<Sandbox, Status> {
-        let all = self.0.runtime.list().await.map_err(|error| runtime_status(&error))?;
+        let all = self.runtime.list().await.map_err(|error| runtime_status(&error))?;
         let found =
             all.into_iter().filter(|sandbox| pod.matches(sandbox)).max_by_key(|sandbox| sandbox.alive);
         found.ok_or_else(|| bad_request(format!("pod {:?} has not started on this node yet", pod.name)))

@@ -10,27 +10,25 @@ use tonic::{Request, Response, Status};
 use xebec_rpc::node::v1::stats_server::Stats;
 use xebec_rpc::node::v1::{UsageRequest, UsageResponse, usage_response};
 use xebec_rpc::v1;
-use xebec_runtime::{CgroupUsage, ContainerUsage};
+use xebec_runtime::{CgroupUsage, ContainerUsage, Runtime};
 
 use crate::pod::container_run::parse_run;
-use crate::run::Agent;
 
 /// The time between the two samples.
 const WINDOW: Duration = Duration::from_secs(1);
 /// Nanoseconds in one tick of `/proc/stat`, which counts hundredths of a second on Linux.
 const TICK_NS: u64 = 10_000_000;
 
-/// The gRPC service.
-pub(crate) struct StatsService(Arc<Agent>);
+/// Serves resource usage.
+#[derive(Clone)]
+pub(crate) struct StatsService {
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
 
 impl StatsService {
-    pub(crate) fn new(agent: Arc<Agent>) -> Self {
-        Self(agent)
-    }
-
     async fn sample(&self, node_only: bool) -> Result<UsageSample, Status> {
         let containers =
-            if node_only { Vec::new() } else { self.0.runtime.usage().await.map_err(unavailable)? };
+            if node_only { Vec::new() } else { self.runtime.usage().await.map_err(unavailable)? };
         Ok(UsageSample { at: Instant::now(), node: node_usage(), containers })
     }
 }
@@ -53,7 +51,7 @@ impl Stats for StatsService {
         let before = self.sample(node_only).await?;
         sleep(WINDOW).await;
         let after = self.sample(node_only).await?;
-        let sandboxes = self.0.runtime.list().await.map_err(unavailable)?;
+        let sandboxes = self.runtime.list().await.map_err(unavailable)?;
         let pods: BTreeMap<&str, (&str, &str)> = sandboxes
             .iter()
             .map(|sandbox| (sandbox.pod_uid.as_str(), (sandbox.namespace.as_str(), sandbox.name.as_str())))

@@ -6,7 +6,6 @@ use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::{TestCluster, single_container};
 use crate::node::eviction_signal::Signal;
-use crate::node::reporter;
 
 const MIB: u64 = 1 << 20;
 
@@ -112,7 +111,7 @@ async fn node_under_pressure_rejects_new_pods() {
     let eviction = toml::from_str("pressure_transition_seconds = 60").expect("a configuration");
     let mut cluster = TestCluster::start_with(eviction).await;
     cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "spec": {}}));
-    let keeper = tokio::spawn(reporter::run(cluster.agent.clone()));
+    let keeper = cluster.spawn_node_reporter();
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let says = |cluster: &TestCluster, kind: &str| {
         let node = cluster.fake.store.get("nodes", "", "n1").expect("a node");

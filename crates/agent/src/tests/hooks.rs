@@ -52,7 +52,7 @@ async fn services_drop_the_pod_before_sigterm() {
     cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}));
     let uid = cluster.bind("a", hooked(json!({})));
     cluster.change("a", |pod| pod.set(&["metadata", "labels"], json!({"app": "web"})));
-    cluster.until("the Service", |cluster| !cluster.agent.services.list().is_empty()).await;
+    cluster.until("the Service", |cluster| !cluster.services.list().is_empty()).await;
     cluster.until_running("a").await;
     delete(&cluster);
     let deleted = tokio::time::Instant::now();

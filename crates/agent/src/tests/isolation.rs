@@ -108,7 +108,7 @@ async fn container_waits_for_its_seccomp_profile() {
     let container = json!({"securityContext": localhost("profiles/audit.json")});
     let uid = cluster.bind("a", asking(pod, container));
     cluster.until_state("a", "waiting", "CreateContainerError").await;
-    let folder = cluster.agent.config.data_dir.join("seccomp/profiles");
+    let folder = cluster.config.data_dir.join("seccomp/profiles");
     let file = folder.join("audit.json");
     let message = cluster.container("a")["state"]["waiting"]["message"].clone();
     let expected = format!(
@@ -146,8 +146,7 @@ async fn security_context_is_applied_or_refused() {
         cluster.until_state(&name, "waiting", "CreateContainerError").await;
         let message =
             cluster.container(&name)["state"]["waiting"]["message"].as_str().expect("a text").to_owned();
-        shown +=
-            &format!("{}\n", message.replace(&*cluster.agent.config.data_dir.to_string_lossy(), "DATA_DIR"));
+        shown += &format!("{}\n", message.replace(&*cluster.config.data_dir.to_string_lossy(), "DATA_DIR"));
     }
     expect![[r#"
         securityContext.seLinuxOptions: this node gives no SELinux labels: leave the field out

@@ -7,7 +7,6 @@ use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::TestCluster;
 use crate::config::Config;
-use crate::node::reporter;
 
 #[tokio::test(start_paused = true)]
 async fn labels_follow_the_configuration_and_others_stay() {
@@ -16,7 +15,7 @@ async fn labels_follow_the_configuration_and_others_stay() {
     cluster.put(
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "labels": labels}, "spec": {}}),
     );
-    let keeper = tokio::spawn(reporter::run(cluster.agent.clone()));
+    let keeper = cluster.spawn_node_reporter();
     let found = |cluster: &TestCluster| {
         let node = cluster.fake.store.get("nodes", "", "n1").expect("a node");
         node.get(&["metadata", "labels"]).cloned().expect("labels")
@@ -42,7 +41,7 @@ async fn refused_label_does_not_block_the_status() {
     let refused = ApiError::new(Reason::Forbidden, "node \"n1\" is not allowed to modify its labels");
     cluster.fake.fail_next(Fault::DoThenFail(refused.clone()));
     cluster.fake.fail_next(Fault::Refuse(refused));
-    let keeper = tokio::spawn(reporter::run(cluster.agent.clone()));
+    let keeper = cluster.spawn_node_reporter();
     let node = |cluster: &TestCluster| cluster.fake.store.get("nodes", "", "n1").expect("a node");
     cluster.until("the status", |cluster| node(cluster).get(&["status", "capacity"]).is_some()).await;
     let calls = cluster.fake.take_calls().into_iter().filter(|call| call.ends_with(" /n1"));
@@ -70,9 +69,7 @@ async fn host_network_pods_restart_after_an_address_change() {
     cluster.restart().await;
     cluster.pass(40).await;
     assert_eq!(cluster.container("proxy")["restartCount"], 0, "the address is the same");
-    cluster
-        .restart_with(|cluster| Config { address: [192, 0, 2, 9].into(), ..cluster.agent.config.clone() })
-        .await;
+    cluster.restart_with(|cluster| Config { address: [192, 0, 2, 9].into(), ..cluster.config.clone() }).await;
     cluster.until("the next run", |cluster| cluster.container("proxy")["restartCount"] == 1).await;
     cluster.until_running("proxy").await;
     let env = cluster.runtime.container_spec(&uid, "web.1").expect("it runs").env;

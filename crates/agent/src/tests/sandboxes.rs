@@ -12,7 +12,7 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
     let cluster = TestCluster::start().await;
     cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "kube-dns", "namespace": "kube-system"},
         "spec": {"clusterIP": "10.43.0.10"}}));
-    cluster.until("the service", |cluster| !cluster.agent.services.list().is_empty()).await;
+    cluster.until("the service", |cluster| !cluster.services.list().is_empty()).await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let uid = cluster.bind(
         "a",

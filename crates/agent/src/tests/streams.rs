@@ -16,12 +16,11 @@ use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request, po
 use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::{TestCluster, single_container};
-use crate::session::node_service::NodeService;
 
 async fn node(cluster: &TestCluster) -> NodeClient<Channel> {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = format!("http://{}", listener.local_addr().expect("bound"));
-    let service = NodeServer::new(NodeService::new(cluster.agent.clone()));
+    let service = NodeServer::new(cluster.node_service());
     tokio::spawn(
         Server::builder().add_service(service).serve_with_incoming(TcpListenerStream::new(listener)),
     );
@@ -120,7 +119,7 @@ async fn followed_log_ends_with_its_run() {
     cluster.runtime.add_image("web", Behaviour::Exit { code: 0, after: Duration::from_secs(60) });
     let uid = cluster.bind("a", single_container("web", "Never"));
     cluster.until_running("a").await;
-    let folder = cluster.agent.config.data_dir.join("logs").join(&uid).join("web");
+    let folder = cluster.config.data_dir.join("logs").join(&uid).join("web");
     std::fs::create_dir_all(&folder).expect("a folder");
     std::fs::write(folder.join("0.log"), "2026-01-01T00:00:01.0Z stdout F one\n").expect("written");
     let (namespace, pod) = ("default".into(), "a".into());

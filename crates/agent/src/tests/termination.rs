@@ -133,7 +133,7 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
     let removal = |uid: &str| format!("remove_sandbox {uid}");
     assert_eq!(of(&polite), [signal(&polite, 15), removal(&polite)]);
     assert_eq!(of(&deaf), [signal(&deaf, 15), signal(&deaf, 9), removal(&deaf)]);
-    assert!(!cluster.agent.config.data_dir.join("logs").join(&polite).exists());
+    assert!(!cluster.config.data_dir.join("logs").join(&polite).exists());
     cluster.stop().await;
 }
 
@@ -206,7 +206,7 @@ async fn finished_pod_keeps_only_its_record_and_logs() {
     spec["containers"][0]["volumeMounts"] = json!([{"name": "cache", "mountPath": "/cache"}]);
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
-    let data_dir = cluster.agent.config.data_dir.clone();
+    let data_dir = cluster.config.data_dir.clone();
     let of = |kind: &str| data_dir.join(kind).join(&uid);
     std::fs::create_dir_all(of("logs")).expect("a folder");
     assert!(of("volumes").join("cache").exists());

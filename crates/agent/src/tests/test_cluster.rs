@@ -6,25 +6,22 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::fake::{Fake, client_of};
-use xebec_client::{Cache, Client, Selection};
+use xebec_client::{Cache, Client};
+use xebec_runtime::Runtime;
 use xebec_runtime::fake::FakeRuntime;
 
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::events::{self, EventRecorder};
-use crate::eviction;
 use crate::node::eviction_signal::Signal;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::{HostMonitor, HostResources, ResourceLevel};
-use crate::pod::supervisor;
-use crate::run::Agent;
+use crate::run::{self, PodTasks};
+use crate::session::node_service::NodeService;
 
 /// How long a test waits for a condition, in paused time.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1000);
@@ -34,10 +31,16 @@ const STEP: Duration = Duration::from_millis(100);
 pub(super) struct TestCluster {
     pub(super) fake: Fake,
     pub(super) runtime: Arc<FakeRuntime>,
-    pub(super) agent: Arc<Agent>,
+    pub(super) config: Config,
+    /// The agent's cache of Services.
+    pub(super) services: Arc<Cache>,
+    client: Client,
+    clock: Clock,
+    host: HostMonitor,
     /// The resource levels of the fake host.
     resources: Arc<Mutex<HostResources>>,
-    tasks: JoinSet<()>,
+    pod_tasks: PodTasks,
+    stop: CancellationToken,
     _dir: TempDir,
 }
 
@@ -71,8 +74,10 @@ impl TestCluster {
         let resources = Arc::new(Mutex::new(HostResources::new()));
         let measured = resources.clone();
         let host = HostMonitor::new(move || measured.lock().expect("no panic").clone());
-        let (agent, tasks) = run(config, client, runtime.clone(), clock, host);
-        Self { fake, runtime, agent, resources, tasks, _dir: dir }
+        let (services, stop) = (run::watch_services(&client), CancellationToken::new());
+        let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
+        let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &services, &stop);
+        Self { fake, runtime, config, services, client, clock, host, resources, pod_tasks, stop, _dir: dir }
     }
 
     /// Restarts the agent. The new one knows only the data folder, the runtime and the API.
@@ -84,21 +89,41 @@ impl TestCluster {
     pub(super) async fn restart_after(&mut self, meanwhile: impl FnOnce(&Self)) {
         self.restart_with(|cluster| {
             meanwhile(cluster);
-            cluster.agent.config.clone()
+            cluster.config.clone()
         })
         .await;
     }
 
     /// Restarts the agent with another configuration.
     pub(super) async fn restart_with(&mut self, configure: impl FnOnce(&Self) -> Config) {
-        self.agent.stop.cancel();
-        while let Some(ended) = self.tasks.join_next().await {
+        self.stop_tasks().await;
+        self.config = configure(self);
+        self.client = client_of(&[&self.fake]);
+        self.services = run::watch_services(&self.client);
+        self.stop = CancellationToken::new();
+        let runtime: Arc<dyn Runtime> = self.runtime.clone();
+        let Self { config, client, clock, host, services, stop, .. } = &*self;
+        self.pod_tasks = run::spawn_pod_tasks(config, client, &runtime, clock, host, services, stop);
+    }
+
+    async fn stop_tasks(&mut self) {
+        self.stop.cancel();
+        while let Some(ended) = self.pod_tasks.tasks.join_next().await {
             ended.expect("no task panics");
         }
-        let config = configure(self);
-        let Agent { clock, host, .. } = &*self.agent;
-        let (clock, host) = (clock.clone(), host.clone());
-        (self.agent, self.tasks) = run(config, client_of(&[&self.fake]), self.runtime.clone(), clock, host);
+    }
+
+    /// Starts the task that writes the Node object. It ends with the agent.
+    pub(super) fn spawn_node_reporter(&self) -> JoinHandle<()> {
+        let pressure = self.pod_tasks.pressure.clone();
+        let reporter = run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure);
+        tokio::spawn(reporter.run(self.stop.clone()))
+    }
+
+    /// The service that masters call for streams.
+    pub(super) fn node_service(&self) -> NodeService {
+        let runtime: Arc<dyn Runtime> = self.runtime.clone();
+        run::node_service(&self.config, &runtime, &self.clock, &self.stop)
     }
 
     /// Sets the level of a host resource.
@@ -197,45 +222,8 @@ impl TestCluster {
 
     /// Stops the agent.
     pub(super) async fn stop(mut self) {
-        self.agent.stop.cancel();
-        while let Some(ended) = self.tasks.join_next().await {
-            ended.expect("no task panics");
-        }
+        self.stop_tasks().await;
     }
-}
-
-fn run(
-    config: Config,
-    client: Client,
-    runtime: Arc<FakeRuntime>,
-    clock: Clock,
-    host: HostMonitor,
-) -> (Arc<Agent>, JoinSet<()>) {
-    let services = resource_table::find("", "services").expect("a kind");
-    let (services, _) = Cache::start(client.clone(), Selection::all(services));
-    let (events, queued_events) = EventRecorder::new(clock.clone());
-    let (sources, volumes) = Default::default();
-    let stop = CancellationToken::new();
-    let pressure = watch::Sender::new(eviction::initial_pressure(&config.eviction, &host, clock.now()));
-    let cluster_cidr = watch::Sender::default();
-    let agent = Agent {
-        config,
-        client,
-        runtime,
-        stop,
-        services,
-        clock,
-        events,
-        sources,
-        volumes,
-        host,
-        pressure,
-        cluster_cidr,
-    };
-    let (agent, mut tasks) = (Arc::new(agent), JoinSet::new());
-    tasks.spawn(supervisor::run(agent.clone()));
-    tasks.spawn(events::run(agent.clone(), queued_events));
-    (agent, tasks)
 }
 
 /// A spec of one container named `web`.

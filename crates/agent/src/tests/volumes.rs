@@ -100,7 +100,7 @@ async fn volumes_are_refreshed_until_the_pod_is_removed() {
     cluster.pass(60).await;
     let calls = cluster.fake.take_calls();
     assert!(!calls.iter().any(|call| call.contains("configmaps")), "{calls:?}");
-    assert!(!cluster.agent.config.data_dir.join("volumes").join(uid).exists());
+    assert!(!cluster.config.data_dir.join("volumes").join(uid).exists());
     cluster.stop().await;
 }
 
@@ -259,7 +259,7 @@ async fn what_is_secret_lies_in_memory() {
     spec["volumes"].as_array_mut().expect("volumes").extend(others);
     spec["automountServiceAccountToken"] = true.into();
     let uid = run(&cluster, spec).await;
-    let folder = cluster.agent.config.data_dir.join("volumes").join(&uid);
+    let folder = cluster.config.data_dir.join("volumes").join(&uid);
     let memory = cluster.runtime.sandbox_spec(&uid).expect("it runs").memory_dirs;
     assert_eq!(memory, ["v", "all", ".kube-api-access"].map(|name| folder.join(name)));
     assert_eq!(listing(&folder.join("v")), ["k 644 v"]);

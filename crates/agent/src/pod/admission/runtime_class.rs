@@ -3,31 +3,29 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use xebec_api::resource_table;
+use xebec_client::Client;
 
-use crate::run::Agent;
-
-/// The handler that runs every pod on this node.
-pub(crate) const HANDLER: &str = "runc";
+use crate::node::RUNTIME_HANDLER;
 
 /// Checks that this node has the pod's runtime handler.
 ///
 /// # Errors
 /// The class does not exist, or names another handler.
-pub(crate) async fn check(agent: &Agent, pod: &Pod) -> Result<(), String> {
+pub(crate) async fn check(client: &Client, pod: &Pod) -> Result<(), String> {
     let name = pod.spec.as_ref().and_then(|spec| spec.runtime_class_name.as_deref()).unwrap_or_default();
     if name.is_empty() {
         return Ok(());
     }
     let row = resource_table::find("node.k8s.io", "runtimeclasses").expect("a built-in kind");
-    let found = agent.client.find(row, "", name).await;
+    let found = client.find(row, "", name).await;
     let found = found.map_err(|error| format!("reading RuntimeClass {name:?}: {}", error.message))?;
     let class = found.ok_or_else(|| {
         format!("RuntimeClass {name:?} is not there: create it, or leave spec.runtimeClassName out")
     })?;
     match class.text(&["handler"]) {
-        HANDLER => Ok(()),
+        RUNTIME_HANDLER => Ok(()),
         handler => Err(format!(
-            "RuntimeClass {name:?} has the handler {handler:?}, and this node has only {HANDLER:?}: leave spec.runtimeClassName out"
+            "RuntimeClass {name:?} has the handler {handler:?}, and this node has only {RUNTIME_HANDLER:?}: leave spec.runtimeClassName out"
         )),
     }
 }

@@ -9,8 +9,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
-
-use crate::run::Agent;
+use xebec_client::Client;
 
 /// The entries of a ConfigMap or a Secret.
 pub(crate) type Entries = BTreeMap<String, Vec<u8>>;
@@ -38,50 +37,56 @@ pub(crate) struct SourceRef<'a> {
 
 type Key = (&'static str, String, String);
 
-/// The cache of recently read objects.
-#[derive(Default)]
-pub(crate) struct SourceCache(Mutex<BTreeMap<Key, (Instant, Option<Entries>)>>);
+/// Reads ConfigMaps and Secrets, and caches them briefly.
+pub(crate) struct SourceCache {
+    client: Client,
+    cached: Mutex<BTreeMap<Key, (Instant, Option<Entries>)>>,
+}
 
 impl SourceCache {
+    pub(crate) fn new(client: Client) -> Self {
+        Self { client, cached: Mutex::default() }
+    }
+
+    /// Returns the entries; none for an optional object that does not exist.
+    ///
+    /// # Errors
+    /// The object does not exist, or cannot be read.
+    pub(crate) async fn entries(
+        &self,
+        reference: SourceRef<'_>,
+        freshness: Freshness,
+    ) -> Result<Entries, String> {
+        let SourceRef { plural, namespace, name, optional } = reference;
+        let key = (plural, namespace.to_owned(), name.to_owned());
+        let known = if freshness == Freshness::Recent { self.recent(&key) } else { None };
+        let found = match known {
+            Some(found) => found,
+            None => {
+                let row = resource_table::find("", plural).expect("a built-in kind");
+                let found = self.client.find(row, namespace, name).await.map_err(|error| error.message)?;
+                let found = found.map(|object| parse_entries(&object)).transpose()?;
+                self.remember(key, found.clone());
+                found
+            }
+        };
+        match found {
+            Some(found) => Ok(found),
+            None if optional => Ok(Entries::new()),
+            None => Err(format!("{} {name:?} not found", plural.trim_end_matches('s'))),
+        }
+    }
+
     fn recent(&self, key: &Key) -> Option<Option<Entries>> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         known.get(key).filter(|(at, _)| at.elapsed() < MAX_CACHE_AGE).map(|(_, entries)| entries.clone())
     }
 
     fn remember(&self, key: Key, entries: Option<Entries>) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         // Expired entries are dropped, which bounds the cache.
         known.retain(|_, (at, _)| at.elapsed() < MAX_CACHE_AGE);
         known.insert(key, (Instant::now(), entries));
-    }
-}
-
-/// Returns the entries; none for an optional object that does not exist.
-///
-/// # Errors
-/// The object does not exist, or cannot be read.
-pub(crate) async fn entries(
-    agent: &Agent,
-    reference: SourceRef<'_>,
-    freshness: Freshness,
-) -> Result<Entries, String> {
-    let SourceRef { plural, namespace, name, optional } = reference;
-    let key = (plural, namespace.to_owned(), name.to_owned());
-    let known = if freshness == Freshness::Recent { agent.sources.recent(&key) } else { None };
-    let found = match known {
-        Some(found) => found,
-        None => {
-            let row = resource_table::find("", plural).expect("a built-in kind");
-            let found = agent.client.find(row, namespace, name).await.map_err(|error| error.message)?;
-            let found = found.map(|object| parse_entries(&object)).transpose()?;
-            agent.sources.remember(key, found.clone());
-            found
-        }
-    };
-    match found {
-        Some(found) => Ok(found),
-        None if optional => Ok(Entries::new()),
-        None => Err(format!("{} {name:?} not found", plural.trim_end_matches('s'))),
     }
 }
 

@@ -5,6 +5,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
+use crate::node::capacity::NodeCapacity;
+
 /// A metadata field, which may change while the pod runs. `None` for any other path.
 pub(crate) fn metadata(object: &Object, path: &str) -> Option<String> {
     let by_key = |prefix: &str| path.strip_prefix(prefix).and_then(|rest| rest.strip_suffix("']"));
@@ -29,13 +31,6 @@ fn lines<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut lines: Vec<String> = pairs.map(|(key, value)| format!("{key}={value:?}")).collect();
     lines.sort();
     lines.join("\n")
-}
-
-/// The node's resources, which apply to containers without limits.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct NodeCapacity {
-    pub(crate) cpu_millis: i64,
-    pub(crate) memory_bytes: i64,
 }
 
 /// A container's limit or request, in units of the divisor, rounded up.

@@ -1,48 +1,132 @@
 //! Resolves a container's environment variables: first those for Services, then the container's own, with
 //! references read and `$(NAME)` expanded.
 
+use std::net::IpAddr;
+use std::sync::Arc;
+
 use k8s_openapi::api::core::v1::{Container, EnvFromSource, EnvVarSource};
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
+use xebec_client::Cache;
 
-use super::config_sources::{self, Freshness, SourceRef};
+use super::config_sources::{Freshness, SourceCache, SourceRef};
 use super::downward_api;
-use crate::node::reporter;
+use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
-use crate::run::Agent;
 
-/// Returns all variables in order. A later one replaces an earlier one of the same name.
-///
-/// # Errors
-/// Which reference cannot be resolved.
-pub(crate) async fn resolve(
-    agent: &Agent,
-    bound: &BoundPod,
-    container: &Container,
-    pod_ip: &str,
-) -> Result<Vec<(String, String)>, String> {
-    let (object, mut env) = (&bound.object, Vec::new());
-    let links = bound.pod.spec.as_ref().and_then(|spec| spec.enable_service_links) != Some(false);
-    let services = agent.services.list();
-    env.extend(service_variables(object.namespace(), links, services.iter().map(AsRef::as_ref)));
-    for source in container.env_from.iter().flatten() {
-        env.extend(variables_from(agent, object, source).await?);
+/// Resolves the environment variables of containers.
+pub(crate) struct EnvResolver {
+    pub(crate) node_name: String,
+    pub(crate) node_address: IpAddr,
+    /// All Services of the cluster.
+    pub(crate) services: Arc<Cache>,
+    pub(crate) sources: Arc<SourceCache>,
+    pub(crate) resources: CapacityReader,
+}
+
+impl EnvResolver {
+    /// Returns all variables in order. A later one replaces an earlier one of the same name.
+    ///
+    /// # Errors
+    /// Which reference cannot be resolved.
+    pub(crate) async fn resolve(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        pod_ip: &str,
+    ) -> Result<Vec<(String, String)>, String> {
+        let (object, mut env) = (&bound.object, Vec::new());
+        let links = bound.pod.spec.as_ref().and_then(|spec| spec.enable_service_links) != Some(false);
+        let services = self.services.list();
+        env.extend(service_variables(object.namespace(), links, services.iter().map(AsRef::as_ref)));
+        for source in container.env_from.iter().flatten() {
+            env.extend(self.variables_from(object, source).await?);
+        }
+        for variable in container.env.iter().flatten() {
+            let value = match (&variable.value, &variable.value_from) {
+                (_, Some(source)) => match self.value_from(bound, container, source, pod_ip).await? {
+                    Some(value) => value,
+                    None => continue,
+                },
+                (value, None) => {
+                    let lookup = |name: &str| find(&env, name);
+                    expand(value.as_deref().unwrap_or_default(), &lookup)
+                }
+            };
+            env.push((variable.name.clone(), value));
+        }
+        Ok(env)
     }
-    for variable in container.env.iter().flatten() {
-        let value = match (&variable.value, &variable.value_from) {
-            (_, Some(source)) => match value_from(agent, bound, container, source, pod_ip).await? {
-                Some(value) => value,
-                None => continue,
-            },
-            (value, None) => {
-                let lookup = |name: &str| find(&env, name);
-                expand(value.as_deref().unwrap_or_default(), &lookup)
-            }
+
+    /// Returns every entry of a ConfigMap or a Secret as a variable.
+    async fn variables_from(
+        &self,
+        object: &Object,
+        source: &EnvFromSource,
+    ) -> Result<Vec<(String, String)>, String> {
+        let (plural, name, optional) = match (&source.config_map_ref, &source.secret_ref) {
+            (Some(map), _) => ("configmaps", &map.name, map.optional),
+            (None, Some(secret)) => ("secrets", &secret.name, secret.optional),
+            (None, None) => return Ok(Vec::new()),
         };
-        env.push((variable.name.clone(), value));
+        let prefix = source.prefix.as_deref().unwrap_or_default();
+        let optional = optional.unwrap_or(false);
+        let reference = SourceRef { plural, namespace: object.namespace(), name, optional };
+        let entries = self.sources.entries(reference, Freshness::Fresh).await?;
+        Ok(entries.into_iter().map(|(key, value)| (format!("{prefix}{key}"), text(&value))).collect())
     }
-    Ok(env)
+
+    async fn value_from(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        source: &EnvVarSource,
+        pod_ip: &str,
+    ) -> Result<Option<String>, String> {
+        let namespace = bound.object.namespace();
+        let (plural, name, key, optional) = if let Some(reference) = &source.config_map_key_ref {
+            ("configmaps", &reference.name, &reference.key, reference.optional)
+        } else if let Some(reference) = &source.secret_key_ref {
+            ("secrets", &reference.name, &reference.key, reference.optional)
+        } else if let Some(field) = &source.field_ref {
+            return self.field_value(&bound.object, &field.field_path, pod_ip).map(Some);
+        } else if let Some(field) = &source.resource_field_ref {
+            return downward_api::resource(
+                &bound.pod,
+                &container.name,
+                field,
+                self.resources.default_limits(),
+            )
+            .map(Some);
+        } else {
+            return Err(format!("env of {}: valueFrom names no source", container.name));
+        };
+        let optional = optional.unwrap_or(false);
+        let reference = SourceRef { plural, namespace, name, optional };
+        let found = self.sources.entries(reference, Freshness::Fresh).await?;
+        match found.get(key) {
+            Some(value) => Ok(Some(text(value))),
+            None if optional => Ok(None),
+            None => {
+                let kind = resource_table::find("", plural).expect("a built-in kind").kind;
+                Err(format!("couldn't find key {key} in {kind} {namespace}/{name}"))
+            }
+        }
+    }
+
+    fn field_value(&self, object: &Object, path: &str, pod_ip: &str) -> Result<String, String> {
+        let address = || if pod_ip.is_empty() { self.node_address.to_string() } else { pod_ip.to_owned() };
+        match path {
+            "spec.nodeName" => Ok(self.node_name.clone()),
+            "spec.serviceAccountName" => Ok(object.text(&["spec", "serviceAccountName"]).to_owned()),
+            "status.hostIP" | "status.hostIPs" => Ok(self.node_address.to_string()),
+            "status.podIP" | "status.podIPs" => Ok(address()),
+            // These maps are only available in volumes.
+            "metadata.labels" | "metadata.annotations" => Err(unknown(path)),
+            _ => downward_api::metadata(object, path).ok_or_else(|| unknown(path)),
+        }
+    }
 }
 
 fn find(env: &[(String, String)], name: &str) -> Option<String> {
@@ -51,70 +135,6 @@ fn find(env: &[(String, String)], name: &str) -> Option<String> {
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
-}
-
-/// Returns every entry of a ConfigMap or a Secret as a variable.
-async fn variables_from(
-    agent: &Agent,
-    object: &Object,
-    source: &EnvFromSource,
-) -> Result<Vec<(String, String)>, String> {
-    let (plural, name, optional) = match (&source.config_map_ref, &source.secret_ref) {
-        (Some(map), _) => ("configmaps", &map.name, map.optional),
-        (None, Some(secret)) => ("secrets", &secret.name, secret.optional),
-        (None, None) => return Ok(Vec::new()),
-    };
-    let prefix = source.prefix.as_deref().unwrap_or_default();
-    let optional = optional.unwrap_or(false);
-    let reference = SourceRef { plural, namespace: object.namespace(), name, optional };
-    let entries = config_sources::entries(agent, reference, Freshness::Fresh).await?;
-    Ok(entries.into_iter().map(|(key, value)| (format!("{prefix}{key}"), text(&value))).collect())
-}
-
-async fn value_from(
-    agent: &Agent,
-    bound: &BoundPod,
-    container: &Container,
-    source: &EnvVarSource,
-    pod_ip: &str,
-) -> Result<Option<String>, String> {
-    let namespace = bound.object.namespace();
-    let (plural, name, key, optional) = if let Some(reference) = &source.config_map_key_ref {
-        ("configmaps", &reference.name, &reference.key, reference.optional)
-    } else if let Some(reference) = &source.secret_key_ref {
-        ("secrets", &reference.name, &reference.key, reference.optional)
-    } else if let Some(field) = &source.field_ref {
-        return field_value(agent, &bound.object, &field.field_path, pod_ip).map(Some);
-    } else if let Some(field) = &source.resource_field_ref {
-        return downward_api::resource(&bound.pod, &container.name, field, reporter::allocatable(agent))
-            .map(Some);
-    } else {
-        return Err(format!("env of {}: valueFrom names no source", container.name));
-    };
-    let optional = optional.unwrap_or(false);
-    let reference = SourceRef { plural, namespace, name, optional };
-    let found = config_sources::entries(agent, reference, Freshness::Fresh).await?;
-    match found.get(key) {
-        Some(value) => Ok(Some(text(value))),
-        None if optional => Ok(None),
-        None => {
-            let kind = resource_table::find("", plural).expect("a built-in kind").kind;
-            Err(format!("couldn't find key {key} in {kind} {namespace}/{name}"))
-        }
-    }
-}
-
-fn field_value(agent: &Agent, object: &Object, path: &str, pod_ip: &str) -> Result<String, String> {
-    let address = || if pod_ip.is_empty() { agent.config.address.to_string() } else { pod_ip.to_owned() };
-    match path {
-        "spec.nodeName" => Ok(agent.config.name.clone()),
-        "spec.serviceAccountName" => Ok(object.text(&["spec", "serviceAccountName"]).to_owned()),
-        "status.hostIP" | "status.hostIPs" => Ok(agent.config.address.to_string()),
-        "status.podIP" | "status.podIPs" => Ok(address()),
-        // These maps are only available in volumes.
-        "metadata.labels" | "metadata.annotations" => Err(unknown(path)),
-        _ => downward_api::metadata(object, path).ok_or_else(|| unknown(path)),
-    }
 }
 
 fn unknown(path: &str) -> String {

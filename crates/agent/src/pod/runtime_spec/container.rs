@@ -1,163 +1,77 @@
 //! Builds the runtime's spec for one run of a container, with every reference resolved.
 
-use k8s_openapi::api::core::v1::{Container, Pod};
-use xebec_runtime::{ContainerSpec, Resources, RuntimeError};
+use std::sync::Arc;
 
-use super::sandbox::log_dir;
+use k8s_openapi::api::core::v1::Container;
+use xebec_runtime::{ContainerSpec, Resources};
+
+use super::start_error::StartError;
 use super::{oom, resources, security_context};
-use crate::node::reporter;
+use crate::data_dir::DataDir;
+use crate::node::capacity::total_memory_bytes;
 use crate::pod::container_run::run_id;
 use crate::pod::model::{BoundPod, find_container};
-use crate::pod::references::environment::{self, expand};
-use crate::pod::{termination_message, volumes};
-use crate::run::Agent;
+use crate::pod::references::environment::{EnvResolver, expand};
+use crate::pod::termination_message;
+use crate::pod::volumes::VolumeStore;
 
-/// Why a run did not start, as the pod's status shows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct StartError {
-    pub(crate) reason: &'static str,
-    pub(crate) message: String,
-    /// If the command could not be executed: the exit code that a shell would return.
-    pub(crate) exit_code: Option<i32>,
-    /// A volume is not ready.
-    is_volume_missing: bool,
-    /// The image that could not be used.
-    image: Option<String>,
+/// Builds the specs of container runs on this node.
+pub(crate) struct ContainerSpecBuilder {
+    pub(crate) node_name: String,
+    pub(crate) data_dir: DataDir,
+    pub(crate) environment: EnvResolver,
+    pub(crate) volumes: Arc<VolumeStore>,
 }
 
-impl StartError {
-    /// The container refers to something that is missing or invalid.
-    pub(crate) fn invalid_config(message: String) -> Self {
-        Self {
-            reason: "CreateContainerConfigError",
-            message,
-            exit_code: None,
-            is_volume_missing: false,
-            image: None,
-        }
+impl ContainerSpecBuilder {
+    /// Builds the spec of one run, and sets up the volumes that it mounts.
+    ///
+    /// # Errors
+    /// What is missing, for the pod's status.
+    pub(crate) async fn build(
+        &self,
+        bound: &BoundPod,
+        name: &str,
+        attempt: u32,
+        pod_ip: String,
+    ) -> Result<ContainerSpec, StartError> {
+        let (object, pod) = (&bound.object, &bound.pod);
+        let container = find_container(pod, name)
+            .ok_or_else(|| StartError::invalid_config("no such container".into()))?;
+        resources::check_memory_limits(object, container).map_err(StartError::invalid_config)?;
+        let security = security_context::resolve(&self.node_name, &self.data_dir, pod, container)
+            .map_err(StartError::cannot_create)?;
+        self.volumes.set_up_container(bound, container).await.map_err(StartError::volume_not_ready)?;
+        let env = self.environment.resolve(bound, container, &pod_ip).await;
+        let env = env.map_err(StartError::invalid_config)?;
+        let lookup =
+            |name: &str| env.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.clone());
+        let mut mounts =
+            self.volumes.mounts(bound, container, &lookup).map_err(StartError::invalid_config)?;
+        let termination =
+            termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
+        mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
+        let words =
+            |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
+        Ok(ContainerSpec {
+            id: run_id(name, attempt),
+            image: container.image.clone().unwrap_or_default(),
+            command: words(&container.command),
+            args: words(&container.args),
+            working_dir: container.working_dir.clone(),
+            mounts,
+            resources: limits_with_oom_score(bound, container),
+            security,
+            log_path: self.data_dir.run_log(object.uid(), name, attempt),
+            tty: container.tty.unwrap_or(false),
+            stdin: container.stdin.unwrap_or(false),
+            stdin_once: container.stdin_once.unwrap_or(false),
+            env,
+        })
     }
-
-    /// This node cannot create the container as specified.
-    fn cannot_create(message: String) -> Self {
-        Self { reason: "CreateContainerError", ..Self::invalid_config(message) }
-    }
-
-    /// A volume is not ready: the container is still being created.
-    pub(crate) fn volume_not_ready(message: String) -> Self {
-        Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: true, image: None }
-    }
-
-    /// The runtime is still starting the container, for example from a slow disk. It appears later, or the
-    /// same attempt is retried.
-    fn still_starting() -> Self {
-        let message = "the container is still being started: the node's disk may be slow".to_owned();
-        Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: false, image: None }
-    }
-
-    /// Converts an error of the runtime.
-    pub(crate) fn from_runtime_error(error: &RuntimeError, bound: &BoundPod, container: &str) -> Self {
-        if matches!(error, RuntimeError::NoAnswer { .. } | RuntimeError::Exists { .. }) {
-            return Self::still_starting();
-        }
-        let (reason, exit_code) = match error {
-            RuntimeError::ImageNotFound { .. } if never_pulls(&bound.pod, container) => {
-                ("ErrImageNeverPull", None)
-            }
-            RuntimeError::ImageNotFound { .. } | RuntimeError::Image { .. } => ("ErrImagePull", None),
-            RuntimeError::Start { exit_code, .. } => ("RunContainerError", Some(*exit_code)),
-            RuntimeError::Invalid(_) => ("CreateContainerConfigError", None),
-            _ => ("CreateContainerError", None),
-        };
-        let image = find_container(&bound.pod, container).and_then(|container| container.image.clone());
-        let message = match (error, &image) {
-            (RuntimeError::Start { command, message, .. }, _) => {
-                format!("cannot start {:?}: {message}", unexpanded_command(bound, container, command))
-            }
-            _ => error.to_string(),
-        };
-        let message = match (reason, &image) {
-            ("ErrImageNeverPull", Some(image)) => {
-                format!("Container image {image:?} is not present with pull policy of Never")
-            }
-            _ => message,
-        };
-        Self { reason, message, exit_code, is_volume_missing: false, image }
-    }
-
-    /// The reasons and messages of the events to record.
-    pub(crate) fn events(&self) -> Vec<(&'static str, String)> {
-        if self.is_volume_missing {
-            return vec![("FailedMount", self.message.clone())];
-        }
-        let short = ("Failed", format!("Error: {}", self.reason));
-        match (self.reason, &self.image) {
-            ("ErrImagePull", Some(image)) => {
-                vec![("Failed", format!("Failed to pull image {image:?}: {}", self.message)), short]
-            }
-            ("ErrImageNeverPull", _) => vec![("ErrImageNeverPull", self.message.clone()), short],
-            _ => vec![("Failed", format!("Error: {}", self.message))],
-        }
-    }
-}
-
-/// The command's first word before variables are expanded: their values may be secret.
-fn unexpanded_command<'a>(bound: &'a BoundPod, container: &str, expanded: &'a str) -> &'a str {
-    let Some(container) = find_container(&bound.pod, container) else { return expanded };
-    if let Some(first) = container.command.as_ref().and_then(|words| words.first()) {
-        return first;
-    }
-    let first = container.args.as_ref().and_then(|words| words.first());
-    first.filter(|first| first.contains("$(")).map_or(expanded, String::as_str)
-}
-
-fn never_pulls(pod: &Pod, name: &str) -> bool {
-    find_container(pod, name).is_some_and(|container| container.image_pull_policy.as_deref() == Some("Never"))
-}
-
-/// Builds the spec of one run.
-///
-/// # Errors
-/// What is missing, for the pod's status.
-pub(crate) async fn container_spec(
-    agent: &Agent,
-    bound: &BoundPod,
-    name: &str,
-    attempt: u32,
-    pod_ip: String,
-) -> Result<ContainerSpec, StartError> {
-    let (object, pod) = (&bound.object, &bound.pod);
-    let container =
-        find_container(pod, name).ok_or_else(|| StartError::invalid_config("no such container".into()))?;
-    resources::check_memory_limits(object, container).map_err(StartError::invalid_config)?;
-    let security =
-        security_context::resolve(&agent.config, pod, container).map_err(StartError::cannot_create)?;
-    volumes::set_up_container(agent, bound, container).await.map_err(StartError::volume_not_ready)?;
-    let env = environment::resolve(agent, bound, container, &pod_ip).await;
-    let env = env.map_err(StartError::invalid_config)?;
-    let lookup = |name: &str| env.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.clone());
-    let mut mounts = volumes::mounts(agent, bound, container, &lookup).map_err(StartError::invalid_config)?;
-    let termination = termination_message::prepare_message_file(agent, bound, container, attempt);
-    mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
-    let words =
-        |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
-    Ok(ContainerSpec {
-        id: run_id(name, attempt),
-        image: container.image.clone().unwrap_or_default(),
-        command: words(&container.command),
-        args: words(&container.args),
-        working_dir: container.working_dir.clone(),
-        mounts,
-        resources: limits_with_oom_score(bound, container),
-        security,
-        log_path: log_dir(agent, object.uid()).join(name).join(format!("{attempt}.log")),
-        tty: container.tty.unwrap_or(false),
-        stdin: container.stdin.unwrap_or(false),
-        stdin_once: container.stdin_once.unwrap_or(false),
-        env,
-    })
 }
 
 fn limits_with_oom_score(bound: &BoundPod, container: &Container) -> Resources {
-    let score = oom::oom_score_adj(&bound.object, &bound.pod, container, reporter::memory_bytes());
+    let score = oom::oom_score_adj(&bound.object, &bound.pod, container, total_memory_bytes());
     Resources { oom_score_adj: i32::try_from(score).ok(), ..resources::container_resources(container) }
 }

@@ -1,40 +1,59 @@
 //! Builds the runtime's spec for a pod's sandbox.
 
-use std::path::PathBuf;
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::PodSpec;
+use xebec_client::Cache;
 use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
 use super::{dns, resources};
+use crate::data_dir::DataDir;
 use crate::pod::admission::sysctls;
 use crate::pod::model::BoundPod;
 use crate::pod::volumes;
-use crate::run::Agent;
 
 /// The kernel's limit for a host name.
 const HOSTNAME_BYTES: usize = 63;
 
-pub(crate) fn sandbox_spec(agent: &Agent, bound: &BoundPod) -> SandboxSpec {
-    let (object, default) = (&bound.object, PodSpec::default());
-    let spec = bound.pod.spec.as_ref().unwrap_or(&default);
-    let hostname = hostname(spec.hostname.as_deref().unwrap_or(object.name()));
-    let subdomain = spec.subdomain.as_deref().filter(|subdomain| !subdomain.is_empty());
-    let namespace = object.namespace();
-    SandboxSpec {
-        pod_uid: object.uid().to_owned(),
-        namespace: namespace.to_owned(),
-        name: object.name().to_owned(),
-        fqdn: subdomain.map(|subdomain| format!("{hostname}.{subdomain}.{namespace}.svc.cluster.local")),
-        hostname,
-        host_network: spec.host_network.unwrap_or(false),
-        host_pid: spec.host_pid.unwrap_or(false),
-        host_ipc: spec.host_ipc.unwrap_or(false),
-        host_aliases: host_aliases(spec),
-        resolv_conf: resolv_conf(agent, spec, namespace),
-        resources: resources::pod_resources(object, agent.config.pids_limit()),
-        memory_dirs: volumes::memory_dirs(agent, bound),
-        sysctls: sysctls::requested_sysctls(spec),
-        log_dir: log_dir(agent, object.uid()),
+/// Builds the specs of sandboxes on this node.
+pub(crate) struct SandboxSpecBuilder {
+    pub(crate) data_dir: DataDir,
+    /// All Services of the cluster, among them the DNS server.
+    pub(crate) services: Arc<Cache>,
+    pub(crate) pids_limit: Option<u64>,
+}
+
+impl SandboxSpecBuilder {
+    pub(crate) fn build(&self, bound: &BoundPod) -> SandboxSpec {
+        let (object, default) = (&bound.object, PodSpec::default());
+        let spec = bound.pod.spec.as_ref().unwrap_or(&default);
+        let hostname = hostname(spec.hostname.as_deref().unwrap_or(object.name()));
+        let subdomain = spec.subdomain.as_deref().filter(|subdomain| !subdomain.is_empty());
+        let namespace = object.namespace();
+        SandboxSpec {
+            pod_uid: object.uid().to_owned(),
+            namespace: namespace.to_owned(),
+            name: object.name().to_owned(),
+            fqdn: subdomain.map(|subdomain| format!("{hostname}.{subdomain}.{namespace}.svc.cluster.local")),
+            hostname,
+            host_network: spec.host_network.unwrap_or(false),
+            host_pid: spec.host_pid.unwrap_or(false),
+            host_ipc: spec.host_ipc.unwrap_or(false),
+            host_aliases: host_aliases(spec),
+            resolv_conf: self.resolv_conf(spec, namespace),
+            resources: resources::pod_resources(object, self.pids_limit),
+            memory_dirs: volumes::memory_dirs(&self.data_dir, bound),
+            sysctls: sysctls::requested_sysctls(spec),
+            log_dir: self.data_dir.pod_logs(object.uid()),
+        }
+    }
+
+    fn resolv_conf(&self, spec: &PodSpec, namespace: &str) -> Option<String> {
+        let services = self.services.list();
+        let server = services.iter().find(|s| s.namespace() == "kube-system" && s.name() == "kube-dns");
+        let server = server.map(|service| service.text(&["spec", "clusterIP"]));
+        let server = server.filter(|address| !matches!(*address, "" | "None"));
+        dns::resolv_conf(spec, namespace, server, &host_resolv_conf())
     }
 }
 
@@ -52,18 +71,6 @@ fn host_aliases(spec: &PodSpec) -> Vec<HostAlias> {
     aliases
         .map(|it| HostAlias { ip: it.ip.clone(), names: it.hostnames.clone().unwrap_or_default() })
         .collect()
-}
-
-fn resolv_conf(agent: &Agent, spec: &PodSpec, namespace: &str) -> Option<String> {
-    let services = agent.services.list();
-    let server = services.iter().find(|s| s.namespace() == "kube-system" && s.name() == "kube-dns");
-    let server = server.map(|service| service.text(&["spec", "clusterIP"]));
-    let server = server.filter(|address| !matches!(*address, "" | "None"));
-    dns::resolv_conf(spec, namespace, server, &host_resolv_conf())
-}
-
-pub(crate) fn log_dir(agent: &Agent, uid: &str) -> PathBuf {
-    agent.config.data_dir.join("logs").join(uid)
 }
 
 #[cfg(test)]

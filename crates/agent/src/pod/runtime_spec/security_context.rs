@@ -7,10 +7,8 @@ use k8s_openapi::api::core::v1::{Container, Pod, SELinuxOptions, SeccompProfile}
 use serde_json::Value;
 use xebec_runtime::{ContainerSecurity, read_seccomp_profile};
 
-use crate::config::Config;
+use crate::data_dir::DataDir;
 
-/// The folder of the node's own seccomp profiles, below its data folder.
-const SECCOMP_FOLDER: &str = "seccomp";
 /// The SELinux type of containers that are not confined.
 const UNCONFINED_TYPE: &str = "spc_t";
 
@@ -19,7 +17,8 @@ const UNCONFINED_TYPE: &str = "spc_t";
 /// # Errors
 /// Which field this node cannot honour, and what to do.
 pub(super) fn resolve(
-    config: &Config,
+    node_name: &str,
+    data_dir: &DataDir,
     pod: &Pod,
     container: &Container,
 ) -> Result<ContainerSecurity, String> {
@@ -35,7 +34,7 @@ pub(super) fn resolve(
             "securityContext.seLinuxOptions: this node gives no SELinux labels: leave the field out".into()
         );
     }
-    let seccomp = seccomp_mode(config, own.seccomp_profile.or(shared.seccomp_profile))?;
+    let seccomp = seccomp_mode(node_name, data_dir, own.seccomp_profile.or(shared.seccomp_profile))?;
     Ok(ContainerSecurity {
         privileged,
         run_as_user: id(own.run_as_user.or(shared.run_as_user)),
@@ -77,7 +76,11 @@ enum SeccompMode {
     Profile(Value),
 }
 
-fn seccomp_mode(config: &Config, profile: Option<SeccompProfile>) -> Result<SeccompMode, String> {
+fn seccomp_mode(
+    node_name: &str,
+    data_dir: &DataDir,
+    profile: Option<SeccompProfile>,
+) -> Result<SeccompMode, String> {
     let Some(SeccompProfile { type_, localhost_profile }) = profile else {
         return Ok(SeccompMode::RuntimeDefault);
     };
@@ -91,14 +94,13 @@ fn seccomp_mode(config: &Config, profile: Option<SeccompProfile>) -> Result<Secc
         }
     }
     let name = localhost_profile.unwrap_or_default();
-    let folder = config.data_dir.join(SECCOMP_FOLDER);
+    let folder = data_dir.seccomp_profiles();
     let mut parts = Path::new(&name).components();
     if name.is_empty() || !parts.all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
         return Err(format!("{field}.localhostProfile {name:?} must be a path below {}", folder.display()));
     }
     let path = folder.join(&name);
     read_seccomp_profile(&path).map(SeccompMode::Profile).map_err(|why| {
-        let (path, node) = (path.display(), &config.name);
-        format!("{field}.localhostProfile {name:?}: {path} on node {node:?}: {why}")
+        format!("{field}.localhostProfile {name:?}: {} on node {node_name:?}: {why}", path.display())
     })
 }

@@ -9,10 +9,10 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
-use xebec_client::{ApiError, Reason};
+use xebec_client::{ApiError, Client, Reason};
 
+use crate::clock::Clock;
 use crate::pod::status;
-use crate::run::Agent;
 
 /// The pause between two attempts while no master accepts the status.
 const RETRY: Duration = Duration::from_secs(1);
@@ -35,9 +35,9 @@ pub(crate) struct StatusReporter {
 }
 
 impl StatusReporter {
-    pub(crate) fn start(agent: Arc<Agent>) -> Self {
+    pub(crate) fn start(client: Client, clock: Clock) -> Self {
         let (reports, receiver) = watch::channel(None);
-        Self { reports, task: tokio::spawn(write_reports(agent, receiver)) }
+        Self { reports, task: tokio::spawn(write_reports(client, clock, receiver)) }
     }
 
     pub(crate) fn report(&self, object: Arc<Object>, status: Value) {
@@ -56,14 +56,14 @@ impl StatusReporter {
     }
 }
 
-async fn write_reports(agent: Arc<Agent>, mut reports: watch::Receiver<Option<StatusReport>>) {
+async fn write_reports(client: Client, clock: Clock, mut reports: watch::Receiver<Option<StatusReport>>) {
     // The object as of the last write: the watch may still have an older one.
     let mut stored: Option<Object> = None;
     while reports.changed().await.is_ok() {
         loop {
             let report = reports.borrow_and_update().clone();
             let Some(report) = report else { break };
-            let Err(error) = write(&agent, &mut stored, &report).await else { break };
+            let Err(error) = write(&client, &clock, &mut stored, &report).await else { break };
             tracing::warn!(%error, pod = report.object.name(), "a pod's status was not taken");
             tokio::select! {
                 () = tokio::time::sleep(RETRY) => {}
@@ -74,24 +74,29 @@ async fn write_reports(agent: Arc<Agent>, mut reports: watch::Receiver<Option<St
 }
 
 /// Writes the status if it differs. After a conflict, reads the pod again.
-async fn write(agent: &Agent, stored: &mut Option<Object>, report: &StatusReport) -> Result<(), ApiError> {
+async fn write(
+    client: &Client,
+    clock: &Clock,
+    stored: &mut Option<Object>,
+    report: &StatusReport,
+) -> Result<(), ApiError> {
     let row = resource_table::find("", "pods").expect("a built-in kind");
     let mut base = newer_object(&report.object, stored.as_ref()).clone();
     for _ in 0..MAX_CONFLICTS {
         let old = base.get(&["status"]).cloned().unwrap_or_default();
-        let merged = status::merge(&old, &report.status, agent.clock.now());
+        let merged = status::merge(&old, &report.status, clock.now());
         if base.uid() != report.object.uid() || status::is_equivalent(&old, &merged) {
             return Ok(());
         }
         base.set(&["status"], merged);
-        match agent.client.update_status(row, &base).await {
+        match client.update_status(row, &base).await {
             Ok(object) => {
                 *stored = Some(object);
                 return Ok(());
             }
             Err(error) if error.reason == Reason::NotFound => return Ok(()),
             Err(error) if error.reason == Reason::Conflict => {
-                match agent.client.find(row, base.namespace(), base.name()).await? {
+                match client.find(row, base.namespace(), base.name()).await? {
                     Some(object) => base = object,
                     None => return Ok(()),
                 }

@@ -2,61 +2,71 @@
 //! tokens, and projections of these.
 
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{
     DownwardAPIVolumeFile, KeyToPath, ServiceAccountTokenProjection, Volume, VolumeProjection,
 };
 
 use super::atomic_writer::{VolumeFile, VolumeFiles};
-use super::token;
-use crate::node::reporter;
+use super::token::{self, TokenCache};
+use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
-use crate::pod::references::config_sources::{self, Entries, Freshness, SourceRef};
+use crate::pod::references::config_sources::{Entries, Freshness, SourceCache, SourceRef};
 use crate::pod::references::downward_api;
-use crate::run::Agent;
 
 /// The default file mode of Kubernetes.
 const DEFAULT_MODE: u32 = 0o644;
 
-/// Returns the current files of a volume; `None` for other kinds of volumes.
-///
-/// # Errors
-/// What is missing or invalid.
-pub(super) async fn volume_files(
-    agent: &Agent,
-    bound: &BoundPod,
-    volume: &Volume,
-    freshness: Freshness,
-) -> Result<Option<VolumeFiles>, String> {
-    let reader = ContentsReader { agent, bound, freshness, volume: &volume.name };
-    if let Some(map) = &volume.config_map {
-        let mode = mode(map.default_mode);
-        let items = map.items.as_deref();
-        return reader.keys("configmaps", &map.name, map.optional, items, mode).await.map(Some);
+/// The sources of volume contents.
+pub(super) struct ApiContents {
+    pub(super) sources: Arc<SourceCache>,
+    pub(super) tokens: Arc<TokenCache>,
+    pub(super) resources: CapacityReader,
+}
+
+impl ApiContents {
+    /// Returns the current files of a volume; `None` for other kinds of volumes.
+    ///
+    /// # Errors
+    /// What is missing or invalid.
+    pub(super) async fn volume_files(
+        &self,
+        bound: &BoundPod,
+        volume: &Volume,
+        freshness: Freshness,
+    ) -> Result<Option<VolumeFiles>, String> {
+        let reader = ContentsReader { api: self, bound, freshness, volume: &volume.name };
+        if let Some(map) = &volume.config_map {
+            let mode = mode(map.default_mode);
+            let items = map.items.as_deref();
+            return reader.keys("configmaps", &map.name, map.optional, items, mode).await.map(Some);
+        }
+        if let Some(secret) = &volume.secret {
+            let name = secret.secret_name.clone().unwrap_or_default();
+            let (items, mode) = (secret.items.as_deref(), mode(secret.default_mode));
+            return reader.keys("secrets", &name, secret.optional, items, mode).await.map(Some);
+        }
+        if let Some(fields) = &volume.downward_api {
+            let files = fields.items.as_deref().unwrap_or_default();
+            return reader.fields(files, mode(fields.default_mode)).map(Some);
+        }
+        let Some(projected) = &volume.projected else { return Ok(None) };
+        let mut files = VolumeFiles::new();
+        for source in projected.sources.iter().flatten() {
+            files.extend(reader.projection(source, mode(projected.default_mode)).await?);
+        }
+        Ok(Some(files))
     }
-    if let Some(secret) = &volume.secret {
-        let name = secret.secret_name.clone().unwrap_or_default();
-        let (items, mode) = (secret.items.as_deref(), mode(secret.default_mode));
-        return reader.keys("secrets", &name, secret.optional, items, mode).await.map(Some);
-    }
-    if let Some(fields) = &volume.downward_api {
-        let files = fields.items.as_deref().unwrap_or_default();
-        return reader.fields(files, mode(fields.default_mode)).map(Some);
-    }
-    let Some(projected) = &volume.projected else { return Ok(None) };
-    let mut files = VolumeFiles::new();
-    for source in projected.sources.iter().flatten() {
-        files.extend(reader.projection(source, mode(projected.default_mode)).await?);
-    }
-    Ok(Some(files))
 }
 
 fn mode(mode: Option<i32>) -> u32 {
     mode.and_then(|mode| u32::try_from(mode).ok()).unwrap_or(DEFAULT_MODE)
 }
 
+/// Reads the contents of one volume.
 struct ContentsReader<'a> {
-    agent: &'a Agent,
+    api: &'a ApiContents,
     bound: &'a BoundPod,
     freshness: Freshness,
     volume: &'a str,
@@ -73,7 +83,7 @@ impl ContentsReader<'_> {
     ) -> Result<VolumeFiles, String> {
         let optional = optional.unwrap_or(false);
         let reference = SourceRef { plural, namespace: self.bound.object.namespace(), name, optional };
-        let entries = config_sources::entries(self.agent, reference, self.freshness).await?;
+        let entries = self.api.sources.entries(reference, self.freshness).await?;
         let files = select_items(entries, items, default_mode, optional);
         files.map_err(|why| format!("volume {:?}: {plural} {name:?}: {why}", self.volume))
     }
@@ -87,7 +97,7 @@ impl ContentsReader<'_> {
                     format!("fieldRef {:?} is none that a volume can have", field.field_path)
                 })?
             } else if let Some(field) = &item.resource_field_ref {
-                downward_api::resource(&self.bound.pod, "", field, reporter::allocatable(self.agent))?
+                downward_api::resource(&self.bound.pod, "", field, self.api.resources.default_limits())?
             } else {
                 return Err(format!("volume {:?}: {:?} names no field", self.volume, item.path));
             };
@@ -120,7 +130,7 @@ impl ContentsReader<'_> {
     ) -> Result<VolumeFiles, String> {
         let audience = projection.audience.as_deref().unwrap_or_default();
         let seconds = projection.expiration_seconds.unwrap_or(token::DEFAULT_SECONDS);
-        let token = token::current(self.agent, &self.bound.object, audience, seconds).await?;
+        let token = self.api.tokens.current(&self.bound.object, audience, seconds).await?;
         Ok(VolumeFiles::from([(
             path_in_volume(&projection.path)?,
             VolumeFile { bytes: token.into_bytes(), mode },

@@ -5,15 +5,15 @@ use k8s_openapi::api::core::v1::Volume;
 use xebec_api::quantity::Quantity;
 use xebec_runtime::disk_usage;
 
-use super::{empty_dir, path};
+use super::empty_dir;
+use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
-use crate::run::Agent;
 
 /// Why the pod must be evicted, in the words of Kubernetes.
-pub(super) async fn exceeded_limit(agent: &Agent, bound: &BoundPod) -> Option<String> {
+pub(super) async fn exceeded_limit(data_dir: &DataDir, bound: &BoundPod) -> Option<String> {
     for volume in bound.volumes() {
         let Some((text, limit)) = size_limit(volume) else { continue };
-        let path = path(agent, bound, &volume.name);
+        let path = data_dir.volume(bound.object.uid(), &volume.name);
         // The walk over the files blocks on the disk.
         let used = tokio::task::spawn_blocking(move || disk_usage(&path)).await.unwrap_or_default();
         if used.bytes > limit {

@@ -5,17 +5,16 @@ use std::path::PathBuf;
 use k8s_openapi::api::core::v1::{Container, Volume, VolumeMount};
 use xebec_runtime::{Mount, MountSource};
 
-use super::{path, service_account};
+use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
 use crate::pod::references::environment::expand;
-use crate::run::Agent;
 
 /// The mounts of a container, in their order.
 ///
 /// # Errors
 /// A mount names a volume that the pod does not have.
-pub(crate) fn mounts(
-    agent: &Agent,
+pub(super) fn volume_mounts(
+    data_dir: &DataDir,
     bound: &BoundPod,
     container: &Container,
     env: &dyn Fn(&str) -> Option<String>,
@@ -26,7 +25,7 @@ pub(crate) fn mounts(
         let volume = volume.ok_or_else(|| format!("volume {:?} is not in the pod's volumes", mount.name))?;
         let folder = match &volume.host_path {
             Some(host) => PathBuf::from(&host.path),
-            None => path(agent, bound, &volume.name),
+            None => data_dir.volume(bound.object.uid(), &volume.name),
         };
         let source = match sub_path(mount, env) {
             Some((path, written)) => MountSource::Below { volume: folder, path, written },
@@ -39,10 +38,6 @@ pub(crate) fn mounts(
             read_only && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"));
         let target = (&mount.mount_path).into();
         mounts.push(Mount { source, target, read_only, propagate, recursive_read_only });
-    }
-    if service_account::is_mounted(agent, bound, container) {
-        let source = path(agent, bound, service_account::VOLUME);
-        mounts.push(Mount::bind(source, service_account::FOLDER, true));
     }
     Ok(mounts)
 }

@@ -7,64 +7,61 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 
-use super::{api_contents, atomic_writer, empty_dir_usage, secret_memory, service_account, write};
+use super::{VolumeStore, empty_dir_usage, service_account};
 use crate::pod::api_status::has_final_phase;
 use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
 use crate::pod::priority::is_critical;
 use crate::pod::references::config_sources::Freshness;
-use crate::run::Agent;
 
 /// How often the volumes are refreshed.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Runs until the pod's worker ends or the pod has finished.
-pub(crate) async fn keep_updated(
-    agent: Arc<Agent>,
-    mut desired: watch::Receiver<DesiredPod>,
-    messages: mpsc::Sender<WorkerMessage>,
-) {
-    loop {
-        let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
-        let Some(bound) = BoundPod::parse(&object) else { return };
-        if has_final_phase(&bound.pod) {
-            return;
-        }
-        refresh(&agent, &bound).await;
-        // Critical pods are never evicted.
-        if !is_critical(&bound.object)
-            && let Some(message) = empty_dir_usage::exceeded_limit(&agent, &bound).await
-        {
-            // One message is enough. The worker may have ended.
-            let _ = messages.send(WorkerMessage::Evict { message, is_disruption: false }).await;
-            return;
-        }
-        tokio::select! {
-            () = tokio::time::sleep(REFRESH_INTERVAL) => {}
-            // Volumes may contain fields of the pod.
-            changed = desired.changed() => if changed.is_err() { return },
+impl VolumeStore {
+    /// Runs until the pod's worker ends or the pod has finished.
+    pub(crate) async fn keep_updated(
+        self: Arc<Self>,
+        mut desired: watch::Receiver<DesiredPod>,
+        messages: mpsc::Sender<WorkerMessage>,
+    ) {
+        loop {
+            let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
+            let Some(bound) = BoundPod::parse(&object) else { return };
+            if has_final_phase(&bound.pod) {
+                return;
+            }
+            self.refresh(&bound).await;
+            // Critical pods are never evicted.
+            if !is_critical(&bound.object)
+                && let Some(message) = empty_dir_usage::exceeded_limit(&self.data_dir, &bound).await
+            {
+                // One message is enough. The worker may have ended.
+                let _ = messages.send(WorkerMessage::Evict { message, is_disruption: false }).await;
+                return;
+            }
+            tokio::select! {
+                () = tokio::time::sleep(REFRESH_INTERVAL) => {}
+                // Volumes may contain fields of the pod.
+                changed = desired.changed() => if changed.is_err() { return },
+            }
         }
     }
-}
 
-/// Refreshes only volumes that a container has mounted. The others are written when a container starts.
-async fn refresh(agent: &Agent, bound: &BoundPod) {
-    let is_written = |name: &str| {
-        secret_memory::filled_path(agent, bound, name).is_ok_and(|path| atomic_writer::is_written(&path))
-    };
-    for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
-        let outcome = match api_contents::volume_files(agent, bound, volume, Freshness::Recent).await {
-            Ok(Some(files)) => write(agent, bound, &volume.name, &files),
-            Ok(None) => Ok(()),
-            Err(why) => Err(why),
-        };
-        if let Err(why) = outcome {
-            tracing::debug!(pod = bound.object.name(), volume = volume.name, why, "not refreshed");
+    /// Refreshes only volumes that a container has mounted. The others are written when a container starts.
+    async fn refresh(&self, bound: &BoundPod) {
+        let is_written = |name: &str| self.writer.is_written(bound, name);
+        for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
+            let outcome = match self.contents.volume_files(bound, volume, Freshness::Recent).await {
+                Ok(Some(files)) => self.writer.write(bound, &volume.name, &files),
+                Ok(None) => Ok(()),
+                Err(why) => Err(why),
+            };
+            if let Err(why) = outcome {
+                tracing::debug!(pod = bound.object.name(), volume = volume.name, why, "not refreshed");
+            }
         }
-    }
-    if is_written(service_account::VOLUME) {
-        let files = service_account::files(agent, bound).await;
-        let outcome = files.and_then(|files| write(agent, bound, service_account::VOLUME, &files));
-        if let Err(why) = outcome {
+        if is_written(service_account::VOLUME)
+            && let Err(why) = self.service_account.write(bound).await
+        {
             tracing::debug!(pod = bound.object.name(), why, "the token was not refreshed");
         }
     }

@@ -4,45 +4,35 @@
 //! and leaves nothing on the host. The agent writes the files through the root of the sandbox. In a sandbox
 //! that an older agent created, this path leads to the folder on the disk that the pod has mounted.
 
-use std::path::{Path, PathBuf, absolute};
+use std::path::PathBuf;
 use std::{fs, io};
 
 use k8s_openapi::api::core::v1::Volume;
 
-use super::{path, service_account};
+use super::service_account;
+use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
-use crate::run::Agent;
 
 pub(super) fn is_secret(volume: &Volume) -> bool {
     volume.secret.is_some() || volume.projected.is_some()
 }
 
 /// The folders that the sandbox replaces with memory.
-pub(crate) fn memory_dirs(agent: &Agent, bound: &BoundPod) -> Vec<PathBuf> {
+pub(crate) fn memory_dirs(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> {
     let wants_token =
         bound.pod.spec.as_ref().is_none_or(|spec| spec.automount_service_account_token != Some(false));
     let token = wants_token.then_some(service_account::VOLUME);
     let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume.name.as_str());
-    names.chain(token).map(|name| path(agent, bound, name)).collect()
+    names.chain(token).map(|name| data_dir.volume(bound.object.uid(), name)).collect()
 }
 
 /// Creates the folders, and removes files that an older agent left on the disk.
-pub(super) fn make_dirs(agent: &Agent, bound: &BoundPod) -> io::Result<()> {
-    for dir in memory_dirs(agent, bound) {
+pub(super) fn make_dirs(data_dir: &DataDir, bound: &BoundPod) -> io::Result<()> {
+    for dir in memory_dirs(data_dir, bound) {
         match fs::remove_dir_all(&dir) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => fs::create_dir_all(&dir)?,
         }
     }
     Ok(())
-}
-
-/// The path where the agent writes a volume from the API.
-///
-/// # Errors
-/// The pod has no sandbox.
-pub(super) fn filled_path(agent: &Agent, bound: &BoundPod, name: &str) -> Result<PathBuf, String> {
-    let root = agent.runtime.pod_root(bound.object.uid()).ok_or("the pod has no sandbox")?;
-    let path = absolute(path(agent, bound, name)).map_err(|error| error.to_string())?;
-    Ok(root.join(path.strip_prefix(Path::new("/")).unwrap_or(&path)))
 }

@@ -9,8 +9,9 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_api::time::parse;
+use xebec_client::Client;
 
-use crate::run::Agent;
+use crate::clock::Clock;
 
 /// The default life of a token.
 pub(super) const DEFAULT_SECONDS: i64 = 3600;
@@ -25,51 +26,80 @@ struct ServiceAccountToken {
 /// The pod's uid, the audience and the life in seconds.
 type Key = (String, String, i64);
 
-/// The tokens of this node's pods.
-#[derive(Default)]
-pub(super) struct TokenCache(Mutex<BTreeMap<Key, ServiceAccountToken>>);
+/// Requests and caches the tokens of this node's pods.
+pub(super) struct TokenCache {
+    client: Client,
+    clock: Clock,
+    tokens: Mutex<BTreeMap<Key, ServiceAccountToken>>,
+}
 
 impl TokenCache {
+    pub(super) fn new(client: Client, clock: Clock) -> Self {
+        Self { client, clock, tokens: Mutex::default() }
+    }
+
+    /// Returns a valid token, and renews it if it is due.
+    ///
+    /// # Errors
+    /// There is no valid token, and the API does not issue one.
+    pub(super) async fn current(&self, pod: &Object, audience: &str, seconds: i64) -> Result<String, String> {
+        let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
+        let (known, now) = (self.get(&key), self.clock.now());
+        if let Some(token) = known.as_ref().filter(|token| now < token.renewal) {
+            return Ok(token.text.clone());
+        }
+        match (self.request(pod, audience, seconds).await, known) {
+            (Ok(token), _) => {
+                self.put(key, token.clone());
+                Ok(token.text)
+            }
+            // The old token is still valid, and the renewal is retried soon.
+            (Err(error), Some(token)) if now < token.expires => {
+                tracing::warn!(error, pod = pod.name(), "a token was not renewed");
+                Ok(token.text)
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    async fn request(
+        &self,
+        pod: &Object,
+        audience: &str,
+        seconds: i64,
+    ) -> Result<ServiceAccountToken, String> {
+        let account = account(pod);
+        let audiences: Vec<&str> =
+            Some(audience).filter(|audience| !audience.is_empty()).into_iter().collect();
+        let mut request = Object::default();
+        request.set(&["apiVersion"], "authentication.k8s.io/v1");
+        request.set(&["kind"], "TokenRequest");
+        request.set(
+            &["spec"],
+            json!({"expirationSeconds": seconds, "audiences": audiences,
+            "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()}}),
+        );
+        let issued = self.clock.now();
+        let row = resource_table::find("", "serviceaccounts").expect("a built-in kind");
+        let made = self.client.create_subresource(row, pod.namespace(), account, "token", &request).await;
+        let made = made.map_err(|error| format!("token of ServiceAccount {account:?}: {error}"))?;
+        let requested_expiry = issued.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(issued);
+        let expires = parse(made.text(&["status", "expirationTimestamp"])).unwrap_or(requested_expiry);
+        let text = made.text(&["status", "token"]).to_owned();
+        Ok(ServiceAccountToken { text, renewal: renewal(issued, expires), expires })
+    }
+
     fn get(&self, key: &Key) -> Option<ServiceAccountToken> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+        self.tokens.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
     }
 
     fn put(&self, key: Key, token: ServiceAccountToken) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key, token);
+        self.tokens.lock().unwrap_or_else(PoisonError::into_inner).insert(key, token);
     }
 
     /// Removes the tokens of a pod that is gone.
     pub(super) fn forget(&self, uid: &str) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|(pod, ..), _| pod != uid);
-    }
-}
-
-/// Returns a valid token, and renews it if it is due.
-///
-/// # Errors
-/// There is no valid token, and the API does not issue one.
-pub(super) async fn current(
-    agent: &Agent,
-    pod: &Object,
-    audience: &str,
-    seconds: i64,
-) -> Result<String, String> {
-    let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
-    let (known, now) = (agent.volumes.tokens.get(&key), agent.clock.now());
-    if let Some(token) = known.as_ref().filter(|token| now < token.renewal) {
-        return Ok(token.text.clone());
-    }
-    match (request(agent, pod, audience, seconds).await, known) {
-        (Ok(token), _) => {
-            agent.volumes.tokens.put(key, token.clone());
-            Ok(token.text)
-        }
-        // The old token is still valid, and the renewal is retried soon.
-        (Err(error), Some(token)) if now < token.expires => {
-            tracing::warn!(error, pod = pod.name(), "a token was not renewed");
-            Ok(token.text)
-        }
-        (Err(error), _) => Err(error),
+        self.tokens.lock().unwrap_or_else(PoisonError::into_inner).retain(|(pod, ..), _| pod != uid);
     }
 }
 
@@ -79,32 +109,6 @@ pub(super) fn account(pod: &Object) -> &str {
         "" => "default",
         named => named,
     }
-}
-
-async fn request(
-    agent: &Agent,
-    pod: &Object,
-    audience: &str,
-    seconds: i64,
-) -> Result<ServiceAccountToken, String> {
-    let account = account(pod);
-    let audiences: Vec<&str> = Some(audience).filter(|audience| !audience.is_empty()).into_iter().collect();
-    let mut request = Object::default();
-    request.set(&["apiVersion"], "authentication.k8s.io/v1");
-    request.set(&["kind"], "TokenRequest");
-    request.set(
-        &["spec"],
-        json!({"expirationSeconds": seconds, "audiences": audiences,
-            "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()}}),
-    );
-    let issued = agent.clock.now();
-    let row = resource_table::find("", "serviceaccounts").expect("a built-in kind");
-    let made = agent.client.create_subresource(row, pod.namespace(), account, "token", &request).await;
-    let made = made.map_err(|error| format!("token of ServiceAccount {account:?}: {error}"))?;
-    let requested_expiry = issued.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(issued);
-    let expires = parse(made.text(&["status", "expirationTimestamp"])).unwrap_or(requested_expiry);
-    let text = made.text(&["status", "token"]).to_owned();
-    Ok(ServiceAccountToken { text, renewal: renewal(issued, expires), expires })
 }
 
 /// When to renew a token: after four fifths of its life.

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_client::Cache;
 
 use crate::pod::model::BoundPod;
-use crate::run::Agent;
 
 /// The time until the last proxy has dropped an endpoint, with a margin for a busy host.
 const PROXY_UPDATE_TIME: Duration = Duration::from_millis(500);
 
 /// How long the containers of a deleted pod run before they get SIGTERM. The delay is part of the grace
 /// period.
-pub(super) fn drain_delay(agent: &Agent, bound: &BoundPod) -> Duration {
+pub(super) fn drain_delay(services: &Cache, bound: &BoundPod) -> Duration {
     let grace = bound.pod.metadata.deletion_grace_period_seconds.unwrap_or_default();
-    let is_selected = || agent.services.list().iter().any(|service| service_selects(service, &bound.object));
+    let is_selected = || services.list().iter().any(|service| service_selects(service, &bound.object));
     if !bound.object.is_terminating() || grace <= 0 || !is_selected() {
         return Duration::ZERO;
     }

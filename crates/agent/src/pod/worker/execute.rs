@@ -1,43 +1,46 @@
 //! Executes the steps of the pod state machine on the runtime, and records events about them.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::LifecycleHandler;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_client::{DeleteParams, Reason};
-use xebec_runtime::RuntimeError;
+use xebec_runtime::{Runtime, RuntimeError};
 
 use super::hooks::HookTarget;
 use super::{PodWorker, endpoint_drain};
+use crate::events::EventRecorder;
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::runtime_class;
 use crate::pod::container_run::{parse_run, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::Step;
 use crate::pod::model::{BoundPod, WorkerMessage, find_container};
-use crate::pod::runtime_spec::container::{StartError, container_spec};
-use crate::pod::runtime_spec::sandbox::sandbox_spec;
+use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::status::reporter::StatusReporter;
-use crate::pod::{termination_message, volumes};
-use crate::run::Agent;
+use crate::pod::termination_message;
 
 /// The limit for a hook that hangs. The pod's grace period also ends a `preStop` hook.
 const MAX_HOOK_DURATION: Duration = Duration::from_secs(3600);
 
 /// A run that has already exited needs no signal.
-async fn signal(agent: &Agent, uid: &str, id: &str, number: i32) -> Result<(), RuntimeError> {
-    match agent.runtime.signal_container(uid, id, number).await {
+async fn signal(runtime: &dyn Runtime, uid: &str, id: &str, number: i32) -> Result<(), RuntimeError> {
+    match runtime.signal_container(uid, id, number).await {
         Err(RuntimeError::NoContainer { .. }) => Ok(()),
         outcome => outcome,
     }
 }
 
-async fn run_pre_stop(hook_target: &HookTarget, hook: &LifecycleHandler, object: &Object) {
+async fn run_pre_stop(
+    hook_target: &HookTarget,
+    hook: &LifecycleHandler,
+    object: &Object,
+    events: &EventRecorder,
+) {
     if let Err(why) = hook_target.run_hook(hook, MAX_HOOK_DURATION).await {
         let (name, message) = (&hook_target.container.name, format!("PreStopHook failed: {why}"));
-        hook_target.agent.events.warning(object, name, "FailedPreStopHook", message);
+        events.warning(object, name, "FailedPreStopHook", message);
     }
 }
 
@@ -60,18 +63,18 @@ impl PodWorker {
                 if let Some(hook) = self.pre_stops.remove(id) {
                     hook.abort();
                 }
-                self.history.pre_stops.insert(id.clone(), PreStopState::SigtermSent(self.agent.clock.now()));
+                self.history.pre_stops.insert(id.clone(), PreStopState::SigtermSent(self.clock.now()));
                 self.signal(id, libc::SIGTERM).await?;
             }
             (Step::Kill { id }, _) => self.signal(id, libc::SIGKILL).await?,
             (Step::StopSandbox, _) => {
                 self.stop_refresher().await;
-                self.agent.runtime.stop_sandbox(&self.uid).await?;
+                self.runtime.stop_sandbox(&self.uid).await?;
             }
-            (Step::RemoveSandbox, _) => self.agent.runtime.remove_sandbox(&self.uid).await?,
+            (Step::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
             (Step::Forget, _) => {
                 self.stop_refresher().await;
-                volumes::remove_pod_files(&self.agent, &self.uid);
+                self.volumes.remove_pod_files(&self.uid);
                 return match bound {
                     Some(bound) => self.delete_from_api(bound).await,
                     None => Ok(true),
@@ -85,24 +88,24 @@ impl PodWorker {
     /// Creates the sandbox, unless this node cannot give the pod the isolation that it requests.
     async fn run_sandbox(&mut self, bound: &BoundPod) -> Result<(), RuntimeError> {
         if let Some(PodRejection { reason, message }) = isolation::find_rejection(&bound.pod) {
-            if isolation::must_delay_rejection(&bound.pod, self.agent.clock.now()) {
+            if isolation::must_delay_rejection(&bound.pod, self.clock.now()) {
                 return Err(RuntimeError::Invalid(message));
             }
             self.reject(bound, reason, message);
             return Ok(());
         }
         isolation::check_user_namespace(&bound.pod).map_err(RuntimeError::Invalid)?;
-        runtime_class::check(&self.agent, &bound.pod).await.map_err(RuntimeError::Invalid)?;
-        let prepared = volumes::prepare_sandbox(&self.agent, bound);
+        runtime_class::check(&self.client, &bound.pod).await.map_err(RuntimeError::Invalid)?;
+        let prepared = self.volumes.prepare_sandbox(bound);
         prepared.map_err(|error| RuntimeError::io("mounting an emptyDir in memory", error))?;
-        let spec = sandbox_spec(&self.agent, bound);
-        self.agent.runtime.run_sandbox(spec).await.map(drop)
+        let spec = self.sandbox_specs.build(bound);
+        self.runtime.run_sandbox(spec).await.map(drop)
     }
 
     /// Records that a run, or the whole pod, was told to stop. Returns whether the run still needs its
     /// SIGTERM: a run that was already stopping has had it.
     fn record_stop_request(&mut self, bound: Option<&BoundPod>, id: &str) -> bool {
-        let now = self.agent.clock.now();
+        let now = self.clock.now();
         let pending_stop = self.history.pending_stops.get_mut(id);
         let had_sigterm =
             pending_stop.as_ref().is_some_and(|pending_stop| pending_stop.requested_at.is_some());
@@ -114,35 +117,36 @@ impl PodWorker {
         self.history.sigterm_requested.insert(id.to_owned());
         if let (Some(bound), Some((container, _))) = (bound, parse_run(id)) {
             let message = format!("Stopping container {container}");
-            self.agent.events.normal(&bound.object, container, "Killing", message);
+            self.events.normal(&bound.object, container, "Killing", message);
         }
         !had_sigterm
     }
 
     async fn signal(&self, id: &str, number: i32) -> Result<(), RuntimeError> {
-        signal(&self.agent, &self.uid, id, number).await
+        signal(&*self.runtime, &self.uid, id, number).await
     }
 
     /// Sends SIGTERM to a run after its `preStop` hook, and after the Services have dropped the pod. The
     /// grace period runs meanwhile.
     async fn terminate(&mut self, bound: Option<&BoundPod>, id: &str) -> Result<(), RuntimeError> {
         let head_start =
-            bound.map_or(Duration::ZERO, |bound| endpoint_drain::drain_delay(&self.agent, bound));
+            bound.map_or(Duration::ZERO, |bound| endpoint_drain::drain_delay(&self.services, bound));
         let hook_target = self.hook_target(bound, id).await;
         let hook = hook_target.and_then(|it| Some((it.clone(), it.pre_stop()?)));
         if head_start.is_zero() && hook.is_none() {
             return self.signal(id, libc::SIGTERM).await;
         }
-        let (agent, uid, run) = (self.agent.clone(), self.uid.clone(), id.to_owned());
+        let (runtime, uid, run) = (self.runtime.clone(), self.uid.clone(), id.to_owned());
         let (object, messages) = (bound.map(|bound| bound.object.clone()), self.messages.clone());
+        let events = self.events.clone();
         let task = self.hooks.spawn(async move {
             let pre_stop = async {
                 if let (Some((hook_target, hook)), Some(object)) = (hook, object) {
-                    run_pre_stop(&hook_target, &hook, &object).await;
+                    run_pre_stop(&hook_target, &hook, &object, &events).await;
                 }
             };
             tokio::join!(tokio::time::sleep(head_start), pre_stop);
-            if let Err(error) = signal(&agent, &uid, &run, libc::SIGTERM).await {
+            if let Err(error) = signal(&*runtime, &uid, &run, libc::SIGTERM).await {
                 tracing::warn!(%error, run, "not asked to end; it is killed when its grace is over");
             }
             // The worker may have ended.
@@ -162,6 +166,7 @@ impl PodWorker {
             return;
         };
         let (object, messages) = (bound.object.clone(), self.messages.clone());
+        let events = self.events.clone();
         self.history.post_start_pending.insert(id.to_owned());
         self.hooks.spawn(async move {
             let worker_message = match hook_target.run_hook(&hook, MAX_HOOK_DURATION).await {
@@ -169,7 +174,7 @@ impl PodWorker {
                 Err(why) => {
                     let (name, message) =
                         (&hook_target.container.name, format!("PostStartHook failed: {why}"));
-                    hook_target.agent.events.warning(&object, name, "FailedPostStartHook", message);
+                    events.warning(&object, name, "FailedPostStartHook", message);
                     WorkerMessage::RunFailed {
                         run: hook_target.run,
                         failed: "its postStart hook",
@@ -187,7 +192,7 @@ impl PodWorker {
         container.lifecycle.as_ref()?;
         let ip = self.address(bound, self.sandbox().await.ok()?.as_ref());
         Some(HookTarget {
-            agent: self.agent.clone(),
+            runtime: self.runtime.clone(),
             pod_uid: self.uid.clone(),
             run: id.to_owned(),
             container,
@@ -202,12 +207,12 @@ impl PodWorker {
         };
         tracing::warn!(pod = bound.object.name(), container, reason = why.reason, why.message, "not started");
         for (reason, message) in why.events() {
-            self.agent.events.warning(&bound.object, container, reason, message);
+            self.events.warning(&bound.object, container, reason, message);
         }
         let times = self.history.failed_starts.get(container).map_or(0, |failed| failed.times);
         let failed = FailedStart {
             attempt,
-            at: self.agent.clock.now(),
+            at: self.clock.now(),
             reason: why.reason,
             message: why.message,
             exit_code: why.exit_code,
@@ -220,7 +225,7 @@ impl PodWorker {
     pub(super) async fn finish_start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
         self.history.failed_starts.remove(container);
         self.remove_old_runs(bound, container, attempt).await;
-        let events = &self.agent.events;
+        let events = &self.events;
         events.normal(&bound.object, container, "Created", format!("Created container: {container}"));
         events.normal(&bound.object, container, "Started", format!("Started container {container}"));
         self.start_post_start_hook(bound, &run_id(container, attempt)).await;
@@ -228,13 +233,13 @@ impl PodWorker {
 
     async fn try_start(&self, bound: &BoundPod, container: &str, attempt: u32) -> Result<(), StartError> {
         let pod_ip = self.pod_ip().await;
-        let spec = container_spec(&self.agent, bound, container, attempt, pod_ip).await?;
+        let spec = self.container_specs.build(bound, container, attempt, pod_ip).await?;
         let image = spec.image.clone();
-        if let Ok(Some(_)) = self.agent.runtime.image_status(&image).await {
+        if let Ok(Some(_)) = self.runtime.image_status(&image).await {
             let message = format!("Container image {image:?} already present on machine");
-            self.agent.events.normal(&bound.object, container, "Pulled", message);
+            self.events.normal(&bound.object, container, "Pulled", message);
         }
-        let started = self.agent.runtime.start_container(&self.uid, spec).await;
+        let started = self.runtime.start_container(&self.uid, spec).await;
         started.map_err(|error| StartError::from_runtime_error(&error, bound, container))
     }
 
@@ -244,10 +249,10 @@ impl PodWorker {
         let Some(sandbox) = self.sandbox().await.ok().flatten() else { return };
         let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run(&state.id)?, state)));
         for ((_, old), state) in runs.filter(|((name, n), _)| *name == container && n + 1 < attempt) {
-            if let Err(error) = self.agent.runtime.remove_container(&self.uid, &state.id).await {
+            if let Err(error) = self.runtime.remove_container(&self.uid, &state.id).await {
                 tracing::debug!(%error, run = state.id, "an old run was not removed; the sandbox's end does it");
             }
-            termination_message::remove_run_files(&self.agent, bound, container, old);
+            termination_message::remove_run_files(&self.data_dir, bound, container, old);
         }
     }
 
@@ -260,19 +265,19 @@ impl PodWorker {
         tracing::warn!(uid = self.uid, ?step, %error, "a step failed; tried again");
         if let (Some(bound), Step::RunSandbox) = (bound, step) {
             let message = format!("Failed to create pod sandbox: {error}");
-            self.agent.events.warning(&bound.object, "", "FailedCreatePodSandBox", message);
+            self.events.warning(&bound.object, "", "FailedCreatePodSandBox", message);
         }
     }
 
     /// Deletes the pod from the API after its last status is written.
     async fn delete_from_api(&mut self, bound: &BoundPod) -> Result<bool, RuntimeError> {
-        let next = StatusReporter::start(Arc::clone(&self.agent));
+        let next = StatusReporter::start(self.client.clone(), self.clock.clone());
         std::mem::replace(&mut self.reporter, next).finish().await;
         let row = resource_table::find("", "pods").expect("a built-in kind");
         let params =
             DeleteParams { grace_period_seconds: Some(0), uid: self.uid.clone(), ..DeleteParams::default() };
         let (namespace, name) = (bound.object.namespace(), bound.object.name());
-        match self.agent.client.delete(row, namespace, name, &params).await {
+        match self.client.delete(row, namespace, name, &params).await {
             Ok(_) => Ok(true),
             Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(true),
             Err(error) => {

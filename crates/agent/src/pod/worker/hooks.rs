@@ -6,15 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Container, LifecycleHandler};
-use xebec_runtime::RuntimeError;
+use xebec_runtime::{Runtime, RuntimeError};
 
 use crate::pod::probe;
-use crate::run::Agent;
 
 /// The run that a hook belongs to, and the pod's address.
 #[derive(Clone)]
 pub(super) struct HookTarget {
-    pub(super) agent: Arc<Agent>,
+    pub(super) runtime: Arc<dyn Runtime>,
     pub(super) pod_uid: String,
     pub(super) run: String,
     pub(super) container: Container,
@@ -52,7 +51,7 @@ impl HookTarget {
 
     async fn exec(&self, command: Vec<String>, within: Duration) -> Result<(), String> {
         let words = command.join(" ");
-        let outcome = self.agent.runtime.exec_sync(&self.pod_uid, &self.run, command, within).await;
+        let outcome = self.runtime.exec_sync(&self.pod_uid, &self.run, command, within).await;
         let outcome = outcome.map_err(|error: RuntimeError| error.to_string())?;
         match outcome.exit_code {
             0 => Ok(()),

@@ -13,7 +13,7 @@ use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run};
 use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
 use crate::pod::machine::restart_policy::restarts_on_failure;
 use crate::pod::model::{BoundPod, WorkerMessage, is_sidecar, pod_restart_policy};
-use crate::pod::{machine, probe, termination_message, volumes};
+use crate::pod::{machine, probe, termination_message};
 
 /// The grace period of an evicted pod. It is short because the node needs the resources now.
 const EVICTION_GRACE_SECONDS: i64 = 1;
@@ -55,10 +55,10 @@ impl PodWorker {
             if container.startup_probe.is_none() || started {
                 self.history.started.insert(state.id.clone());
             }
-            let age = self.agent.clock.now().duration_since(state.started_at);
+            let age = self.clock.now().duration_since(state.started_at);
             let known = probe::InitialProbeState { started, ready, age: age.try_into().unwrap_or_default() };
             let target = probe::ProbeTarget {
-                runtime: self.agent.runtime.clone(),
+                runtime: self.runtime.clone(),
                 pod_uid: self.uid.clone(),
                 run: state.id.clone(),
                 ip,
@@ -96,7 +96,7 @@ impl PodWorker {
         let Some(bound) = bound else { return };
         for state in runs.into_iter().filter(|state| !is_running(state)) {
             if !self.history.termination_messages.contains_key(&state.id) {
-                let message = termination_message::read_message(&self.agent, bound, state);
+                let message = termination_message::read_message(&self.data_dir, bound, state);
                 self.history.termination_messages.insert(state.id.clone(), message);
             }
         }
@@ -137,7 +137,7 @@ impl PodWorker {
         };
         let reported =
             bound.pod.status.as_ref().and_then(|status| status.pod_ip.as_deref()).unwrap_or_default();
-        let has_moved = !reported.is_empty() && reported != self.agent.config.address.to_string();
+        let has_moved = !reported.is_empty() && reported != self.node_address.to_string();
         if !has_moved || bound.object.is_terminating() || has_final_phase(&bound.pod) {
             return;
         }
@@ -157,7 +157,7 @@ impl PodWorker {
             return;
         }
         let message = format!("Container {container} {why}, will be restarted");
-        self.agent.events.normal(&bound.object, container, "Killing", message);
+        self.events.normal(&bound.object, container, "Killing", message);
         let pending_stop = PendingStop { grace_seconds: None, requested_at: None };
         self.history.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
     }
@@ -173,7 +173,7 @@ impl PodWorker {
         if was_admitted || sandbox.is_some() || has_final_phase(&bound.pod) {
             return;
         }
-        let pressure = *self.agent.pressure.borrow();
+        let pressure = *self.pressure.borrow();
         let Some(why) = admission_refusal(&bound.object, pressure) else { return };
         self.reject(bound, "Evicted", why);
     }
@@ -181,7 +181,7 @@ impl PodWorker {
     /// Rejects the pod: it fails, and none of its containers run.
     pub(super) fn reject(&mut self, bound: &BoundPod, reason: &'static str, why: String) {
         let message = format!("Pod was rejected: {why}");
-        self.agent.events.warning(&bound.object, "", reason, why);
+        self.events.warning(&bound.object, "", reason, why);
         self.history.failure =
             Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
     }
@@ -193,7 +193,7 @@ impl PodWorker {
             return;
         }
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
-        self.agent.events.normal(&bound.object, "", "DeadlineExceeded", message.clone());
+        self.events.normal(&bound.object, "", "DeadlineExceeded", message.clone());
         self.history.failure = Some(PodFailure {
             reason: "DeadlineExceeded",
             message,
@@ -206,7 +206,7 @@ impl PodWorker {
     pub(super) fn remove_finished_volumes(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let stopped = sandbox.is_some_and(|sandbox| sandbox.stopped);
         if stopped && !self.volumes_removed && bound.is_some_and(|bound| is_final_status_stored(&bound.pod)) {
-            volumes::remove_volumes(&self.agent, &self.uid);
+            self.volumes.remove_volumes(&self.uid);
             self.volumes_removed = true;
         }
     }
@@ -218,7 +218,7 @@ impl PodWorker {
                 self.history.post_start_pending.remove(&run);
             }
             WorkerMessage::SigtermSent { run } => {
-                let now = self.agent.clock.now();
+                let now = self.clock.now();
                 if let Some(pre_stop) = self.history.pre_stops.get_mut(&run) {
                     *pre_stop = PreStopState::SigtermSent(now);
                 }
@@ -235,7 +235,7 @@ impl PodWorker {
             }
             WorkerMessage::ProbeFailed { run, why } => {
                 if let Some(bound) = bound {
-                    self.agent.events.warning(&bound.object, &container(&run), "Unhealthy", why);
+                    self.events.warning(&bound.object, &container(&run), "Unhealthy", why);
                 }
             }
             WorkerMessage::RunFailed { run, failed, grace_seconds } => {
@@ -265,7 +265,7 @@ impl PodWorker {
         let is_followed = restarts_on_failure(&bound.pod, &name);
         let next = if is_followed { ", will be restarted" } else { "" };
         let message = format!("Container {name} failed {failed}{next}");
-        self.agent.events.normal(&bound.object, &name, "Killing", message);
+        self.events.normal(&bound.object, &name, "Killing", message);
     }
 
     fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool) {
@@ -275,7 +275,7 @@ impl PodWorker {
             return;
         }
         if let Some(bound) = bound {
-            self.agent.events.warning(&bound.object, "", "Evicted", message.clone());
+            self.events.warning(&bound.object, "", "Evicted", message.clone());
         }
         let grace_seconds = Some(EVICTION_GRACE_SECONDS);
         self.history.failure = Some(PodFailure { reason: "Evicted", message, grace_seconds, is_disruption });

@@ -20,7 +20,7 @@ impl NodeService {
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.running(pod, &start.container).await?;
         let options = ExecOptions { stdin: start.stdin, tty: start.tty, size: start.size.map(size) };
-        let handle = self.0.runtime.exec(&pod_uid, &run, start.command, options).await;
+        let handle = self.runtime.exec(&pod_uid, &run, start.command, options).await;
         let inputs = requests.map(|request| request.map(|request| request.message.and_then(exec_input)));
         Ok(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs))
     }
@@ -35,7 +35,7 @@ impl NodeService {
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.running(pod, &start.container).await?;
-        let handle = self.0.runtime.attach(&pod_uid, &run, start.stdin).await;
+        let handle = self.runtime.attach(&pod_uid, &run, start.stdin).await;
         let inputs = requests.map(|request| request.map(|request| request.message.and_then(attach_input)));
         Ok(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs))
     }

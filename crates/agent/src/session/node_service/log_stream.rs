@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use xebec_rpc::v1;
+use xebec_runtime::Runtime;
 
 use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, bad_request, resolve_container};
 use crate::logs;
 use crate::pod::container_run::{is_running, run_id};
-use crate::run::Agent;
 
 impl NodeService {
     pub(super) async fn send_logs(
@@ -25,7 +25,7 @@ impl NodeService {
         let pod = PodRef { namespace: &request.namespace, name: &request.pod, uid: &request.pod_uid };
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, &request.container)?;
-        let folder = self.0.config.data_dir.join("logs").join(&sandbox.pod_uid).join(&container);
+        let folder = self.data_dir.container_logs(&sandbox.pod_uid, &container);
         let path = logs::run_log(&folder, request.previous).ok_or_else(|| {
             let what = if request.previous { "previous terminated container" } else { "log of container" };
             bad_request(format!("{what} {container:?} in pod {:?} not found", request.pod))
@@ -38,8 +38,8 @@ impl NodeService {
             limit_bytes: request.limit_bytes,
         };
         let (sender, receiver) = mpsc::channel(STREAM_BUFFER);
-        let stop = self.0.stop.clone();
-        let has_ended = run_has_ended(self.0.clone(), sandbox.pod_uid, container, path.clone());
+        let stop = self.stop.clone();
+        let has_ended = run_has_ended(self.runtime.clone(), sandbox.pod_uid, container, path.clone());
         // Ends with the log, its reader or the agent.
         tokio::spawn(async move {
             stop.run_until_cancelled(logs::stream_log(path, options, sender, has_ended)).await
@@ -50,7 +50,7 @@ impl NodeService {
 
     fn since(&self, request: &v1::LogsRequest) -> Result<Option<Timestamp>, Status> {
         if let Some(seconds) = request.since_seconds {
-            return Ok(self.0.clock.now().checked_sub(SignedDuration::from_secs(seconds.into())).ok());
+            return Ok(self.clock.now().checked_sub(SignedDuration::from_secs(seconds.into())).ok());
         }
         if request.since_time.is_empty() {
             return Ok(None);
@@ -65,7 +65,7 @@ impl NodeService {
 /// Returns a check whether the run of this log has ended, or its pod is gone. A run that is still starting
 /// already has a log, but is not known to the runtime yet.
 fn run_has_ended(
-    agent: Arc<Agent>,
+    runtime: Arc<dyn Runtime>,
     pod_uid: String,
     container: String,
     path: PathBuf,
@@ -73,10 +73,10 @@ fn run_has_ended(
     let run = run_id(&container, logs::attempt(&path).unwrap_or_default());
     let seen = Arc::new(AtomicBool::new(false));
     move || {
-        let (agent, pod_uid, run, seen) = (agent.clone(), pod_uid.clone(), run.clone(), seen.clone());
+        let (runtime, pod_uid, run, seen) = (runtime.clone(), pod_uid.clone(), run.clone(), seen.clone());
         let replaced = path.parent().and_then(|folder| logs::run_log(folder, false)).as_ref() != Some(&path);
         Box::pin(async move {
-            let Ok(all) = agent.runtime.list().await else { return false };
+            let Ok(all) = runtime.list().await else { return false };
             let Some(sandbox) = all.into_iter().find(|it| it.pod_uid == pod_uid && it.alive) else {
                 return true;
             };

@@ -32,7 +32,7 @@ impl NodeService {
             .ok_or_else(|| bad_request(format!("port: {} is no port: it must be 1 to 65535", start.port)))?;
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let sandbox = self.sandbox(pod).await?;
-        let stream = self.0.runtime.connect(&sandbox.pod_uid, port).await;
+        let stream = self.runtime.connect(&sandbox.pod_uid, port).await;
         let (reader, writer) = stream.map_err(|error| runtime_status(&error))?.into_split();
         let (answers, receiver) = mpsc::channel(STREAM_BUFFER);
         answers.try_send(Ok(answer(Outgoing::Connected(true)))).expect("the channel is empty");

@@ -1,0 +1,57 @@
+//! The paths of pods' files in the node's data folder. Running pods outlive an upgrade of the agent, so the
+//! paths must not change.
+//!
+//! ```text
+//!   logs/POD_UID/CONTAINER/ATTEMPT.log           the log of a run
+//!   logs/POD_UID/CONTAINER/ATTEMPT.termination   its termination message
+//!   volumes/POD_UID/VOLUME                       the contents of a volume
+//!   seccomp/                                     profiles that the administrator provides
+//!   pki/ca.crt                                   the cluster's CA certificate
+//! ```
+
+pub(crate) mod lock;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The node's data folder.
+#[derive(Clone, Debug)]
+pub(crate) struct DataDir(Arc<Path>);
+
+impl DataDir {
+    pub(crate) fn new(root: &Path) -> Self {
+        Self(root.into())
+    }
+
+    pub(crate) fn pod_logs(&self, uid: &str) -> PathBuf {
+        self.0.join("logs").join(uid)
+    }
+
+    pub(crate) fn container_logs(&self, uid: &str, container: &str) -> PathBuf {
+        self.pod_logs(uid).join(container)
+    }
+
+    pub(crate) fn run_log(&self, uid: &str, container: &str, attempt: u32) -> PathBuf {
+        self.container_logs(uid, container).join(format!("{attempt}.log"))
+    }
+
+    pub(crate) fn termination_message(&self, uid: &str, container: &str, attempt: u32) -> PathBuf {
+        self.container_logs(uid, container).join(format!("{attempt}.termination"))
+    }
+
+    pub(crate) fn pod_volumes(&self, uid: &str) -> PathBuf {
+        self.0.join("volumes").join(uid)
+    }
+
+    pub(crate) fn volume(&self, uid: &str, name: &str) -> PathBuf {
+        self.pod_volumes(uid).join(name)
+    }
+
+    pub(crate) fn seccomp_profiles(&self) -> PathBuf {
+        self.0.join("seccomp")
+    }
+
+    pub(crate) fn ca_certificate(&self) -> PathBuf {
+        self.0.join("pki/ca.crt")
+    }
+}

@@ -1,0 +1,98 @@
+//! The node's key and certificates on disk. Every file is private and is replaced atomically.
+
+use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use rcgen::{CertificateParams, KeyPair};
+use xebec_client::{Credentials, Identity, Trust};
+
+use super::certificate::{CertificateAction, CertificateValidity};
+use crate::error::AgentError;
+
+/// The `pki` folder, with the node's key and certificates.
+pub(crate) struct NodePki(PathBuf);
+
+impl NodePki {
+    /// Opens the folder and makes the whole data folder private: the volumes in it hold Secrets with modes
+    /// that any user could read.
+    pub(crate) fn open(data_dir: &Path) -> Result<Self, AgentError> {
+        let path = data_dir.join("pki");
+        private_folder(data_dir)?;
+        private_folder(&path)?;
+        Ok(Self(path))
+    }
+
+    /// The path of a file in the folder.
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.0.join(name)
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.path(name).exists()
+    }
+
+    pub(crate) fn read(&self, name: &str) -> Result<Vec<u8>, AgentError> {
+        let path = self.path(name);
+        fs::read(&path).map_err(|source| AgentError::Io { path, source })
+    }
+
+    pub(super) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), AgentError> {
+        let path = self.path(name);
+        let part = path.with_extension("part");
+        let write = || {
+            let mut file =
+                fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
+            file.write_all(bytes)?;
+            file.sync_all()?;
+            fs::rename(&part, &path)
+        };
+        write().map_err(|source| AgentError::Io { path: path.clone(), source })
+    }
+
+    /// Returns the node's key, and creates it if there is none. It is stored before the first request: a node
+    /// that repeats a request whose answer was lost must show the same key.
+    pub(super) fn key(&self) -> Result<KeyPair, AgentError> {
+        if self.has("node.key") {
+            match KeyPair::from_pem(&String::from_utf8_lossy(&self.read("node.key")?)) {
+                Ok(key) => return Ok(key),
+                Err(error) => tracing::warn!(%error, "node.key cannot be read: another one takes its place"),
+            }
+        }
+        let key = KeyPair::generate().map_err(not_signed)?;
+        self.write("node.key", key.serialize_pem().as_bytes())?;
+        Ok(key)
+    }
+
+    /// What to do about the certificate now.
+    pub(super) fn required_action(&self, now: Timestamp) -> Result<CertificateAction, AgentError> {
+        let validity = CertificateValidity::from_pem(&self.read("node.crt")?);
+        let validity = validity
+            .map_err(|why| AgentError::Certificate(format!("{}: {why}", self.path("node.crt").display())))?;
+        Ok(validity.required_action(now))
+    }
+
+    /// The credentials for connections to masters.
+    pub(crate) fn credentials(&self) -> Result<Credentials, AgentError> {
+        let identity =
+            Identity::Certificate { certificate: self.read("node.crt")?, key: self.read("node.key")? };
+        Ok(Credentials { trust: Trust::Ca(self.read("ca.crt")?), identity })
+    }
+}
+
+fn private_folder(path: &Path) -> Result<(), AgentError> {
+    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    let private = made.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
+    private.map_err(|source| AgentError::Io { path: path.to_owned(), source })
+}
+
+pub(super) fn csr(key: &KeyPair) -> Result<String, AgentError> {
+    let request = CertificateParams::default().serialize_request(key).map_err(not_signed)?;
+    request.pem().map_err(not_signed)
+}
+
+pub(super) fn not_signed(error: rcgen::Error) -> AgentError {
+    AgentError::Certificate(error.to_string())
+}

@@ -1,0 +1,79 @@
+//! Keeps the node's certificate valid while the agent runs.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use rcgen::KeyPair;
+use tokio_util::sync::CancellationToken;
+use xebec_client::Client;
+use xebec_rpc::v1;
+use xebec_rpc::v1::nodes_client::NodesClient;
+
+use super::certificate::CertificateAction;
+use super::join;
+use super::pki::{NodePki, csr, not_signed};
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::error::AgentError;
+
+/// How often the certificate is checked. It is valid for 30 days. The check is frequent because a sleeping
+/// host does not count the hours, and masters may be away when a renewal is due.
+const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// Checks the certificate at the start and then every hour, so that agents which restart often renew it too.
+pub(crate) async fn keep_renewed(
+    config: Config,
+    client: Client,
+    pki: NodePki,
+    clock: Clock,
+    stop: CancellationToken,
+) {
+    loop {
+        let look = async {
+            let now = clock.now();
+            if let Err(error) = renew_if_due(&config, &client, &pki, now).await {
+                tracing::error!(%error, "the certificate was not renewed; tried again in an hour");
+            }
+            tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
+        };
+        if stop.run_until_cancelled(look).await.is_none() {
+            return;
+        }
+    }
+}
+
+/// Renews the certificate if it is due, or joins again if it has expired.
+pub(super) async fn renew_if_due(
+    config: &Config,
+    client: &Client,
+    pki: &NodePki,
+    now: Timestamp,
+) -> Result<(), AgentError> {
+    match pki.required_action(now)? {
+        CertificateAction::Keep => Ok(()),
+        CertificateAction::Renew => renew(client, pki).await,
+        CertificateAction::Rejoin => {
+            join(config, pki, now).await?;
+            update_client_credentials(client, pki)
+        }
+    }
+}
+
+/// Renews the certificate for the same key. Only one file is replaced, so that key and certificate match even
+/// after a crash.
+pub(super) async fn renew(client: &Client, pki: &NodePki) -> Result<(), AgentError> {
+    let key = KeyPair::from_pem(&String::from_utf8_lossy(&pki.read("node.key")?)).map_err(not_signed)?;
+    let csr = csr(&key)?;
+    let refused = |why: String| AgentError::Join(format!("renewal: {why}"));
+    let channel = client.channel().await.map_err(|error| refused(error.to_string()))?;
+    let answer = NodesClient::new(channel).renew(v1::RenewNodeRequest { csr }).await;
+    let answer = answer.map_err(|status| refused(status.message().to_owned()))?.into_inner();
+    pki.write("node.crt", answer.certificate.as_bytes())?;
+    update_client_credentials(client, pki)
+}
+
+/// Makes the client use the current files from its next connection on.
+fn update_client_credentials(client: &Client, pki: &NodePki) -> Result<(), AgentError> {
+    let shown = client.set_credentials(&pki.credentials()?);
+    shown.map_err(|error| AgentError::Certificate(error.to_string()))
+}

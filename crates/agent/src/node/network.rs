@@ -1,0 +1,107 @@
+//! Configures the pod network from the Node objects: the ranges of this node and the routes to the others.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
+use xebec_api::resource_table;
+use xebec_client::{Cache, Client, Selection};
+use xebec_runtime::{NodeNetwork, Runtime};
+
+/// Keeps the runtime's pod network up to date.
+pub(crate) struct NetworkSync {
+    pub(crate) node_name: String,
+    pub(crate) client: Client,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    /// The range of all pod addresses; empty until a master sends it.
+    pub(crate) cluster_cidr: watch::Receiver<String>,
+}
+
+impl NetworkSync {
+    /// Watches the Nodes until the agent stops.
+    pub(crate) async fn run(mut self, stop: CancellationToken) {
+        let nodes = resource_table::find("", "nodes").expect("a built-in kind");
+        let (cache, mut changes) = Cache::start(self.client.clone(), Selection::all(nodes));
+        let mut known = NodeNetwork::default();
+        loop {
+            let range = self.cluster_cidr.borrow_and_update().clone();
+            let now = pod_network(&self.node_name, &range, &cache.list());
+            if cache.is_synced() && now != known {
+                match self.runtime.set_network(now.clone()).await {
+                    Ok(()) => known = now,
+                    Err(error) => tracing::error!(%error, "the pod network was not set"),
+                }
+            }
+            tokio::select! {
+                // The whole list is read again, even if changes were missed.
+                _ = changes.recv() => {}
+                Ok(()) = self.cluster_cidr.changed() => {}
+                () = tokio::time::sleep(Duration::from_secs(1)), if !cache.is_synced() || known.pod_cidrs.is_empty() => {}
+                () = stop.cancelled() => return,
+            }
+        }
+    }
+}
+
+/// Derives the pod network of this node from the Node objects. `cluster_cidr` is "" until a master sends it.
+fn pod_network(own: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> NodeNetwork {
+    let cluster_cidr = Some(cluster_cidr.to_owned()).filter(|range| !range.is_empty());
+    let mut network = NodeNetwork { cluster_cidr, ..NodeNetwork::default() };
+    // Oldest first: if two Nodes have the same range, the older one keeps it.
+    let mut nodes: Vec<&Arc<Object>> = nodes.iter().collect();
+    nodes.sort_by_key(|node| (node.text(&["metadata", "creationTimestamp"]), node.name()));
+    for node in nodes {
+        let cidrs = node.get(&["spec", "podCIDRs"]).and_then(Value::as_array);
+        let cidrs = cidrs.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned);
+        if node.name() == own {
+            network.pod_cidrs = cidrs.collect();
+        } else if let Some(address) = internal_ip(node) {
+            network.peers.extend(cidrs.map(|cidr| (cidr, address)));
+        }
+    }
+    network
+}
+
+fn internal_ip(node: &Object) -> Option<IpAddr> {
+    let addresses = node.get(&["status", "addresses"])?.as_array()?;
+    addresses.iter().find(|a| a["type"] == "InternalIP")?["address"].as_str()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn older_node_keeps_a_duplicate_range() {
+        let node = |name: &str, created: &str, address: &str| {
+            let mut node = Object::default();
+            node.set(&["metadata"], json!({"name": name, "creationTimestamp": created}));
+            node.set(
+                &["spec", "podCIDRs"],
+                json!([if name == "n1" { "10.42.1.0/24" } else { "10.42.2.0/24" }]),
+            );
+            node.set(&["status", "addresses"], json!([{"type": "InternalIP", "address": address}]));
+            Arc::new(node)
+        };
+        let nodes = [
+            node("n1", "2026-01-01T00:00:00Z", "192.0.2.1"),
+            node("n2", "2026-01-03T00:00:00Z", "192.0.2.2"),
+            node("n3", "2026-01-02T00:00:00Z", "192.0.2.3"),
+        ];
+        let peers = ["192.0.2.3", "192.0.2.2"]
+            .map(|address| ("10.42.2.0/24".to_owned(), address.parse().expect("an address")));
+        let expected = NodeNetwork {
+            pod_cidrs: vec!["10.42.1.0/24".to_owned()],
+            peers: peers.to_vec(),
+            cluster_cidr: Some("10.42.0.0/16".to_owned()),
+        };
+        assert_eq!(pod_network("n1", "10.42.0.0/16", &nodes), expected);
+        assert_eq!(pod_network("n1", "", &nodes), NodeNetwork { cluster_cidr: None, ..expected });
+    }
+}

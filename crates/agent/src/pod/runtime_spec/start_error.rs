@@ -1,0 +1,108 @@
+//! Why a container did not start, with the reasons and event messages of Kubernetes.
+
+use k8s_openapi::api::core::v1::Pod;
+use xebec_runtime::RuntimeError;
+
+use crate::pod::model::{BoundPod, find_container};
+
+/// Why a run did not start, as the pod's status shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StartError {
+    pub(crate) reason: &'static str,
+    pub(crate) message: String,
+    /// If the command could not be executed: the exit code that a shell would return.
+    pub(crate) exit_code: Option<i32>,
+    /// A volume is not ready.
+    is_volume_missing: bool,
+    /// The image that could not be used.
+    image: Option<String>,
+}
+
+impl StartError {
+    /// The container refers to something that is missing or invalid.
+    pub(crate) fn invalid_config(message: String) -> Self {
+        Self {
+            reason: "CreateContainerConfigError",
+            message,
+            exit_code: None,
+            is_volume_missing: false,
+            image: None,
+        }
+    }
+
+    /// This node cannot create the container as specified.
+    pub(super) fn cannot_create(message: String) -> Self {
+        Self { reason: "CreateContainerError", ..Self::invalid_config(message) }
+    }
+
+    /// A volume is not ready: the container is still being created.
+    pub(crate) fn volume_not_ready(message: String) -> Self {
+        Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: true, image: None }
+    }
+
+    /// The runtime is still starting the container, for example from a slow disk. It appears later, or the
+    /// same attempt is retried.
+    fn still_starting() -> Self {
+        let message = "the container is still being started: the node's disk may be slow".to_owned();
+        Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: false, image: None }
+    }
+
+    /// Converts an error of the runtime.
+    pub(crate) fn from_runtime_error(error: &RuntimeError, bound: &BoundPod, container: &str) -> Self {
+        if matches!(error, RuntimeError::NoAnswer { .. } | RuntimeError::Exists { .. }) {
+            return Self::still_starting();
+        }
+        let (reason, exit_code) = match error {
+            RuntimeError::ImageNotFound { .. } if never_pulls(&bound.pod, container) => {
+                ("ErrImageNeverPull", None)
+            }
+            RuntimeError::ImageNotFound { .. } | RuntimeError::Image { .. } => ("ErrImagePull", None),
+            RuntimeError::Start { exit_code, .. } => ("RunContainerError", Some(*exit_code)),
+            RuntimeError::Invalid(_) => ("CreateContainerConfigError", None),
+            _ => ("CreateContainerError", None),
+        };
+        let image = find_container(&bound.pod, container).and_then(|container| container.image.clone());
+        let message = match (error, &image) {
+            (RuntimeError::Start { command, message, .. }, _) => {
+                format!("cannot start {:?}: {message}", unexpanded_command(bound, container, command))
+            }
+            _ => error.to_string(),
+        };
+        let message = match (reason, &image) {
+            ("ErrImageNeverPull", Some(image)) => {
+                format!("Container image {image:?} is not present with pull policy of Never")
+            }
+            _ => message,
+        };
+        Self { reason, message, exit_code, is_volume_missing: false, image }
+    }
+
+    /// The reasons and messages of the events to record.
+    pub(crate) fn events(&self) -> Vec<(&'static str, String)> {
+        if self.is_volume_missing {
+            return vec![("FailedMount", self.message.clone())];
+        }
+        let short = ("Failed", format!("Error: {}", self.reason));
+        match (self.reason, &self.image) {
+            ("ErrImagePull", Some(image)) => {
+                vec![("Failed", format!("Failed to pull image {image:?}: {}", self.message)), short]
+            }
+            ("ErrImageNeverPull", _) => vec![("ErrImageNeverPull", self.message.clone()), short],
+            _ => vec![("Failed", format!("Error: {}", self.message))],
+        }
+    }
+}
+
+/// The command's first word before variables are expanded: their values may be secret.
+fn unexpanded_command<'a>(bound: &'a BoundPod, container: &str, expanded: &'a str) -> &'a str {
+    let Some(container) = find_container(&bound.pod, container) else { return expanded };
+    if let Some(first) = container.command.as_ref().and_then(|words| words.first()) {
+        return first;
+    }
+    let first = container.args.as_ref().and_then(|words| words.first());
+    first.filter(|first| first.contains("$(")).map_or(expanded, String::as_str)
+}
+
+fn never_pulls(pod: &Pod, name: &str) -> bool {
+    find_container(pod, name).is_some_and(|container| container.image_pull_policy.as_deref() == Some("Never"))
+}

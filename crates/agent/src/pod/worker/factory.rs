@@ -1,0 +1,79 @@
+//! Creates pod workers, so that the supervisor need not know what a worker depends on.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use xebec_client::{Cache, Client};
+use xebec_runtime::Runtime;
+
+use super::PodWorker;
+use crate::clock::Clock;
+use crate::data_dir::DataDir;
+use crate::events::EventRecorder;
+use crate::node::pressure::NodePressure;
+use crate::pod::machine::history::PodHistory;
+use crate::pod::model::{DesiredPod, WorkerMessage};
+use crate::pod::probe::ProbeTasks;
+use crate::pod::runtime_spec::container::ContainerSpecBuilder;
+use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
+use crate::pod::status::input::Readiness;
+use crate::pod::status::last_reported::LastReportedStatus;
+use crate::pod::status::reporter::StatusReporter;
+use crate::pod::volumes::VolumeStore;
+
+/// Gives each new worker its own handles to the API, the runtime and the volumes.
+pub(crate) struct WorkerFactory {
+    pub(crate) node_address: IpAddr,
+    pub(crate) data_dir: DataDir,
+    pub(crate) client: Client,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) clock: Clock,
+    pub(crate) events: EventRecorder,
+    pub(crate) services: Arc<Cache>,
+    pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) volumes: Arc<VolumeStore>,
+    pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,
+    pub(crate) container_specs: Arc<ContainerSpecBuilder>,
+}
+
+impl WorkerFactory {
+    /// Creates the worker of a pod, and starts the tasks that write its status and refresh its volumes.
+    pub(crate) fn create(
+        &self,
+        uid: String,
+        desired: watch::Receiver<DesiredPod>,
+        messages: mpsc::Sender<WorkerMessage>,
+    ) -> PodWorker {
+        PodWorker {
+            node_address: self.node_address,
+            data_dir: self.data_dir.clone(),
+            client: self.client.clone(),
+            runtime: self.runtime.clone(),
+            clock: self.clock.clone(),
+            events: self.events.clone(),
+            services: self.services.clone(),
+            pressure: self.pressure.clone(),
+            volumes: self.volumes.clone(),
+            sandbox_specs: self.sandbox_specs.clone(),
+            container_specs: self.container_specs.clone(),
+
+            uid,
+            history: PodHistory::default(),
+            readiness: Readiness::new(),
+            probes: ProbeTasks::default(),
+            reporter: StatusReporter::start(self.client.clone(), self.clock.clone()),
+            last_reported: LastReportedStatus::default(),
+            recorded_backoffs: BTreeMap::new(),
+            hooks: JoinSet::new(),
+            pre_stops: BTreeMap::new(),
+            volumes_removed: false,
+            admission_checked: false,
+            address_checked: false,
+            refresher: tokio::spawn(self.volumes.clone().keep_updated(desired, messages.clone())),
+            messages,
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! Opens the node's container runtime, after importing the configured image archives.
+
+use std::sync::Arc;
+
+use xebec_runtime::image::ImageStore;
+use xebec_runtime::{NodeRuntime, Runtime, RuntimeConfig};
+
+use crate::config::Config;
+use crate::error::AgentError;
+
+/// Opens the runtime, which takes over the pods that an earlier agent left running.
+pub(crate) async fn open_runtime(config: &Config) -> Result<Arc<dyn Runtime>, AgentError> {
+    import_images(config)?;
+    let runtime = NodeRuntime::open(RuntimeConfig {
+        data_dir: config.data_dir.clone(),
+        run_dir: config.data_dir.join("run"),
+        cgroup_root: format!("/xebec/{}", config.name),
+        system_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+    });
+    Ok(Arc::new(runtime.await?))
+}
+
+fn import_images(config: &Config) -> Result<(), AgentError> {
+    let Some(dir) = &config.images_dir else { return Ok(()) };
+    let store = ImageStore::open(&config.data_dir)?;
+    for (path, outcome) in store.import_dir(dir) {
+        match outcome {
+            Ok(names) => tracing::info!(path = %path.display(), ?names, "imported"),
+            // A broken archive must not stop the node.
+            Err(error) => tracing::warn!(path = %path.display(), %error, "not imported"),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,61 @@
+//! Tunnels. A master never connects to a node: it asks the agent to open a stream, and calls the node's gRPC
+//! services through that stream.
+
+use futures::StreamExt;
+use tokio::io::{AsyncWriteExt, DuplexStream};
+use tonic::Status;
+use xebec_client::Channel;
+use xebec_rpc::node::v1::node_server::NodeServer;
+use xebec_rpc::node::v1::stats_server::StatsServer;
+use xebec_rpc::v1;
+use xebec_rpc::v1::nodes_client::NodesClient;
+
+use super::node_service::NodeService;
+use super::stats_service::StatsService;
+
+const TUNNEL_BYTES: usize = 64 << 10;
+
+/// The services that masters call through tunnels.
+#[derive(Clone)]
+pub(crate) struct TunnelServer {
+    pub(crate) node: NodeService,
+    pub(crate) stats: StatsService,
+}
+
+impl TunnelServer {
+    /// Serves `xebec.node.v1.Node` and `Stats` over a tunnel that the master requested.
+    pub(super) async fn serve(self, channel: Channel, tunnel_id: String) -> Result<(), Status> {
+        let (ours, theirs) = tokio::io::duplex(TUNNEL_BYTES);
+        let (reader, mut writer) = tokio::io::split(ours);
+        let first = v1::TunnelFrame { tunnel_id, data: bytes::Bytes::new() };
+        let outgoing =
+            tokio_util::io::ReaderStream::new(reader).filter_map(|read| std::future::ready(read.ok()));
+        let outgoing = outgoing.map(|data| v1::TunnelFrame { tunnel_id: String::new(), data });
+        let frames = futures::stream::iter([first]).chain(outgoing);
+        let mut incoming = NodesClient::new(channel).tunnel(frames).await?.into_inner();
+        let server = tonic::transport::Server::builder()
+            .add_service(NodeServer::new(self.node))
+            .add_service(StatsServer::new(self.stats))
+            .serve_with_incoming(
+                futures::stream::iter([Ok::<_, std::io::Error>(theirs)]).chain(pending_connections()),
+            );
+        let pump = async move {
+            while let Some(frame) = incoming.message().await? {
+                if writer.write_all(&frame.data).await.is_err() {
+                    break;
+                }
+            }
+            Ok(())
+        };
+        tokio::select! {
+            served = server => served.map_err(|error| Status::internal(error.to_string())),
+            pumped = pump => pumped,
+        }
+    }
+}
+
+/// A server stops at the end of its incoming stream. This stream never ends, so that the server lasts as long
+/// as its connection.
+fn pending_connections() -> impl futures::Stream<Item = Result<DuplexStream, std::io::Error>> {
+    futures::stream::pending()
+}
