@@ -4,6 +4,7 @@ pub(crate) mod capacity;
 pub(crate) mod eviction_signal;
 pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
+pub(crate) mod meminfo;
 pub(crate) mod network;
 pub(crate) mod pressure;
 pub(crate) mod reporter;

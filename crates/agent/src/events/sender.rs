@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
-use xebec_client::{Client, Patch, Reason};
+use xebec_client::{ApiError, Client, Patch, Reason};
 
 use super::PodEvent;
 use super::correlator::{EventCorrelator, SendAction, SentEvent};
@@ -34,33 +34,30 @@ impl EventSender {
         }
     }
 
-    async fn send(
-        &self,
-        correlator: &mut EventCorrelator,
-        event: &PodEvent,
-    ) -> Result<(), xebec_client::ApiError> {
+    async fn send(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
         let row = resource_table::find("", "events").expect("a built-in kind");
         match correlator.admit(event) {
             SendAction::Drop => Ok(()),
-            SendAction::Create => {
-                let made = self.client.create(row, &event_object(&self.node_name, event)).await?;
-                correlator.record_created(event, made.name());
-                Ok(())
-            }
+            SendAction::Create => self.create(correlator, event).await,
             SendAction::UpdateCount(SentEvent { name, count, .. }) => {
                 let again = json!({"count": count, "lastTimestamp": rfc3339(event.at)});
                 match self.client.patch(row, &event.namespace, &name, &Patch::Merge(again)).await {
                     // The event has expired: create a new one.
                     Err(error) if error.reason == Reason::NotFound => {
                         correlator.forget(event);
-                        let made = self.client.create(row, &event_object(&self.node_name, event)).await?;
-                        correlator.record_created(event, made.name());
-                        Ok(())
+                        self.create(correlator, event).await
                     }
                     outcome => outcome.map(drop),
                 }
             }
         }
+    }
+
+    async fn create(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
+        let row = resource_table::find("", "events").expect("a built-in kind");
+        let created = self.client.create(row, &event_object(&self.node_name, event)).await?;
+        correlator.record_created(event, created.name());
+        Ok(())
     }
 }
 

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::eviction_signal::Signal;
 use super::eviction_thresholds::EvictionConfig;
 use super::host_resources::HostMonitor;
+use super::meminfo::total_memory_bytes;
 
 /// The maximum number of pods on a node.
 const PODS: u32 = 110;
@@ -83,13 +84,6 @@ impl CapacityReader {
         let signed = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
         NodeCapacity { cpu_millis: signed(cpus as u64 * 1000), memory_bytes: signed(memory_bytes) }
     }
-}
-
-/// The total memory of the host.
-pub(crate) fn total_memory_bytes() -> u64 {
-    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok()).unwrap_or(1 << 20) << 10
 }
 
 #[cfg(test)]

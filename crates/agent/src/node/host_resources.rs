@@ -9,6 +9,7 @@ use std::sync::Arc;
 use nix::sys::statvfs::statvfs;
 
 use super::eviction_signal::Signal;
+use super::meminfo;
 
 /// The available and the total amount of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +45,7 @@ impl HostMonitor {
 fn measure_host(data_dir: &Path) -> HostResources {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let mut resources = HostResources::new();
-    resources.extend(memory_level(&read("/proc/meminfo")).map(|level| (Signal::Memory, level)));
+    resources.extend(memory_level(&meminfo::read()).map(|level| (Signal::Memory, level)));
     resources.extend(disk_levels(data_dir, Signal::NodeFs, Signal::NodeFsInodes));
     // Images on the disk of the data folder have no signal of their own.
     let images = data_dir.join("images");
@@ -58,11 +59,8 @@ fn measure_host(data_dir: &Path) -> HostResources {
 }
 
 fn memory_level(meminfo: &str) -> Option<ResourceLevel> {
-    let field = |name: &str| {
-        let line = meminfo.lines().find_map(|line| line.strip_prefix(name))?;
-        Some(line.trim().trim_end_matches(" kB").parse::<u64>().ok()? << 10)
-    };
-    Some(ResourceLevel { available: field("MemAvailable:")?, capacity: field("MemTotal:")? })
+    let field = |name: &str| meminfo::field_bytes(meminfo, name);
+    Some(ResourceLevel { available: field("MemAvailable")?, capacity: field("MemTotal")? })
 }
 
 /// The bytes and inodes of a disk. File systems without an inode limit report a capacity of 0.

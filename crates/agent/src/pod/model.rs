@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Container, Pod, Volume};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
 use xebec_api::object::Object;
 
 /// The pod as the API wants it on this node.
@@ -81,4 +81,10 @@ pub(crate) fn is_sidecar(container: &Container) -> bool {
 /// The `restartPolicy` of the pod.
 pub(crate) fn pod_restart_policy(pod: &Pod) -> &str {
     pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref()).unwrap_or("Always")
+}
+
+/// The main containers, then the sidecars.
+pub(crate) fn long_running_containers(spec: &PodSpec) -> impl Iterator<Item = &Container> {
+    let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
+    spec.containers.iter().chain(sidecars)
 }

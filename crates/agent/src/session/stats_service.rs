@@ -12,6 +12,7 @@ use xebec_rpc::node::v1::{UsageRequest, UsageResponse, usage_response};
 use xebec_rpc::v1;
 use xebec_runtime::{CgroupUsage, ContainerUsage, Runtime};
 
+use crate::node::meminfo;
 use crate::pod::container_run::parse_run;
 
 /// The time between the two samples.
@@ -90,11 +91,8 @@ fn rate(before: CgroupUsage, after: CgroupUsage, window: Duration) -> v1::Usage 
 
 /// The usage of the whole host.
 fn node_usage() -> CgroupUsage {
-    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
-    CgroupUsage {
-        cpu_ns: busy_ns(&read("/proc/stat")),
-        working_set_bytes: used_memory_bytes(&read("/proc/meminfo")),
-    }
+    let stat = std::fs::read_to_string("/proc/stat").unwrap_or_default();
+    CgroupUsage { cpu_ns: busy_ns(&stat), working_set_bytes: used_memory_bytes(&meminfo::read()) }
 }
 
 /// The time in which CPUs were not idle. The line is `cpu user nice system idle iowait irq softirq steal …`.
@@ -106,11 +104,8 @@ fn busy_ns(stat: &str) -> u64 {
 }
 
 fn used_memory_bytes(meminfo: &str) -> u64 {
-    let field = |name: &str| {
-        let line = meminfo.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
-        line.split_whitespace().next().and_then(|word| word.parse::<u64>().ok()).unwrap_or_default()
-    };
-    field("MemTotal:").saturating_sub(field("MemAvailable:")).saturating_mul(1024)
+    let field = |name: &str| meminfo::field_bytes(meminfo, name).unwrap_or_default();
+    field("MemTotal").saturating_sub(field("MemAvailable"))
 }
 
 #[cfg(test)]

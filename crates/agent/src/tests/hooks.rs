@@ -26,10 +26,7 @@ async fn run(lifecycle: Value) -> TestCluster {
 
 fn delete(cluster: &TestCluster) {
     cluster.runtime.take_calls();
-    cluster.change("a", |pod| {
-        pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
-        pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
-    });
+    cluster.delete_gracefully("a");
 }
 
 #[tokio::test(start_paused = true)]

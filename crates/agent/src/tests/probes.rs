@@ -80,10 +80,7 @@ async fn failed_run_gets_sigterm_once_and_is_killed_on_deletion() {
     cluster.runtime.on_exec("alive", 1, "dead");
     cluster.until_event("1 Normal Killing Container web failed liveness probe, will be restarted").await;
     cluster.pass(1).await;
-    cluster.change("a", |pod| {
-        pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
-        pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
-    });
+    cluster.delete_gracefully("a");
     cluster.pass(25).await;
     assert!(cluster.pod("a").is_some(), "it has thirty seconds");
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
@@ -100,10 +97,7 @@ async fn probe_failures_are_ignored_while_the_pod_ends() {
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
     cluster.bind("a", probed(json!({"livenessProbe": probe})));
     cluster.until_running("a").await;
-    cluster.change("a", |pod| {
-        pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
-        pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
-    });
+    cluster.delete_gracefully("a");
     cluster.until_event("1 Normal Killing Stopping container web").await;
     // For example because the container closes its port first.
     cluster.runtime.on_exec("alive", 1, "dead");

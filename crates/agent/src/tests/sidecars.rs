@@ -83,10 +83,7 @@ async fn sidecars_stop_last_in_reverse_order() {
     cluster.bind("a", spec("Always", "run"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
-    cluster.change("a", |pod| {
-        pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
-        pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
-    });
+    cluster.delete_gracefully("a");
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     assert_eq!(calls(&cluster, "signal_container"), ["web.0", "mesh.0", "log.0"]);
     cluster.stop().await;
@@ -100,10 +97,7 @@ async fn sidecars_get_sigterm_even_after_the_grace_period() {
     cluster.bind("a", spec("Always", "deaf"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
-    cluster.change("a", |pod| {
-        pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
-        pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
-    });
+    cluster.delete_gracefully("a");
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     let calls = cluster.runtime.take_calls().into_iter().filter(|call| call.starts_with("signal_container"));
     let mut signals: Vec<String> =

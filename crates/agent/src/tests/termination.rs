@@ -118,10 +118,7 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
     cluster.until_running("deaf").await;
     cluster.runtime.take_calls();
     for name in ["nginx", "deaf"] {
-        cluster.change(name, |pod| {
-            pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
-            pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
-        });
+        cluster.delete_gracefully(name);
     }
     cluster.until("the polite one", |cluster| cluster.pod("nginx").is_none()).await;
     cluster.pass(20).await;

@@ -159,6 +159,14 @@ impl TestCluster {
         self.fake.store.put(pod);
     }
 
+    /// Marks a pod as deleted, with a grace period of 30 seconds.
+    pub(super) fn delete_gracefully(&self, name: &str) {
+        self.change(name, |pod| {
+            pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
+            pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
+        });
+    }
+
     pub(super) fn status(&self, name: &str) -> Value {
         self.pod(name).and_then(|pod| pod.get(&["status"]).cloned()).unwrap_or_default()
     }

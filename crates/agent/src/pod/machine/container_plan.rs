@@ -35,8 +35,7 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
     }
     let start = |attempt| Step::Start { container: container.name.clone(), attempt };
     let repeated = |code: i32| restarts_after(container, context.policy, code);
-    let failed = context.history.failed_starts.get(&container.name);
-    if let Some(failed) = failed.filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt)) {
+    if let Some(failed) = context.history.unresolved_start_failure(Some(context.sandbox), &container.name) {
         if failed.exit_code.is_none_or(repeated) {
             let (at, attempt) = failed.next_attempt();
             out.push_at(at, context.now, start(attempt));
@@ -91,8 +90,7 @@ pub(super) fn blocks_later_containers(
 pub(super) fn is_finished(container: &Container, context: &ContainerContext<'_>) -> bool {
     let policy = effective_restart_policy(container, context.policy, false);
     let run = newest_run(Some(context.sandbox), &container.name);
-    let failed = context.history.failed_starts.get(&container.name);
-    let failed = failed.filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt));
+    let failed = context.history.unresolved_start_failure(Some(context.sandbox), &container.name);
     let code = match failed {
         Some(failed) => failed.exit_code,
         None if run.is_some_and(|(_, state)| context.history.replaced.contains(&state.id)) => None,

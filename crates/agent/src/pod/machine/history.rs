@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use xebec_runtime::{ContainerPhase, Sandbox};
 
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_RETRY, after, backoff};
-use crate::pod::container_run::parse_run;
+use crate::pod::container_run::{newest_run, parse_run};
 
 /// What the worker remembers about its pod. Runs are keyed by their id.
 #[derive(Clone, Debug, Default)]
@@ -70,6 +70,18 @@ impl PodHistory {
             };
             self.short_runs.insert(container.to_owned(), ShortRuns { attempt, in_a_row });
         }
+    }
+
+    /// The failed start of a container, unless that attempt or a later one has a run in the sandbox.
+    pub(crate) fn unresolved_start_failure(
+        &self,
+        sandbox: Option<&Sandbox>,
+        container: &str,
+    ) -> Option<&FailedStart> {
+        let run = newest_run(sandbox, container);
+        self.failed_starts
+            .get(container)
+            .filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt))
     }
 
     /// The grace period that the node sets when it ends the pod; `None` for the pod's own.

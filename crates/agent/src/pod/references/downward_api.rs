@@ -6,6 +6,7 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
 use crate::node::capacity::NodeCapacity;
+use crate::pod::model::find_container;
 
 /// A metadata field, which may change while the pod runs. `None` for any other path.
 pub(crate) fn metadata(object: &Object, path: &str) -> Option<String> {
@@ -44,9 +45,8 @@ pub(crate) fn resource(
     capacity: NodeCapacity,
 ) -> Result<String, String> {
     let name = field.container_name.as_deref().filter(|name| !name.is_empty()).unwrap_or(container);
-    let all = pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers));
-    let found = all.into_iter().find(|container| container.name == name);
-    let found = found.ok_or_else(|| format!("resourceFieldRef: no container {name:?}"))?;
+    let found =
+        find_container(pod, name).ok_or_else(|| format!("resourceFieldRef: no container {name:?}"))?;
     let resources = found.resources.clone().unwrap_or_default();
     let wrong = || format!("resourceFieldRef: {:?} is none that a container can have", field.resource);
     let (kind, resource) = field.resource.split_once('.').ok_or_else(wrong)?;

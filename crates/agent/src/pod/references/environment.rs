@@ -50,7 +50,7 @@ impl EnvResolver {
                     None => continue,
                 },
                 (value, None) => {
-                    let lookup = |name: &str| find(&env, name);
+                    let lookup = |name: &str| find_variable(&env, name);
                     expand(value.as_deref().unwrap_or_default(), &lookup)
                 }
             };
@@ -129,7 +129,8 @@ impl EnvResolver {
     }
 }
 
-fn find(env: &[(String, String)], name: &str) -> Option<String> {
+/// The value of the last variable with this name.
+pub(crate) fn find_variable(env: &[(String, String)], name: &str) -> Option<String> {
     env.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.clone())
 }
 

@@ -8,10 +8,10 @@ use xebec_runtime::{ContainerSpec, Resources};
 use super::start_error::StartError;
 use super::{oom, resources, security_context};
 use crate::data_dir::DataDir;
-use crate::node::capacity::total_memory_bytes;
+use crate::node::meminfo::total_memory_bytes;
 use crate::pod::container_run::run_id;
 use crate::pod::model::{BoundPod, find_container};
-use crate::pod::references::environment::{EnvResolver, expand};
+use crate::pod::references::environment::{EnvResolver, expand, find_variable};
 use crate::pod::termination_message;
 use crate::pod::volumes::VolumeStore;
 
@@ -44,8 +44,7 @@ impl ContainerSpecBuilder {
         self.volumes.set_up_container(bound, container).await.map_err(StartError::volume_not_ready)?;
         let env = self.environment.resolve(bound, container, &pod_ip).await;
         let env = env.map_err(StartError::invalid_config)?;
-        let lookup =
-            |name: &str| env.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.clone());
+        let lookup = |name: &str| find_variable(&env, name);
         let mut mounts =
             self.volumes.mounts(bound, container, &lookup).map_err(StartError::invalid_config)?;
         let termination =

@@ -77,8 +77,7 @@ pub(super) fn container_status(
 /// `init` is a plain init container, not a sidecar.
 fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Value {
     let run = newest_run(input.sandbox, &container.name);
-    let failed = input.history.failed_starts.get(&container.name);
-    let failed = failed.filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt));
+    let failed = input.history.unresolved_start_failure(input.sandbox, &container.name);
     let earlier = reported_status(input, &container.name).filter(|_| run.is_none() && failed.is_none());
     let restarts = match (failed, run) {
         (Some(failed), _) => i64::from(failed.attempt),

@@ -12,7 +12,7 @@ use crate::pod::api_status::{has_final_phase, is_final_status_stored, reported_r
 use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run};
 use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
 use crate::pod::machine::restart_policy::restarts_on_failure;
-use crate::pod::model::{BoundPod, WorkerMessage, is_sidecar, pod_restart_policy};
+use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_restart_policy};
 use crate::pod::{machine, probe, termination_message};
 
 /// The grace period of an evicted pod. It is short because the node needs the resources now.
@@ -41,8 +41,7 @@ impl PodWorker {
         {
             let Some((name, _)) = parse_run(&state.id) else { continue };
             // A plain init container has no probes and is never ready.
-            let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
-            let container = spec.containers.iter().chain(sidecars).find(|container| container.name == name);
+            let container = long_running_containers(spec).find(|container| container.name == name);
             let Some(container) = container.filter(|_| !self.readiness.contains_key(&state.id)) else {
                 continue;
             };
@@ -110,8 +109,7 @@ impl PodWorker {
         if is_over || bound.object.is_terminating() {
             return;
         }
-        let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
-        for container in spec.containers.iter().chain(sidecars) {
+        for container in long_running_containers(spec) {
             let run = newest_run(Some(sandbox), &container.name);
             let Some((_, state)) = run.filter(|(_, state)| is_outdated(container, state)) else {
                 continue;
@@ -141,8 +139,7 @@ impl PodWorker {
         if !has_moved || bound.object.is_terminating() || has_final_phase(&bound.pod) {
             return;
         }
-        let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
-        for container in spec.containers.iter().chain(sidecars) {
+        for container in long_running_containers(spec) {
             let policy = container.restart_policy.as_deref().unwrap_or(pod_restart_policy(&bound.pod));
             let run = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state));
             if let Some((_, state)) = run.filter(|_| policy == "Always") {
