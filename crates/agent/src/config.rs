@@ -12,12 +12,12 @@ use crate::node::eviction_thresholds::EvictionConfig;
 
 /// The default limit of processes and threads in a pod. It is that of large Kubernetes services: far above
 /// what a server needs, and far below the limit of a host.
-pub const POD_PIDS_LIMIT: i64 = 4096;
+pub const DEFAULT_POD_PIDS_LIMIT: i64 = 4096;
 
 /// The configuration of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Config {
+pub struct AgentConfig {
     /// The node's name, unique in the cluster.
     pub name: String,
     /// The folder for all the node's data. `${NAME}` is replaced from the environment.
@@ -44,10 +44,10 @@ pub struct Config {
 }
 
 fn default_pids_limit() -> i64 {
-    POD_PIDS_LIMIT
+    DEFAULT_POD_PIDS_LIMIT
 }
 
-impl Config {
+impl AgentConfig {
     /// Reads and checks a file.
     ///
     /// # Errors
@@ -55,25 +55,27 @@ impl Config {
     pub fn load(path: &Path) -> Result<Self, AgentError> {
         let bytes = std::fs::read(path).map_err(|source| AgentError::Io { path: path.to_owned(), source })?;
         let config = text_file::decode(bytes).map_err(|error| error.to_string());
-        let config = config.and_then(|text| Self::parse(&text, &environment));
-        config.map_err(|why| AgentError::Config { path: path.to_owned(), why })
+        let config = config.and_then(|text| Self::parse(&text, &environment_variable));
+        config.map_err(|message| AgentError::Config { path: path.to_owned(), message })
     }
 
     fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
         let config: Self = config_text::parse(text, lookup)?;
-        name::dns_subdomain(&config.name).map_err(|why| format!("name = {:?}: {why}", config.name))?;
+        name::dns_subdomain(&config.name)
+            .map_err(|message| format!("name = {:?}: {message}", config.name))?;
         if config.masters.is_empty() {
             return Err("masters: name at least one, such as [\"10.0.0.1:6443\"]".into());
         }
         // The API would refuse invalid labels at every attempt.
         for (key, value) in &config.labels {
-            name::qualified(key).map_err(|why| format!("labels: {key:?} is no key of a label: {why}"))?;
-            name::label_value(value).map_err(|why| format!("labels: {key:?} = {value:?}: {why}"))?;
+            name::qualified(key)
+                .map_err(|message| format!("labels: {key:?} is no key of a label: {message}"))?;
+            name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
         config.eviction.check()?;
         if config.pod_pids_limit != -1 && config.pod_pids_limit < 1 {
-            let found = config.pod_pids_limit;
-            return Err(format!("pod_pids_limit = {found}: write how many processes a pod may have, or -1"));
+            let limit = config.pod_pids_limit;
+            return Err(format!("pod_pids_limit = {limit}: write how many processes a pod may have, or -1"));
         }
         Ok(config)
     }
@@ -85,7 +87,7 @@ impl Config {
 }
 
 #[allow(clippy::disallowed_methods, reason = "a configuration may name its environment")]
-fn environment(name: &str) -> Option<String> {
+fn environment_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
@@ -95,37 +97,37 @@ mod tests {
 
     #[test]
     fn config_errors_name_the_field() {
-        let good =
+        let valid =
             "name = \"n1\"\ndata_dir = \"/d\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n";
-        assert_eq!(Config::parse(good, &|_| None).expect("good").name, "n1");
+        assert_eq!(AgentConfig::parse(valid, &|_| None).expect("good").name, "n1");
         for (text, expected) in [
-            (format!("{good}lables = {{}}\n"), "unknown field `lables`"),
-            (good.replace("\"10.0.0.2:6443\"", ""), "masters: name at least one"),
-            (good.replace("n1", "N 1"), "name = \"N 1\""),
-            (format!("{good}labels = {{ \"my zone\" = \"a\" }}\n"), "\"my zone\" is no key of a label"),
-            (format!("{good}labels = {{ zone = \"a b\" }}\n"), "\"zone\" = \"a b\": a valid label must"),
+            (format!("{valid}lables = {{}}\n"), "unknown field `lables`"),
+            (valid.replace("\"10.0.0.2:6443\"", ""), "masters: name at least one"),
+            (valid.replace("n1", "N 1"), "name = \"N 1\""),
+            (format!("{valid}labels = {{ \"my zone\" = \"a\" }}\n"), "\"my zone\" is no key of a label"),
+            (format!("{valid}labels = {{ zone = \"a b\" }}\n"), "\"zone\" = \"a b\": a valid label must"),
             (
-                format!("{good}[eviction.hard]\n\"memory.available\" = \"much\"\n"),
+                format!("{valid}[eviction.hard]\n\"memory.available\" = \"much\"\n"),
                 "line 6 (\"memory.available\" = \"much\"): \"much\" is no quantity",
             ),
-            (format!("{good}pod_pids_limit = 0\n"), "pod_pids_limit = 0: write how many"),
+            (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: write how many"),
             (
-                format!("{good}[eviction.hard]\n\"memory.available\" = \"0\"\n"),
+                format!("{valid}[eviction.hard]\n\"memory.available\" = \"0\"\n"),
                 "eviction.hard: an amount must",
             ),
         ] {
-            let error = Config::parse(&text, &|_| None).expect_err(expected);
+            let error = AgentConfig::parse(&text, &|_| None).expect_err(expected);
             assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
     fn pids_limit_can_be_disabled() {
-        let limit = |more: &str| {
+        let limit = |extra_lines: &str| {
             let text = format!(
-                "name = \"n1\"\ndata_dir = \"/d\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n{more}"
+                "name = \"n1\"\ndata_dir = \"/d\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n{extra_lines}"
             );
-            Config::parse(&text, &|_| None).expect("good").pids_limit()
+            AgentConfig::parse(&text, &|_| None).expect("good").pids_limit()
         };
         assert_eq!(limit(""), Some(4096));
         assert_eq!(limit("pod_pids_limit = 100"), Some(100));
@@ -136,10 +138,13 @@ mod tests {
     fn example_shows_the_default_limits() {
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster-configs/single/n1.toml");
         let text = std::fs::read_to_string(file).expect("text");
-        let config = Config::parse(&text, &|_| Some("10.0.0.1".to_owned())).expect("a good one");
-        let (shown, own) = (&config.eviction, EvictionConfig::default());
-        assert_eq!((shown.thresholds(), shown.transition()), (own.thresholds(), own.transition()));
-        assert_eq!(config.pod_pids_limit, POD_PIDS_LIMIT);
+        let config = AgentConfig::parse(&text, &|_| Some("10.0.0.1".to_owned())).expect("a good one");
+        let (example, defaults) = (&config.eviction, EvictionConfig::default());
+        assert_eq!(
+            (example.thresholds(), example.transition_period()),
+            (defaults.thresholds(), defaults.transition_period())
+        );
+        assert_eq!(config.pod_pids_limit, DEFAULT_POD_PIDS_LIMIT);
     }
 
     #[test]
@@ -160,8 +165,8 @@ mod tests {
                     continue;
                 }
                 let text = std::fs::read_to_string(&path).expect("text");
-                let config = Config::parse(&text, &lookup);
-                let config = config.unwrap_or_else(|why| panic!("{}: {why}", path.display()));
+                let config = AgentConfig::parse(&text, &lookup);
+                let config = config.unwrap_or_else(|message| panic!("{}: {message}", path.display()));
                 assert_eq!(config.name, name);
                 nodes.push(format!("{}/{name}", topology.file_name().to_string_lossy()));
             }
@@ -177,7 +182,7 @@ mod tests {
             "name = \"n1\"\ndata_dir = \"/data\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n";
         let load = |bytes: Vec<u8>| {
             std::fs::write(&path, bytes).expect("written");
-            Config::load(&path)
+            AgentConfig::load(&path)
                 .map_err(|error| error.to_string().replace(&path.display().to_string(), "config.toml"))
         };
         let clean = load(text.into()).expect("good");

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// The configuration is invalid.
-    #[error("{path}: {why}")]
+    #[error("{path}: {message}")]
     Config {
         /// The file.
         path: PathBuf,
         /// Which field, and how to fix it.
-        why: String,
+        message: String,
     },
     /// A file cannot be read or written.
     #[error("{path}: {source}")]

@@ -14,7 +14,7 @@ use crate::clock::Clock;
 const QUEUE_LEN: usize = 256;
 
 /// The size limit of a message, as in Kubernetes.
-const MESSAGE_BYTES: usize = 1024;
+const MAX_MESSAGE_BYTES: usize = 1024;
 /// Marks a shortened message.
 const ELLIPSIS: &str = "...";
 
@@ -62,7 +62,7 @@ impl EventRecorder {
             field_path: field_path(pod, container),
             warning,
             reason,
-            message: shortened(message),
+            message: truncate_message(message),
             at: self.clock.now(),
         };
         if self.queue.try_send(event).is_err() {
@@ -71,9 +71,9 @@ impl EventRecorder {
     }
 }
 
-fn shortened(mut message: String) -> String {
-    if message.len() > MESSAGE_BYTES {
-        message.truncate(message.floor_char_boundary(MESSAGE_BYTES - ELLIPSIS.len()));
+fn truncate_message(mut message: String) -> String {
+    if message.len() > MAX_MESSAGE_BYTES {
+        message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES - ELLIPSIS.len()));
         message.push_str(ELLIPSIS);
     }
     message
@@ -84,7 +84,7 @@ fn field_path(pod: &Object, container: &str) -> String {
         return String::new();
     }
     let init = pod.get(&["spec", "initContainers"]).and_then(|list| list.as_array());
-    let init = init.into_iter().flatten().any(|c| c["name"] == container);
+    let init = init.into_iter().flatten().any(|init_container| init_container["name"] == container);
     format!("spec.{}{{{container}}}", if init { "initContainers" } else { "containers" })
 }
 
@@ -94,9 +94,9 @@ mod tests {
 
     #[test]
     fn long_message_is_cut_at_a_character_boundary() {
-        let whole = "x".repeat(MESSAGE_BYTES);
-        assert_eq!(shortened(whole.clone()), whole);
-        let cut = shortened("ä".repeat(40_000));
-        assert_eq!(cut, format!("{}...", "ä".repeat(510)));
+        let longest = "x".repeat(MAX_MESSAGE_BYTES);
+        assert_eq!(truncate_message(longest.clone()), longest);
+        let truncated = truncate_message("ä".repeat(40_000));
+        assert_eq!(truncated, format!("{}...", "ä".repeat(510)));
     }
 }

@@ -25,10 +25,10 @@ use xebec_api::pod::is_terminal;
 use xebec_client::Cache;
 use xebec_runtime::Runtime;
 
-use self::monitor::{PressureMonitor, Shortage};
+use self::monitor::{PressureMonitor, ResourceShortage};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::Resource;
+use crate::node::eviction_signal::StarvedResource;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::HostMonitor;
 use crate::node::pressure::NodePressure;
@@ -79,13 +79,13 @@ impl EvictionLoop {
 
     /// Monitors the node until the agent stops, and sends the pods to evict to `victims`, one at a time.
     pub(crate) async fn run(mut self, victims: mpsc::Sender<EvictionVictim>, stop: CancellationToken) {
-        while stop.run_until_cancelled(self.evict_if_short(&victims)).await.is_some() {
+        while stop.run_until_cancelled(self.evict_on_shortage(&victims)).await.is_some() {
             stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await;
         }
     }
 
     /// Checks the node once, and evicts at most one pod.
-    async fn evict_if_short(&mut self, victims: &mpsc::Sender<EvictionVictim>) {
+    async fn evict_on_shortage(&mut self, victims: &mpsc::Sender<EvictionVictim>) {
         let Some(shortage) = self.remaining_shortage().await else { return };
         let (resource, pods) = (shortage.signal.resource(), self.running_pods().await);
         let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &pods).await;
@@ -101,15 +101,16 @@ impl EvictionLoop {
         };
         tracing::warn!(pod = victim.name, why = victim.message, "evicted");
         let uid = victim.uid.clone();
-        if victims.send(victim).await.is_ok() && self.has_ended(&uid).await {
+        if victims.send(victim).await.is_ok() && self.wait_until_ended(&uid).await {
             self.ended.insert(uid);
         }
     }
 
     /// The shortage that is left after unused images are removed.
-    async fn remaining_shortage(&mut self) -> Option<Shortage> {
+    async fn remaining_shortage(&mut self) -> Option<ResourceShortage> {
         let shortage = self.update_pressure()?;
-        if !matches!(shortage.signal.resource(), Resource::EphemeralStorage | Resource::Inodes) {
+        if !matches!(shortage.signal.resource(), StarvedResource::EphemeralStorage | StarvedResource::Inodes)
+        {
             return Some(shortage);
         }
         match self.runtime.reclaim_images().await {
@@ -123,7 +124,7 @@ impl EvictionLoop {
     }
 
     /// Measures the node and updates its pressure.
-    fn update_pressure(&mut self) -> Option<Shortage> {
+    fn update_pressure(&mut self) -> Option<ResourceShortage> {
         let report = self.monitor.observe(&self.host.measure(), self.clock.now());
         self.pressure.send_if_modified(|pressure| {
             let before = std::mem::replace(pressure, report.pressure);
@@ -137,19 +138,20 @@ impl EvictionLoop {
         let mut pods = self.pods.list();
         self.ended.retain(|uid| pods.iter().any(|pod| pod.uid() == uid));
         let sandboxes = self.runtime.list().await.unwrap_or_default();
-        let is_held = |uid: &str| sandboxes.iter().any(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
-        pods.retain(|pod| !is_terminal(pod) && is_held(pod.uid()) && !self.ended.contains(pod.uid()));
+        let has_sandbox = |uid: &str| sandboxes.iter().any(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
+        pods.retain(|pod| !is_terminal(pod) && has_sandbox(pod.uid()) && !self.ended.contains(pod.uid()));
         pods
     }
 
     /// Waits until no container of the pod runs. Returns `false` after a timeout.
-    async fn has_ended(&self, uid: &str) -> bool {
+    async fn wait_until_ended(&self, uid: &str) -> bool {
         let ended = async {
             loop {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;
                 let Ok(sandboxes) = self.runtime.list().await else { continue };
-                let own = sandboxes.iter().filter(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
-                if !own.flat_map(|sandbox| &sandbox.containers).any(is_running) {
+                let pod_sandboxes =
+                    sandboxes.iter().filter(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
+                if !pod_sandboxes.flat_map(|sandbox| &sandbox.containers).any(is_running) {
                     return;
                 }
             }

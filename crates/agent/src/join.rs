@@ -22,82 +22,83 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
 use self::certificate::CertificateAction;
-use self::pki::{NodePki, csr};
+use self::pki::{NodePki, signing_request};
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::AgentConfig;
 use crate::error::AgentError;
 
 /// How long a joining node tries to reach a master.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The error for a malformed token.
-const TOKEN_FORM: &str = "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it";
+const MALFORMED_TOKEN: &str =
+    "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it";
 
 /// Whether the node needs a token to start: it has never joined, or its certificate has expired.
 ///
 /// # Errors
 /// The data folder cannot be used, or the certificate cannot be read.
-pub fn needs_token(config: &Config) -> Result<bool, AgentError> {
-    Ok(membership(&NodePki::open(&config.data_dir)?, Clock::wall().now())? != Membership::Joined)
+pub fn needs_token(config: &AgentConfig) -> Result<bool, AgentError> {
+    Ok(join_state(&NodePki::open(&config.data_dir)?, Clock::wall().now())? != JoinState::Joined)
 }
 
 /// The node's membership in the cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Membership {
+enum JoinState {
     New,
     Joined,
     Expired,
 }
 
-fn membership(pki: &NodePki, now: Timestamp) -> Result<Membership, AgentError> {
+fn join_state(pki: &NodePki, now: Timestamp) -> Result<JoinState, AgentError> {
     if !["node.key", "node.crt", "ca.crt"].iter().all(|name| pki.has(name)) {
-        return Ok(Membership::New);
+        return Ok(JoinState::New);
     }
     Ok(if pki.required_action(now)? == CertificateAction::Rejoin {
-        Membership::Expired
+        JoinState::Expired
     } else {
-        Membership::Joined
+        JoinState::Joined
     })
 }
 
 /// Joins the cluster, unless the node has a valid certificate.
-pub(crate) async fn join(config: &Config, pki: &NodePki, now: Timestamp) -> Result<(), AgentError> {
-    let membership = membership(pki, now)?;
-    if membership == Membership::Joined {
+pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) -> Result<(), AgentError> {
+    let join_state = join_state(pki, now)?;
+    if join_state == JoinState::Joined {
         return Ok(());
     }
-    let expired = pki.path("node.crt");
-    let expired = expired.display();
-    let (path, text) = token(config).map_err(|error| match (membership, error) {
-        (Membership::Expired, AgentError::Join(why)) => {
-            AgentError::Join(format!("{expired} has expired; {why}"))
+    let certificate_path = pki.path("node.crt");
+    let certificate_path = certificate_path.display();
+    let (path, text) = read_token(config).map_err(|error| match (join_state, error) {
+        (JoinState::Expired, AgentError::Join(cause)) => {
+            AgentError::Join(format!("{certificate_path} has expired; {cause}"))
         }
-        (Membership::Expired, error) => AgentError::Join(format!(
-            "{expired} has expired; {error}: write a new node token into it (`xctl token create`)"
+        (JoinState::Expired, error) => AgentError::Join(format!(
+            "{certificate_path} has expired; {error}: write a new node token into it (`xctl token create`)"
         )),
         (_, error) => error,
     })?;
-    if membership == Membership::Expired {
+    if join_state == JoinState::Expired {
         tracing::warn!(node = config.name, "the certificate has expired: joining anew by the token");
     }
     let token = text.trim();
     let ca_hash =
-        ca_hash(token).ok_or_else(|| AgentError::Join(format!("{}: {TOKEN_FORM}", path.display())))?;
+        ca_hash(token).ok_or_else(|| AgentError::Join(format!("{}: {MALFORMED_TOKEN}", path.display())))?;
     let certificate = if pki.has("node.crt") { pki.read("node.crt")? } else { Vec::new() };
     let request = v1::JoinNodeRequest {
         token: token.to_owned(),
         node_name: config.name.clone(),
-        csr: csr(&pki.key()?)?,
+        csr: signing_request(&pki.load_or_create_key()?)?,
         certificate: String::from_utf8_lossy(&certificate).into_owned(),
     };
-    let answer = send_join_request(&config.masters, ca_hash, request).await?;
-    pki.write("ca.crt", answer.ca_certificate.as_bytes())?;
-    pki.write("node.crt", answer.certificate.as_bytes())?;
+    let response = send_join_request(&config.masters, ca_hash, request).await?;
+    pki.write("ca.crt", response.ca_certificate.as_bytes())?;
+    pki.write("node.crt", response.certificate.as_bytes())?;
     tracing::info!(node = config.name, "joined");
     Ok(())
 }
 
 /// The path and the text of the token file.
-fn token(config: &Config) -> Result<(&Path, String), AgentError> {
+fn read_token(config: &AgentConfig) -> Result<(&Path, String), AgentError> {
     let path = config.token_file.as_deref().ok_or_else(|| {
         AgentError::Join("token_file: name a file with a node token (`xctl token create`)".to_owned())
     })?;
@@ -118,30 +119,30 @@ async fn send_join_request(
     request: v1::JoinNodeRequest,
 ) -> Result<v1::JoinNodeResponse, AgentError> {
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
-    let mut last = String::new();
+    let mut last_error = String::new();
     while tokio::time::Instant::now() < deadline {
         for master in masters {
             let channel = match xebec_rpc::pinned::connect(master, ca_hash).await {
                 Ok(channel) => channel,
                 Err(error) => {
-                    last = format!("{master}: {}", with_causes(&error));
-                    if last.contains(OTHER_CLUSTER) {
+                    last_error = format!("{master}: {}", with_causes(&error));
+                    if last_error.contains(OTHER_CLUSTER) {
                         return Err(AgentError::Join(format!("{master}: {OTHER_CLUSTER}")));
                     }
                     continue;
                 }
             };
             match NodesClient::new(channel).join(request.clone()).await {
-                Ok(answer) => return Ok(answer.into_inner()),
+                Ok(response) => return Ok(response.into_inner()),
                 Err(status) if status.code() == tonic::Code::Unavailable => {
-                    last = format!("{master}: {}", status.message());
+                    last_error = format!("{master}: {}", status.message());
                 }
                 Err(status) => return Err(AgentError::Join(format!("{master}: {}", status.message()))),
             }
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    Err(AgentError::Join(format!("no master answered within {JOIN_TIMEOUT:?}: {last}")))
+    Err(AgentError::Join(format!("no master answered within {JOIN_TIMEOUT:?}: {last_error}")))
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ mod run;
 mod runtime;
 mod session;
 
-pub use config::{Config, POD_PIDS_LIMIT};
+pub use config::{AgentConfig, DEFAULT_POD_PIDS_LIMIT};
 pub use error::AgentError;
 pub use join::masters::client;
 pub use join::needs_token;

@@ -30,17 +30,17 @@ pub(crate) struct LogOptions {
 }
 
 /// The log file of a container's latest run, or of the run before it.
-pub(crate) fn run_log(folder: &Path, previous: bool) -> Option<PathBuf> {
+pub(crate) fn find_run_log(folder: &Path, previous: bool) -> Option<PathBuf> {
     let entries = std::fs::read_dir(folder).ok()?.filter_map(Result::ok);
     let mut runs: Vec<(u32, PathBuf)> =
-        entries.filter_map(|entry| Some((attempt(&entry.path())?, entry.path()))).collect();
+        entries.filter_map(|entry| Some((parse_attempt(&entry.path())?, entry.path()))).collect();
     runs.sort();
     let index = runs.len().checked_sub(if previous { 2 } else { 1 })?;
     Some(runs.swap_remove(index).1)
 }
 
 /// The attempt that a log file belongs to; `None` for a rotated file.
-pub(crate) fn attempt(path: &Path) -> Option<u32> {
+pub(crate) fn parse_attempt(path: &Path) -> Option<u32> {
     path.file_name()?.to_str()?.strip_suffix(".log")?.parse().ok()
 }
 
@@ -64,15 +64,15 @@ async fn follow(
     has_ended: impl Fn() -> BoxFuture<'static, bool>,
 ) -> io::Result<()> {
     let mut log = LogReader::open(path)?;
-    log.skip(options)?;
-    let mut left = options.limit_bytes.unwrap_or(u64::MAX);
+    log.seek_to_start(options)?;
+    let mut remaining_bytes = options.limit_bytes.unwrap_or(u64::MAX);
     loop {
         // Checked before the read, so that nothing is lost that the run wrote last.
         let had_ended = !options.follow || has_ended().await;
-        while let Some(mut text) = log.batch(options.timestamps)? {
-            text.truncate(usize::try_from(left).unwrap_or(usize::MAX));
-            left -= text.len() as u64;
-            if out.send(text).await.is_err() || left == 0 {
+        while let Some(mut text) = log.next_batch(options.timestamps)? {
+            text.truncate(usize::try_from(remaining_bytes).unwrap_or(usize::MAX));
+            remaining_bytes -= text.len() as u64;
+            if out.send(text).await.is_err() || remaining_bytes == 0 {
                 return Ok(());
             }
         }
@@ -103,13 +103,13 @@ impl LogReader {
     }
 
     /// Moves to the first line that matches the options.
-    fn skip(&mut self, options: &LogOptions) -> io::Result<()> {
+    fn seek_to_start(&mut self, options: &LogOptions) -> io::Result<()> {
         if options.tail.is_none() && options.since.is_none() {
             return Ok(());
         }
         let tail = options.tail.unwrap_or(usize::MAX);
         let (mut offset, mut starts) = (0, VecDeque::new());
-        while let Some(line) = self.line()? {
+        while let Some(line) = self.next_record()? {
             if is_since(&line, options.since) {
                 starts.push_back(offset);
             }
@@ -124,10 +124,10 @@ impl LogReader {
     }
 
     /// Returns the next batch of text; `None` if there is none yet.
-    fn batch(&mut self, timestamps: bool) -> io::Result<Option<Vec<u8>>> {
+    fn next_batch(&mut self, timestamps: bool) -> io::Result<Option<Vec<u8>>> {
         let mut text = Vec::new();
         while text.len() < BATCH_BYTES {
-            match self.line()? {
+            match self.next_record()? {
                 Some(line) => {
                     // Only the start of a line has a timestamp.
                     text.extend(format_line(&line, timestamps && !self.is_continued));
@@ -141,7 +141,7 @@ impl LogReader {
     }
 
     /// The next complete record, without its newline.
-    fn line(&mut self) -> io::Result<Option<Vec<u8>>> {
+    fn next_record(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.file.read_until(b'\n', &mut self.partial)?;
         if self.partial.pop_if(|last| *last == b'\n').is_none() {
             return Ok(None);
@@ -172,14 +172,14 @@ fn read_tail_lines(path: &Path, window: u64, lines: usize) -> io::Result<Vec<u8>
     let mut log = LogReader::open(path)?;
     let length = log.file.get_ref().metadata()?.len();
     log.file.seek(SeekFrom::Start(length.saturating_sub(window)))?;
-    let mut all = VecDeque::new();
-    while let Some(line) = log.line()? {
-        all.push_back(format_line(&line, false));
-        if all.len() > lines {
-            all.pop_front();
+    let mut collected = VecDeque::new();
+    while let Some(line) = log.next_record()? {
+        collected.push_back(format_line(&line, false));
+        if collected.len() > lines {
+            collected.pop_front();
         }
     }
-    Ok(all.into_iter().flatten().collect())
+    Ok(collected.into_iter().flatten().collect())
 }
 
 fn is_since(line: &[u8], since: Option<Timestamp>) -> bool {
@@ -222,11 +222,11 @@ mod tests {
         std::fs::write(&path, LOG).expect("written");
         let (sender, mut receiver) = mpsc::channel(16);
         stream_log(path, options, sender, || Box::pin(async { true })).await;
-        let mut all = Vec::new();
+        let mut collected = Vec::new();
         while let Some(part) = receiver.recv().await {
-            all.extend(part);
+            collected.extend(part);
         }
-        String::from_utf8(all).expect("text")
+        String::from_utf8(collected).expect("text")
     }
 
     #[test]
@@ -272,14 +272,14 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("3.log");
         let (sender, mut receiver) = mpsc::channel(1);
-        let over = Arc::new(AtomicBool::new(false));
+        let has_ended = Arc::new(AtomicBool::new(false));
         let mut log = File::create(&path).expect("made");
-        let asked = over.clone();
+        let ended_flag = has_ended.clone();
         let followed = path.clone();
-        let expected = LogOptions { follow: true, ..LogOptions::default() };
-        let task = tokio::spawn(stream_log(followed, expected, sender, move || {
-            let asked = asked.clone();
-            Box::pin(async move { asked.load(Ordering::SeqCst) })
+        let options = LogOptions { follow: true, ..LogOptions::default() };
+        let task = tokio::spawn(stream_log(followed, options, sender, move || {
+            let ended_flag = ended_flag.clone();
+            Box::pin(async move { ended_flag.load(Ordering::SeqCst) })
         }));
         let mut found = Vec::new();
         let mut until = async |expected: &str| {
@@ -299,15 +299,15 @@ mod tests {
             expected.push_str(&write(&mut log, &format!("new {number}")));
             until(&expected).await;
         }
-        over.store(true, Ordering::SeqCst);
+        has_ended.store(true, Ordering::SeqCst);
         assert_eq!(receiver.recv().await, None);
         task.await.expect("it ends");
-        assert_eq!(run_log(dir.path(), false), Some(path));
+        assert_eq!(find_run_log(dir.path(), false), Some(path));
     }
 
     #[test]
     fn rotated_files_are_not_runs() {
-        assert_eq!(attempt(Path::new("/logs/12.log")), Some(12));
-        assert_eq!(attempt(Path::new("/logs/12.log.1")), None);
+        assert_eq!(parse_attempt(Path::new("/logs/12.log")), Some(12));
+        assert_eq!(parse_attempt(Path::new("/logs/12.log.1")), None);
     }
 }

@@ -12,9 +12,9 @@ use xebec_client::{Cache, Client, Selection};
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
-use crate::data_dir::lock::FolderLock;
+use crate::data_dir::lock::DataDirLock;
 use crate::error::AgentError;
 use crate::events::EventRecorder;
 use crate::events::sender::EventSender;
@@ -48,14 +48,14 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// [`AgentError`]: what happened, to what, and what to do.
-pub async fn run(config: Config, stop: CancellationToken) -> Result<(), AgentError> {
+pub async fn run(config: AgentConfig, stop: CancellationToken) -> Result<(), AgentError> {
     let clock = Clock::wall();
     let pki = NodePki::open(&config.data_dir)?;
-    let _lock = FolderLock::take(&config.data_dir).await?;
+    let _lock = DataDirLock::acquire(&config.data_dir).await?;
     // Sandboxes reach the volumes by this path, where a symbolic link would point back to the host.
     let data_dir = std::fs::canonicalize(&config.data_dir);
     let data_dir = data_dir.map_err(|source| AgentError::Io { path: config.data_dir.clone(), source })?;
-    let config = Config { data_dir, ..config };
+    let config = AgentConfig { data_dir, ..config };
     join::join(&config, &pki, clock.now()).await?;
     let client = connect(&config, &pki)?;
     let runtime = open_runtime(&config).await?;
@@ -101,7 +101,7 @@ pub(crate) struct PodTasks {
 }
 
 pub(crate) fn spawn_pod_tasks(
-    config: &Config,
+    config: &AgentConfig,
     client: &Client,
     runtime: &Arc<dyn Runtime>,
     clock: &Clock,
@@ -164,7 +164,7 @@ async fn run_when_synced(caches: [Arc<Cache>; 2], stop: CancellationToken, task:
 }
 
 fn container_spec_builder(
-    config: &Config,
+    config: &AgentConfig,
     client: &Client,
     runtime: &Arc<dyn Runtime>,
     clock: &Clock,
@@ -193,7 +193,7 @@ fn container_spec_builder(
 }
 
 pub(crate) fn node_reporter(
-    config: &Config,
+    config: &AgentConfig,
     client: &Client,
     clock: &Clock,
     host: &HostMonitor,
@@ -211,7 +211,7 @@ pub(crate) fn node_reporter(
 }
 
 pub(crate) fn node_service(
-    config: &Config,
+    config: &AgentConfig,
     runtime: &Arc<dyn Runtime>,
     clock: &Clock,
     stop: &CancellationToken,

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use xebec_runtime::image::ImageStore;
 use xebec_runtime::{NodeRuntime, Runtime, RuntimeConfig};
 
-use crate::config::Config;
+use crate::config::AgentConfig;
 use crate::error::AgentError;
 
 /// Opens the runtime, which takes over the pods that an earlier agent left running.
-pub(crate) async fn open_runtime(config: &Config) -> Result<Arc<dyn Runtime>, AgentError> {
+pub(crate) async fn open_runtime(config: &AgentConfig) -> Result<Arc<dyn Runtime>, AgentError> {
     import_images(config)?;
     let runtime = NodeRuntime::open(RuntimeConfig {
         data_dir: config.data_dir.clone(),
@@ -20,7 +20,7 @@ pub(crate) async fn open_runtime(config: &Config) -> Result<Arc<dyn Runtime>, Ag
     Ok(Arc::new(runtime.await?))
 }
 
-fn import_images(config: &Config) -> Result<(), AgentError> {
+fn import_images(config: &AgentConfig) -> Result<(), AgentError> {
     let Some(dir) = &config.images_dir else { return Ok(()) };
     let store = ImageStore::open(&config.data_dir)?;
     for (path, outcome) in store.import_dir(dir) {

@@ -16,12 +16,12 @@ use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
 
 use self::tunnel::TunnelServer;
-use crate::join::masters::servers;
+use crate::join::masters::parse_master_addresses;
 
-const HEARTBEAT: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The session ends if the master does not accept a heartbeat within this time.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(3);
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The session of this node with any one master.
 pub(crate) struct MasterSession {
@@ -42,11 +42,11 @@ impl MasterSession {
                 self.run_session(channel).await.map_err(|status| status.message().to_owned())
             };
             tokio::select! {
-                outcome = session => if let Err(why) = outcome { tracing::warn!(why, "the session ended") },
+                outcome = session => if let Err(error) = outcome { tracing::warn!(error, "the session ended") },
                 () = self.stop.cancelled() => return,
             }
             tokio::select! {
-                () = tokio::time::sleep(RETRY) => {}
+                () = tokio::time::sleep(RETRY_INTERVAL) => {}
                 () = self.stop.cancelled() => return,
             }
         }
@@ -54,24 +54,24 @@ impl MasterSession {
 
     async fn run_session(&self, channel: Channel) -> Result<(), Status> {
         let mut client = NodesClient::new(channel.clone());
-        let (up, receiver) = mpsc::channel(4);
+        let (outgoing, receiver) = mpsc::channel(4);
         let hello = v1::Hello {
             node_name: self.node_name.clone(),
             boot_id: rand::random::<u64>().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         };
         let ended = |_| Status::unavailable("the master hung up");
-        up.send(message(v1::session_up::Message::Hello(hello))).await.map_err(ended)?;
-        let mut orders = client.session(ReceiverStream::new(receiver)).await?.into_inner();
-        let mut tick = tokio::time::interval(HEARTBEAT);
+        outgoing.send(message(v1::session_up::Message::Hello(hello))).await.map_err(ended)?;
+        let mut commands = client.session(ReceiverStream::new(receiver)).await?.into_inner();
+        let mut tick = tokio::time::interval(HEARTBEAT_INTERVAL);
         loop {
             tokio::select! {
-                order = orders.message() => match order?.and_then(|order| order.message) {
-                    Some(order) => self.handle_order(&channel, order),
+                command = commands.message() => match command?.and_then(|command| command.message) {
+                    Some(command) => self.handle_command(&channel, command),
                     None => return Err(Status::unavailable("the master ended the session")),
                 },
                 _ = tick.tick() => {
-                    let beat = up.send(message(v1::session_up::Message::Heartbeat(v1::Heartbeat {})));
+                    let beat = outgoing.send(message(v1::session_up::Message::Heartbeat(v1::Heartbeat {})));
                     let sent = tokio::time::timeout(HEARTBEAT_TIMEOUT, beat).await;
                     sent.map_err(|_| Status::unavailable("the master takes no heartbeat"))?.map_err(ended)?;
                 }
@@ -79,10 +79,10 @@ impl MasterSession {
         }
     }
 
-    fn handle_order(&self, channel: &Channel, order: Message) {
-        match order {
+    fn handle_command(&self, channel: &Channel, command: Message) {
+        match command {
             Message::Masters(masters) => {
-                match servers(&masters.client_addresses) {
+                match parse_master_addresses(&masters.client_addresses) {
                     Ok(servers) => self.client.set_servers(servers),
                     Err(error) => tracing::warn!(%error, "the masters' addresses cannot be used"),
                 }

@@ -34,17 +34,17 @@ pub(crate) struct HostAddress {
 }
 
 impl From<HostAddress> for IpAddr {
-    fn from(found: HostAddress) -> Self {
-        found.address.into()
+    fn from(chosen_address: HostAddress) -> Self {
+        chosen_address.address.into()
     }
 }
 
 /// Chooses the address to use. Keeps the current one while the host has it, even if the default
-/// route changes, as with a VPN. `without` is the time since the host last had it.
+/// route changes, as with a VPN. `missing_for` is the time since the host last had it.
 fn choose_address(
     current: Option<HostAddress>,
     host: &HostAddresses,
-    without: Duration,
+    missing_for: Duration,
 ) -> Option<HostAddress> {
     let kept = current.filter(|current| host.all.contains(&current.address));
     if let Some(kept) = kept.filter(|kept| kept.is_final || host.default_route.is_none()) {
@@ -53,18 +53,18 @@ fn choose_address(
     if let Some(address) = host.default_route {
         return Some(HostAddress { address, is_final: true });
     }
-    let any = host.all.first().filter(|_| without >= DEFAULT_ROUTE_TIMEOUT);
+    let any = host.all.first().filter(|_| missing_for >= DEFAULT_ROUTE_TIMEOUT);
     any.map(|address| HostAddress { address: *address, is_final: false })
 }
 
 /// Waits until this host has an address.
 pub(crate) async fn wait_for_address() -> HostAddress {
-    let (since, mut is_told) = (Instant::now(), false);
+    let (since, mut is_logged) = (Instant::now(), false);
     loop {
-        if let Some(found) = choose_address(None, &read_host_addresses(), since.elapsed()) {
-            return found;
+        if let Some(chosen_address) = choose_address(None, &read_host_addresses(), since.elapsed()) {
+            return chosen_address;
         }
-        if !std::mem::replace(&mut is_told, true) {
+        if !std::mem::replace(&mut is_logged, true) {
             tracing::warn!(
                 "this host has no address that others reach it by: waiting for its network (--address names one)"
             );
@@ -76,18 +76,18 @@ pub(crate) async fn wait_for_address() -> HostAddress {
 /// Waits until the host has lost its current address, and returns the new one. Two consecutive
 /// checks must agree on it.
 pub(crate) async fn next_address(current: HostAddress) -> HostAddress {
-    let (mut had, mut before) = (Instant::now(), None);
+    let (mut last_seen, mut candidate) = (Instant::now(), None);
     loop {
         sleep(POLL_INTERVAL).await;
         let host = read_host_addresses();
         if host.all.contains(&current.address) {
-            had = Instant::now();
+            last_seen = Instant::now();
         }
-        let found = choose_address(Some(current), &host, had.elapsed())
-            .filter(|found| found.address != current.address);
-        match found {
-            Some(found) if before == Some(found) => return found,
-            _ => before = found,
+        let chosen_address = choose_address(Some(current), &host, last_seen.elapsed())
+            .filter(|chosen_address| chosen_address.address != current.address);
+        match chosen_address {
+            Some(chosen_address) if candidate == Some(chosen_address) => return chosen_address,
+            _ => candidate = chosen_address,
         }
     }
 }
@@ -99,9 +99,9 @@ pub(crate) fn current_address() -> IpAddr {
 
 /// Waits until the host has a network, if `address` is not available yet.
 pub(crate) async fn wait_for_network(address: IpAddr) {
-    let mut is_told = false;
+    let mut is_logged = false;
     while read_host_addresses().all.is_empty() && UdpSocket::bind((address, 0)).is_err() {
-        if !std::mem::replace(&mut is_told, true) {
+        if !std::mem::replace(&mut is_logged, true) {
             tracing::warn!(%address, "this host has no address yet: waiting for its network");
         }
         sleep(POLL_INTERVAL).await;
@@ -109,13 +109,14 @@ pub(crate) async fn wait_for_network(address: IpAddr) {
 }
 
 fn read_host_addresses() -> HostAddresses {
-    let is_own = |name: &str| POD_NETWORK_INTERFACES.iter().any(|own| name.starts_with(own));
+    let is_pod_network = |name: &str| POD_NETWORK_INTERFACES.iter().any(|prefix| name.starts_with(prefix));
     // An error means that there are no addresses.
     let interfaces = getifaddrs().into_iter().flatten();
-    let usable =
-        interfaces.filter(|it| it.flags.contains(InterfaceFlags::IFF_UP) && !is_own(&it.interface_name));
-    let all = usable.filter_map(|it| Some(it.address?.as_sockaddr_in()?.ip()));
-    let all: BTreeSet<Ipv4Addr> = all.filter(|it| !it.is_loopback() && !it.is_link_local()).collect();
+    let usable = interfaces.filter(|interface| {
+        interface.flags.contains(InterfaceFlags::IFF_UP) && !is_pod_network(&interface.interface_name)
+    });
+    let all = usable.filter_map(|interface| Some(interface.address?.as_sockaddr_in()?.ip()));
+    let all: BTreeSet<Ipv4Addr> = all.filter(|ip| !ip.is_loopback() && !ip.is_link_local()).collect();
     let default_route = default_route().filter(|address| all.contains(address));
     HostAddresses { default_route, all }
 }
@@ -142,30 +143,33 @@ mod tests {
         HostAddresses { default_route, all: all.iter().copied().collect() }
     }
 
-    fn taken(address: Ipv4Addr, is_final: bool) -> Option<HostAddress> {
+    fn chosen(address: Ipv4Addr, is_final: bool) -> Option<HostAddress> {
         Some(HostAddress { address, is_final })
     }
 
     #[test]
     fn a_host_without_a_network_has_no_address() {
-        let never = Duration::from_secs(1000);
-        assert_eq!(choose_address(None, &host(None, &[]), never), None, "loopback is none");
-        assert_eq!(choose_address(None, &host(Some(LAN), &[LAN]), Duration::ZERO), taken(LAN, true));
+        let long_time = Duration::from_secs(1000);
+        assert_eq!(choose_address(None, &host(None, &[]), long_time), None, "loopback is none");
+        assert_eq!(choose_address(None, &host(Some(LAN), &[LAN]), Duration::ZERO), chosen(LAN, true));
     }
 
     #[test]
     fn isolated_network_address_is_used_until_a_default_route_exists() {
-        let lonely = host(None, &[LAN]);
-        assert_eq!(choose_address(None, &lonely, Duration::ZERO), None, "the route may still come");
-        let found = choose_address(None, &lonely, DEFAULT_ROUTE_TIMEOUT);
-        assert_eq!(found, taken(LAN, false));
-        assert_eq!(choose_address(found, &lonely, Duration::ZERO), found);
-        assert_eq!(choose_address(found, &host(Some(VPN), &[LAN, VPN]), Duration::ZERO), taken(VPN, true));
+        let isolated = host(None, &[LAN]);
+        assert_eq!(choose_address(None, &isolated, Duration::ZERO), None, "the route may still come");
+        let chosen_address = choose_address(None, &isolated, DEFAULT_ROUTE_TIMEOUT);
+        assert_eq!(chosen_address, chosen(LAN, false));
+        assert_eq!(choose_address(chosen_address, &isolated, Duration::ZERO), chosen_address);
+        assert_eq!(
+            choose_address(chosen_address, &host(Some(VPN), &[LAN, VPN]), Duration::ZERO),
+            chosen(VPN, true)
+        );
     }
 
     #[test]
     fn address_is_kept_while_the_host_has_it() {
-        let current = taken(LAN, true);
+        let current = chosen(LAN, true);
         assert_eq!(
             choose_address(current, &host(Some(VPN), &[LAN, VPN]), Duration::ZERO),
             current,
@@ -176,6 +180,6 @@ mod tests {
             None,
             "it may come back"
         );
-        assert_eq!(choose_address(current, &host(Some(VPN), &[VPN]), Duration::ZERO), taken(VPN, true));
+        assert_eq!(choose_address(current, &host(Some(VPN), &[VPN]), Duration::ZERO), chosen(VPN, true));
     }
 }

@@ -10,7 +10,7 @@ use xebec_runtime::image::{ImageStore, PackOptions, ProcessConfig, pack};
 
 /// What can be done with images.
 #[derive(Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum ImageCommand {
     /// Pack a folder into an OCI archive.
     Pack {
         /// The folder that becomes the image's root.
@@ -62,15 +62,15 @@ pub(crate) enum Command {
 }
 
 /// Runs an image command.
-pub(crate) fn run(command: Command) -> anyhow::Result<()> {
+pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
     match command {
-        Command::Pack { dir, name, entrypoint, cmd, env, workdir, user, output } => {
+        ImageCommand::Pack { dir, name, entrypoint, cmd, env, workdir, user, output } => {
             let output = output.unwrap_or_else(|| default_output(&name));
-            let given = |list: Vec<String>| (!list.is_empty()).then_some(list);
+            let non_empty = |list: Vec<String>| (!list.is_empty()).then_some(list);
             let process = ProcessConfig {
-                entrypoint: given(entrypoint),
-                cmd: given(cmd),
-                env: given(env),
+                entrypoint: non_empty(entrypoint),
+                cmd: non_empty(cmd),
+                env: non_empty(env),
                 working_dir: workdir,
                 user,
                 ..ProcessConfig::default()
@@ -78,17 +78,17 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
             let digest = pack(&PackOptions { dir, name: name.clone(), process }, &output)?;
             println!("{name} {digest} {}", output.display());
         }
-        Command::Import { archive, data_dir } => {
+        ImageCommand::Import { archive, data_dir } => {
             for name in ImageStore::open(&data_dir)?.import(&archive, None)? {
                 println!("{name}");
             }
         }
-        Command::Ls { data_dir } => {
+        ImageCommand::Ls { data_dir } => {
             for image in ImageStore::open(&data_dir)?.ls()? {
                 println!("{}  {}  {} bytes", image.names.join(", "), image.digest, image.size_bytes);
             }
         }
-        Command::Rm { name, data_dir } => {
+        ImageCommand::Rm { name, data_dir } => {
             let removed = ImageStore::open(&data_dir)?.rm(&name).with_context(|| format!("remove {name}"))?;
             if !removed {
                 bail!("there is no image {name:?}: see `xebec image ls`");

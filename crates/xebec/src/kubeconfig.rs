@@ -9,7 +9,7 @@ use xebec_master::Config;
 
 /// Of which master, and where to.
 #[derive(clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct KubeconfigArgs {
     /// The configuration of this host's master, TOML.
     #[arg(long)]
     config: Option<PathBuf>,
@@ -22,7 +22,7 @@ pub(crate) struct Args {
 }
 
 /// Writes the kubeconfig and prints its path.
-pub(crate) async fn run(args: Args) -> anyhow::Result<()> {
+pub(crate) async fn run(args: KubeconfigArgs) -> anyhow::Result<()> {
     let config = match (&args.config, &args.data_dir) {
         (Some(path), _) => Config::load(path)?,
         (None, Some(data_dir)) => crate::up::master_config(data_dir),

@@ -21,7 +21,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Disables transparent huge pages for this process. On hosts that enable them everywhere, 60 MiB
 /// of data would occupy 130 MiB. Containers get the default back.
-fn refuse_huge_pages() {
+fn disable_huge_pages() {
     // An error means that the kernel has no huge pages.
     let _ = nix::sys::prctl::set_thp_disable(true);
 }
@@ -29,7 +29,7 @@ fn refuse_huge_pages() {
 /// A Kubernetes-compatible cluster in one binary.
 #[derive(Parser)]
 #[command(name = "xebec", version)]
-enum Command {
+enum XebecCommand {
     /// Run a master.
     Master {
         /// Its configuration, TOML.
@@ -37,9 +37,9 @@ enum Command {
         config: PathBuf,
     },
     /// Write a new kubeconfig for the cluster's admin, on the host of a running master.
-    Kubeconfig(kubeconfig::Args),
+    Kubeconfig(kubeconfig::KubeconfigArgs),
     /// Run a whole cluster in one process: one master, one node.
-    Up(up::Args),
+    Up(up::UpArgs),
     /// Run a node's agent.
     Node {
         /// Its configuration, TOML.
@@ -58,7 +58,7 @@ enum Command {
     Dns,
     /// Pack, import and list container images.
     #[command(subcommand)]
-    Image(image::Command),
+    Image(image::ImageCommand),
     /// The command line client, also found as `xctl`.
     #[command(disable_help_flag = true)]
     Ctl {
@@ -69,31 +69,33 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    refuse_huge_pages();
-    let called = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
-    if called.file_name().is_some_and(|name| name == "xctl") {
+    disable_huge_pages();
+    let program = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
+    if program.file_name().is_some_and(|name| name == "xctl") {
         return xctl(std::env::args_os().skip(1).collect());
     }
-    let mut words = std::env::args_os().skip(1);
-    if words.next().is_some_and(|word| word == "shim") {
-        let code = xebec_runtime::shim_main(words, trim_memory::trim);
+    let mut args = std::env::args_os().skip(1);
+    if args.next().is_some_and(|arg| arg == "shim") {
+        let code = xebec_runtime::shim_main(args, trim_memory::trim);
         return ExitCode::from(u8::try_from(code).unwrap_or(1));
     }
-    match Command::parse() {
-        Command::Master { config } => {
+    match XebecCommand::parse() {
+        XebecCommand::Master { config } => {
             process::run("master", WorkerThreads::Two, |stop| run_master(config, stop))
         }
-        Command::Kubeconfig(args) => {
+        XebecCommand::Kubeconfig(args) => {
             process::run("kubeconfig", WorkerThreads::Two, |_| kubeconfig::run(args))
         }
-        Command::Up(args) => process::run("up", WorkerThreads::Two, |stop| up::run(args, stop)),
-        Command::Node { config } => process::run("node", WorkerThreads::Two, |stop| run_node(config, stop)),
-        Command::Proxy { clean_up: false } => process::run("proxy", WorkerThreads::Two, run_proxy),
-        Command::Proxy { clean_up: true } => process::exit_code(clean_up_proxy()),
-        Command::Ingress => process::run("ingress", WorkerThreads::ByCores, run_ingress),
-        Command::Dns => process::run("dns", WorkerThreads::Two, run_dns),
-        Command::Image(command) => process::exit_code(image::run(command)),
-        Command::Ctl { args } => xctl(args.into_iter().map(Into::into).collect()),
+        XebecCommand::Up(args) => process::run("up", WorkerThreads::Two, |stop| up::run(args, stop)),
+        XebecCommand::Node { config } => {
+            process::run("node", WorkerThreads::Two, |stop| run_node(config, stop))
+        }
+        XebecCommand::Proxy { clean_up: false } => process::run("proxy", WorkerThreads::Two, run_proxy),
+        XebecCommand::Proxy { clean_up: true } => process::exit_code(clean_up_proxy()),
+        XebecCommand::Ingress => process::run("ingress", WorkerThreads::ByCores, run_ingress),
+        XebecCommand::Dns => process::run("dns", WorkerThreads::Two, run_dns),
+        XebecCommand::Image(command) => process::exit_code(image::run(command)),
+        XebecCommand::Ctl { args } => xctl(args.into_iter().map(Into::into).collect()),
     }
 }
 
@@ -103,7 +105,7 @@ fn xctl(args: Vec<std::ffi::OsString>) -> ExitCode {
 
 /// Raises the limit of open files, because every client connection needs one and the usual limit is
 /// 1024. Do not call it in a process that starts containers, which would inherit the limit.
-fn allow_many_files() {
+fn raise_open_file_limit() {
     use nix::sys::resource::{Resource, getrlimit, setrlimit};
     if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
         // If this fails, the master accepts fewer connections.
@@ -114,7 +116,7 @@ fn allow_many_files() {
 async fn run_master(config: PathBuf, stop: CancellationToken) -> anyhow::Result<()> {
     // The store contains Secrets, and its library creates world-readable files.
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o077));
-    allow_many_files();
+    raise_open_file_limit();
     let config = xebec_master::Config::load(&config)?;
     // A system service may start before the host's network.
     if let Ok(address) = config.client_address.parse::<std::net::SocketAddr>()
@@ -126,7 +128,7 @@ async fn run_master(config: PathBuf, stop: CancellationToken) -> anyhow::Result<
 }
 
 async fn run_node(config: PathBuf, stop: CancellationToken) -> anyhow::Result<()> {
-    Ok(xebec_agent::run(xebec_agent::Config::load(&config)?, stop).await?)
+    Ok(xebec_agent::run(xebec_agent::AgentConfig::load(&config)?, stop).await?)
 }
 
 #[allow(clippy::disallowed_methods, reason = "a pod is configured by its environment")]

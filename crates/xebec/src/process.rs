@@ -117,9 +117,9 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_told_once() {
+    fn repeated_cause_is_printed_once() {
         let cause = std::io::Error::other("no space left");
-        let told = anyhow::Error::new(cause).context("write /a: no space left: make room").context("start");
-        assert_eq!(one_line(&told), "start: write /a: no space left: make room");
+        let error = anyhow::Error::new(cause).context("write /a: no space left: make room").context("start");
+        assert_eq!(one_line(&error), "start: write /a: no space left: make room");
     }
 }

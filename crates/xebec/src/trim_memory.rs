@@ -27,9 +27,9 @@ unsafe extern "C" {
 
 /// Trims once after the start, and then periodically.
 pub(crate) async fn trim_periodically() {
-    let mut times = interval_at(Instant::now() + FIRST_TRIM_DELAY, TRIM_INTERVAL);
+    let mut interval = interval_at(Instant::now() + FIRST_TRIM_DELAY, TRIM_INTERVAL);
     loop {
-        times.tick().await;
+        interval.tick().await;
         trim();
     }
 }

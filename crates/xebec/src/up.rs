@@ -31,7 +31,7 @@ const ADDRESS_FILE: &str = "address";
 
 /// What the user chooses.
 #[derive(clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct UpArgs {
     /// Where it keeps everything.
     #[arg(long, default_value = "/var/lib/xebec")]
     data_dir: PathBuf,
@@ -44,30 +44,35 @@ pub(crate) struct Args {
 }
 
 /// Runs the master and the node until `stop`, or until one of them fails.
-pub(crate) async fn run(args: Args, stop: CancellationToken) -> Result<()> {
-    let Some(found) = args.address else {
-        let Some(found) = stop.run_until_cancelled(host_address::wait_for_address()).await else {
+pub(crate) async fn run(args: UpArgs, stop: CancellationToken) -> Result<()> {
+    let Some(address) = args.address else {
+        let Some(address) = stop.run_until_cancelled(host_address::wait_for_address()).await else {
             return Ok(());
         };
-        return run_until_address_changes(&args, found, stop).await;
+        return run_until_address_changes(&args, address, stop).await;
     };
-    run_at(&args, found, stop).await
+    run_at(&args, address, stop).await
 }
 
 /// Runs both until the host's address changes, then restarts the process.
-async fn run_until_address_changes(args: &Args, found: HostAddress, stop: CancellationToken) -> Result<()> {
-    let moving = stop.child_token();
-    let follow = async {
-        let (address, next) = (IpAddr::from(found), IpAddr::from(host_address::next_address(found).await));
+async fn run_until_address_changes(
+    args: &UpArgs,
+    address: HostAddress,
+    stop: CancellationToken,
+) -> Result<()> {
+    let restart = stop.child_token();
+    let watch_address = async {
+        let next = IpAddr::from(host_address::next_address(address).await);
+        let address = IpAddr::from(address);
         tracing::warn!(%address, %next, "this host has another address: the master and the node follow; pods go on");
-        moving.cancel();
+        restart.cancel();
         std::future::pending::<()>().await;
     };
     tokio::select! {
-        outcome = run_at(args, found.into(), moving.clone()) => outcome?,
-        () = follow => {}
+        outcome = run_at(args, address.into(), restart.clone()) => outcome?,
+        () = watch_address => {}
     }
-    if moving.is_cancelled() && !stop.is_cancelled() { Err(restart_process()) } else { Ok(()) }
+    if restart.is_cancelled() && !stop.is_cancelled() { Err(restart_process()) } else { Ok(()) }
 }
 
 /// Replaces this process with a new one of the same program. Returns only if that fails.
@@ -80,11 +85,11 @@ fn restart_process() -> anyhow::Error {
     anyhow::Error::new(command.exec()).context("beginning anew at another address: start it again")
 }
 
-async fn run_at(args: &Args, address: IpAddr, stop: CancellationToken) -> Result<()> {
+async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Result<()> {
     let data_dir = &args.data_dir;
     let kubeconfig = kubeconfig_path(data_dir);
     let master = master_config_at(data_dir, address);
-    let node = xebec_agent::Config {
+    let node = xebec_agent::AgentConfig {
         name: "n1".to_owned(),
         data_dir: data_dir.join("node"),
         address,
@@ -92,13 +97,13 @@ async fn run_at(args: &Args, address: IpAddr, stop: CancellationToken) -> Result
         token_file: Some(data_dir.join("token")),
         images_dir: args.images.clone(),
         labels: Default::default(),
-        eviction: xebec_agent::EvictionConfig::on_a_shared_disk(),
-        pod_pids_limit: xebec_agent::POD_PIDS_LIMIT,
+        eviction: xebec_agent::EvictionConfig::for_shared_disk(),
+        pod_pids_limit: xebec_agent::DEFAULT_POD_PIDS_LIMIT,
     };
     // The user may share this folder, so keep the permissions of an existing one. The master and
     // the node restrict their own subfolders.
-    let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
-    made.with_context(|| data_dir.display().to_string())?;
+    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
+    created.with_context(|| data_dir.display().to_string())?;
     write_private(&data_dir.join(ADDRESS_FILE), &address.to_string())?;
     // The master stops after the agent, so that it can store the agent's last reports.
     let master_stop = CancellationToken::new();
@@ -144,10 +149,10 @@ fn kubeconfig_path(data_dir: &Path) -> PathBuf {
     data_dir.join("admin.kubeconfig")
 }
 
-async fn run_node(kubeconfig: &Path, node: xebec_agent::Config, stop: CancellationToken) -> Result<()> {
+async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: CancellationToken) -> Result<()> {
     let prepared = stop.run_until_cancelled(async {
         match &node.token_file {
-            Some(path) if xebec_agent::needs_token(&node)? => make_token(kubeconfig, path).await,
+            Some(path) if xebec_agent::needs_token(&node)? => create_join_token(kubeconfig, path).await,
             _ => {
                 wait_until_master_is_published(&node).await;
                 Ok(())
@@ -163,9 +168,9 @@ async fn run_node(kubeconfig: &Path, node: xebec_agent::Config, stop: Cancellati
 
 /// Waits until the cluster has published the master's current address. The node's proxy reads it at
 /// its start and has no other way to find the master.
-async fn wait_until_master_is_published(node: &xebec_agent::Config) {
+async fn wait_until_master_is_published(node: &xebec_agent::AgentConfig) {
     let master = &node.masters[0];
-    let is_told = async || -> Result<bool> {
+    let is_published = async || -> Result<bool> {
         match xebec_agent::client(node)?.find(("", "configmaps"), "kube-system", "masters").await {
             Ok(masters) => Ok(masters.is_none_or(|masters| masters.text(&["data", "servers"]) == master)),
             // A node can read only the objects that its pods use, and has no proxy pod yet.
@@ -173,9 +178,9 @@ async fn wait_until_master_is_published(node: &xebec_agent::Config) {
             Err(error) => Err(error.into()),
         }
     };
-    let told = async {
+    let published = async {
         loop {
-            match is_told().await {
+            match is_published().await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(error) => tracing::debug!(%error, "the master does not answer yet"),
@@ -183,7 +188,7 @@ async fn wait_until_master_is_published(node: &xebec_agent::Config) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    if tokio::time::timeout(STARTUP_TIMEOUT, told).await.is_err() {
+    if tokio::time::timeout(STARTUP_TIMEOUT, published).await.is_err() {
         tracing::warn!(
             master,
             "the cluster does not say yet that its master is here; the node starts anyway"
@@ -192,7 +197,7 @@ async fn wait_until_master_is_published(node: &xebec_agent::Config) {
 }
 
 /// Creates the token with which the node joins.
-async fn make_token(kubeconfig: &Path, path: &Path) -> Result<()> {
+async fn create_join_token(kubeconfig: &Path, path: &Path) -> Result<()> {
     let deadline = tokio::time::Instant::now() + STARTUP_TIMEOUT;
     while !kubeconfig.exists() {
         anyhow::ensure!(

@@ -20,27 +20,27 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The lock on a data folder. Dropping it releases the lock.
 #[derive(Debug)]
-pub(crate) struct FolderLock {
+pub(crate) struct DataDirLock {
     _file: File,
 }
 
-impl FolderLock {
+impl DataDirLock {
     /// Locks a folder. Waits for an agent that is stopping.
     ///
     /// # Errors
     /// [`AgentError::InUse`] with the pid of the other agent.
-    pub(crate) async fn take(data_dir: &Path) -> Result<Self, AgentError> {
+    pub(crate) async fn acquire(data_dir: &Path) -> Result<Self, AgentError> {
         let path = data_dir.join(LOCK_FILE);
-        let failed = |source| AgentError::Io { path: path.clone(), source };
+        let io_error = |source| AgentError::Io { path: path.clone(), source };
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
-        let mut file = options.open(&path).map_err(failed)?;
+        let mut file = options.open(&path).map_err(io_error)?;
         let (deadline, mut is_logged) = (Instant::now() + LOCK_TIMEOUT, false);
         loop {
             match file.try_lock() {
                 Ok(()) => break,
                 Err(TryLockError::WouldBlock) => {}
-                Err(TryLockError::Error(source)) => return Err(failed(source)),
+                Err(TryLockError::Error(source)) => return Err(io_error(source)),
             }
             let pid = read_pid(&mut file);
             if Instant::now() >= deadline {
@@ -82,24 +82,24 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn second_agent_fails_with_the_pid_of_the_first() {
         let dir = tempfile::tempdir().expect("a folder");
-        let first = FolderLock::take(dir.path()).await.expect("free");
-        let refused = FolderLock::take(dir.path()).await.expect_err("taken").to_string();
-        let start =
+        let first = DataDirLock::acquire(dir.path()).await.expect("free");
+        let refused = DataDirLock::acquire(dir.path()).await.expect_err("taken").to_string();
+        let prefix =
             format!("data_dir = {:?}: another agent runs on it, with pid {}", dir.path(), std::process::id());
-        assert!(refused.starts_with(&start), "{refused}");
+        assert!(refused.starts_with(&prefix), "{refused}");
         drop(first);
-        FolderLock::take(dir.path()).await.expect("free again");
+        DataDirLock::acquire(dir.path()).await.expect("free again");
     }
 
     #[tokio::test(start_paused = true)]
     async fn lock_waits_for_an_agent_that_is_stopping() {
         let dir = tempfile::tempdir().expect("a folder");
-        let first = FolderLock::take(dir.path()).await.expect("free");
-        let ends = async {
+        let first = DataDirLock::acquire(dir.path()).await.expect("free");
+        let release = async {
             sleep(LOCK_TIMEOUT / 2).await;
             drop(first);
         };
-        let (second, ()) = tokio::join!(FolderLock::take(dir.path()), ends);
+        let (second, ()) = tokio::join!(DataDirLock::acquire(dir.path()), release);
         second.expect("the first has ended");
     }
 }

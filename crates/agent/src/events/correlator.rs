@@ -9,7 +9,7 @@ use super::PodEvent;
 
 /// The limits of Kubernetes for each pod: a burst, then one event in five minutes.
 const BURST: f64 = 25.0;
-const PER_SECOND: f64 = 1.0 / 300.0;
+const REFILL_PER_SECOND: f64 = 1.0 / 300.0;
 /// The number of events to remember. The least recent one is dropped first.
 const MAX_REMEMBERED: usize = 2048;
 
@@ -29,37 +29,37 @@ pub(super) enum SendAction {
 pub(super) struct SentEvent {
     pub(super) name: String,
     pub(super) count: u64,
-    last: Timestamp,
+    last_seen: Timestamp,
 }
 
 struct TokenBucket {
-    left: f64,
+    tokens: f64,
     at: Timestamp,
 }
 
 /// Events with the same key are repetitions: pod, field, reason, message.
-type Key = (String, String, &'static str, String);
+type EventKey = (String, String, &'static str, String);
 
 #[derive(Default)]
 pub(super) struct EventCorrelator {
-    known: BTreeMap<Key, SentEvent>,
+    sent: BTreeMap<EventKey, SentEvent>,
     buckets: BTreeMap<String, TokenBucket>,
 }
 
-fn key(event: &PodEvent) -> Key {
+fn key(event: &PodEvent) -> EventKey {
     (event.uid.clone(), event.field_path.clone(), event.reason, event.message.clone())
 }
 
 impl EventCorrelator {
     pub(super) fn admit(&mut self, event: &PodEvent) -> SendAction {
-        if !self.take(&event.uid, event.at) {
+        if !self.take_token(&event.uid, event.at) {
             return SendAction::Drop;
         }
-        match self.known.get_mut(&key(event)) {
-            Some(known) => {
-                known.count += 1;
-                known.last = event.at;
-                SendAction::UpdateCount(known.clone())
+        match self.sent.get_mut(&key(event)) {
+            Some(sent) => {
+                sent.count += 1;
+                sent.last_seen = event.at;
+                SendAction::UpdateCount(sent.clone())
             }
             None => SendAction::Create,
         }
@@ -67,30 +67,30 @@ impl EventCorrelator {
 
     /// Records that the API has created an event under this name.
     pub(super) fn record_created(&mut self, event: &PodEvent, name: &str) {
-        self.known.insert(key(event), SentEvent { name: name.to_owned(), count: 1, last: event.at });
-        if self.known.len() > MAX_REMEMBERED {
-            let oldest = self.known.iter().min_by_key(|(_, known)| known.last).map(|(key, _)| key.clone());
-            self.known.remove(&oldest.expect("there are more than none"));
+        self.sent.insert(key(event), SentEvent { name: name.to_owned(), count: 1, last_seen: event.at });
+        if self.sent.len() > MAX_REMEMBERED {
+            let oldest = self.sent.iter().min_by_key(|(_, sent)| sent.last_seen).map(|(key, _)| key.clone());
+            self.sent.remove(&oldest.expect("there are more than none"));
         }
     }
 
     pub(super) fn forget(&mut self, event: &PodEvent) {
-        self.known.remove(&key(event));
+        self.sent.remove(&key(event));
     }
 
     /// Takes a token from a pod's bucket. Returns `false` if it is empty.
-    fn take(&mut self, uid: &str, now: Timestamp) -> bool {
+    fn take_token(&mut self, uid: &str, now: Timestamp) -> bool {
         let refilled = |bucket: &TokenBucket| {
-            let passed = now.duration_since(bucket.at).as_secs_f64().max(0.0);
-            (bucket.left + passed * PER_SECOND).min(BURST)
+            let elapsed = now.duration_since(bucket.at).as_secs_f64().max(0.0);
+            (bucket.tokens + elapsed * REFILL_PER_SECOND).min(BURST)
         };
         if self.buckets.len() > MAX_REMEMBERED {
             self.buckets.retain(|_, bucket| refilled(bucket) < BURST);
         }
-        let left = self.buckets.get(uid).map_or(BURST, refilled);
-        let has_token = left >= 1.0;
-        let left = if has_token { left - 1.0 } else { left };
-        self.buckets.insert(uid.to_owned(), TokenBucket { left, at: now });
+        let tokens = self.buckets.get(uid).map_or(BURST, refilled);
+        let has_token = tokens >= 1.0;
+        let tokens = if has_token { tokens - 1.0 } else { tokens };
+        self.buckets.insert(uid.to_owned(), TokenBucket { tokens, at: now });
         has_token
     }
 }
@@ -117,9 +117,10 @@ mod tests {
         let mut correlator = EventCorrelator::default();
         assert_eq!(correlator.admit(&event("a", "x", 0)), SendAction::Create);
         correlator.record_created(&event("a", "x", 0), "a.1");
-        let again = |count, second| SentEvent { name: "a.1".into(), count, last: event("", "", second).at };
-        assert_eq!(correlator.admit(&event("a", "x", 5)), SendAction::UpdateCount(again(2, 5)));
-        assert_eq!(correlator.admit(&event("a", "x", 9)), SendAction::UpdateCount(again(3, 9)));
+        let sent_event =
+            |count, second| SentEvent { name: "a.1".into(), count, last_seen: event("", "", second).at };
+        assert_eq!(correlator.admit(&event("a", "x", 5)), SendAction::UpdateCount(sent_event(2, 5)));
+        assert_eq!(correlator.admit(&event("a", "x", 9)), SendAction::UpdateCount(sent_event(3, 9)));
         assert_eq!(correlator.admit(&event("a", "y", 9)), SendAction::Create);
         correlator.forget(&event("a", "x", 9));
         assert_eq!(correlator.admit(&event("a", "x", 9)), SendAction::Create);

@@ -35,13 +35,13 @@ impl EventSender {
     }
 
     async fn send(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
-        let row = resource_table::find("", "events").expect("a built-in kind");
+        let resource = resource_table::find("", "events").expect("a built-in kind");
         match correlator.admit(event) {
             SendAction::Drop => Ok(()),
             SendAction::Create => self.create(correlator, event).await,
             SendAction::UpdateCount(SentEvent { name, count, .. }) => {
-                let again = json!({"count": count, "lastTimestamp": rfc3339(event.at)});
-                match self.client.patch(row, &event.namespace, &name, &Patch::Merge(again)).await {
+                let patch = json!({"count": count, "lastTimestamp": rfc3339(event.at)});
+                match self.client.patch(resource, &event.namespace, &name, &Patch::Merge(patch)).await {
                     // The event has expired: create a new one.
                     Err(error) if error.reason == Reason::NotFound => {
                         correlator.forget(event);
@@ -54,8 +54,8 @@ impl EventSender {
     }
 
     async fn create(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
-        let row = resource_table::find("", "events").expect("a built-in kind");
-        let created = self.client.create(row, &event_object(&self.node_name, event)).await?;
+        let resource = resource_table::find("", "events").expect("a built-in kind");
+        let created = self.client.create(resource, &event_object(&self.node_name, event)).await?;
         correlator.record_created(event, created.name());
         Ok(())
     }
@@ -64,17 +64,17 @@ impl EventSender {
 fn event_object(node: &str, event: &PodEvent) -> Object {
     let time = rfc3339(event.at);
     let name = format!("{}.{:016x}", event.pod, rand::random::<u64>());
-    let mut about = json!({
+    let mut involved_object = json!({
         "apiVersion": "v1", "kind": "Pod", "namespace": event.namespace, "name": event.pod, "uid": event.uid,
     });
     if !event.field_path.is_empty() {
-        about["fieldPath"] = event.field_path.as_str().into();
+        involved_object["fieldPath"] = event.field_path.as_str().into();
     }
     let mut object = Object::default();
     object.set(&["apiVersion"], "v1");
     object.set(&["kind"], "Event");
     object.set(&["metadata"], json!({"name": name, "namespace": event.namespace}));
-    object.set(&["involvedObject"], about);
+    object.set(&["involvedObject"], involved_object);
     object.set(&["type"], if event.warning { "Warning" } else { "Normal" });
     object.set(&["reason"], event.reason);
     object.set(&["message"], event.message.as_str());

@@ -6,15 +6,15 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::quantity::Quantity;
 
-use crate::node::eviction_signal::Signal;
+use crate::node::eviction_signal::EvictionSignal;
 use crate::node::eviction_thresholds::{EvictionConfig, EvictionThreshold};
 use crate::node::host_resources::{HostResources, ResourceLevel};
 use crate::node::pressure::{NodePressure, PressureKind};
 
 /// A resource of which too little is available.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Shortage {
-    pub(crate) signal: Signal,
+pub(crate) struct ResourceShortage {
+    pub(crate) signal: EvictionSignal,
     /// The amount that must be available.
     pub(crate) threshold: Quantity,
     /// The amount that is available.
@@ -27,17 +27,17 @@ pub(crate) struct PressureReport {
     /// The node's conditions.
     pub(crate) pressure: NodePressure,
     /// The shortage to resolve first.
-    pub(crate) shortage: Option<Shortage>,
+    pub(crate) shortage: Option<ResourceShortage>,
 }
 
 /// The thresholds, and the state of earlier observations.
 #[derive(Debug)]
 pub(crate) struct PressureMonitor {
     thresholds: Vec<EvictionThreshold>,
-    transition: Duration,
+    transition_period: Duration,
     /// Signals that were short at the last observation: they need their minimum reclaim on top of the
     /// threshold.
-    short: BTreeSet<Signal>,
+    short: BTreeSet<EvictionSignal>,
     /// When the node was last short, by condition.
     last_short: BTreeMap<PressureKind, Timestamp>,
 }
@@ -46,7 +46,7 @@ impl PressureMonitor {
     pub(crate) fn new(eviction: &EvictionConfig) -> Self {
         Self {
             thresholds: eviction.thresholds(),
-            transition: eviction.transition(),
+            transition_period: eviction.transition_period(),
             short: BTreeSet::new(),
             last_short: BTreeMap::new(),
         }
@@ -54,13 +54,13 @@ impl PressureMonitor {
 
     /// Evaluates the current levels.
     pub(crate) fn observe(&mut self, resources: &HostResources, now: Timestamp) -> PressureReport {
-        let short: Vec<Shortage> =
-            self.thresholds.iter().filter_map(|it| self.find_shortage(it, resources)).collect();
+        let short: Vec<ResourceShortage> =
+            self.thresholds.iter().filter_map(|threshold| self.find_shortage(threshold, resources)).collect();
         self.short = short.iter().map(|shortage| shortage.signal).collect();
         self.last_short.extend(self.short.iter().map(|signal| (signal.kind(), now)));
         // If the clock is set back, the pressure ends.
         self.last_short.retain(|_, last_short| {
-            *last_short == now || now.duration_since(*last_short).unsigned_abs() < self.transition
+            *last_short == now || now.duration_since(*last_short).unsigned_abs() < self.transition_period
         });
         PressureReport {
             pressure: self.last_short.keys().copied().collect(),
@@ -68,18 +68,22 @@ impl PressureMonitor {
         }
     }
 
-    fn find_shortage(&self, threshold: &EvictionThreshold, resources: &HostResources) -> Option<Shortage> {
-        let EvictionThreshold { signal, least, reclaim } = *threshold;
+    fn find_shortage(
+        &self,
+        threshold: &EvictionThreshold,
+        resources: &HostResources,
+    ) -> Option<ResourceShortage> {
+        let EvictionThreshold { signal, min_available, reclaim } = *threshold;
         let ResourceLevel { available, capacity } = *resources.get(&signal)?;
-        let limit = least.amount_of(capacity);
-        let more = reclaim
+        let limit = min_available.for_capacity(capacity);
+        let extra = reclaim
             .filter(|_| self.short.contains(&signal))
-            .map_or(0, |more| more.amount_of(capacity).value());
-        let is_short = i128::from(available) < limit.value() + more;
-        let left = i64::try_from(available).unwrap_or(i64::MAX);
+            .map_or(0, |extra| extra.for_capacity(capacity).value());
+        let is_short = i128::from(available) < limit.value() + extra;
+        let remaining = i64::try_from(available).unwrap_or(i64::MAX);
         let available =
-            if signal.is_bytes() { Quantity::from_bytes(left) } else { Quantity::from_value(left) };
-        is_short.then_some(Shortage { signal, threshold: limit, available })
+            if signal.is_bytes() { Quantity::from_bytes(remaining) } else { Quantity::from_value(remaining) };
+        is_short.then_some(ResourceShortage { signal, threshold: limit, available })
     }
 }
 
@@ -95,22 +99,26 @@ mod tests {
         toml::from_str(text).expect("a configuration")
     }
 
-    /// Resource levels of a node that has enough of everything except `left`, in mebibytes.
-    fn resources(left: &[(Signal, u64)]) -> HostResources {
+    /// Resource levels of a node that has enough of everything except `remaining`, in mebibytes.
+    fn resources(remaining: &[(EvictionSignal, u64)]) -> HostResources {
         let enough = ResourceLevel { available: 1000 * MIB, capacity: 1000 * MIB };
-        let all = [Signal::Memory, Signal::NodeFs, Signal::NodeFsInodes, Signal::Pids];
+        let all = [
+            EvictionSignal::Memory,
+            EvictionSignal::NodeFs,
+            EvictionSignal::NodeFsInodes,
+            EvictionSignal::Pids,
+        ];
         let mut resources: HostResources = all.map(|signal| (signal, enough)).into();
-        resources.extend(
-            left.iter().map(|(signal, left)| {
-                (*signal, ResourceLevel { available: left * MIB, capacity: 1000 * MIB })
-            }),
-        );
+        resources.extend(remaining.iter().map(|(signal, remaining)| {
+            (*signal, ResourceLevel { available: remaining * MIB, capacity: 1000 * MIB })
+        }));
         resources
     }
 
-    fn output(report: &PressureReport) -> String {
-        let short =
-            report.shortage.map(|it| format!(": {:?} {} < {}", it.signal, it.available, it.threshold));
+    fn format_report(report: &PressureReport) -> String {
+        let short = report.shortage.map(|shortage| {
+            format!(": {:?} {} < {}", shortage.signal, shortage.available, shortage.threshold)
+        });
         format!("{:?}{}\n", report.pressure.names(), short.unwrap_or_default())
     }
 
@@ -120,19 +128,26 @@ mod tests {
 
     #[test]
     fn levels_below_a_threshold_are_short_and_memory_comes_first() {
-        let cases: [&[(Signal, u64)]; 7] = [
+        let cases: [&[(EvictionSignal, u64)]; 7] = [
             &[],
-            &[(Signal::Memory, 100), (Signal::NodeFs, 100), (Signal::NodeFsInodes, 50), (Signal::Pids, 50)],
-            &[(Signal::Memory, 99)],
-            &[(Signal::Memory, 99), (Signal::NodeFs, 99)],
-            &[(Signal::NodeFs, 99), (Signal::Pids, 49)],
-            &[(Signal::NodeFsInodes, 49)],
-            &[(Signal::ImageFs, 149)],
+            &[
+                (EvictionSignal::Memory, 100),
+                (EvictionSignal::NodeFs, 100),
+                (EvictionSignal::NodeFsInodes, 50),
+                (EvictionSignal::Pids, 50),
+            ],
+            &[(EvictionSignal::Memory, 99)],
+            &[(EvictionSignal::Memory, 99), (EvictionSignal::NodeFs, 99)],
+            &[(EvictionSignal::NodeFs, 99), (EvictionSignal::Pids, 49)],
+            &[(EvictionSignal::NodeFsInodes, 49)],
+            &[(EvictionSignal::ImageFs, 149)],
         ];
         let output: String = cases
             .iter()
-            .map(|left| {
-                output(&PressureMonitor::new(&EvictionConfig::default()).observe(&resources(left), at(0)))
+            .map(|remaining| {
+                format_report(
+                    &PressureMonitor::new(&EvictionConfig::default()).observe(&resources(remaining), at(0)),
+                )
             })
             .collect();
         expect![[r#"
@@ -149,8 +164,8 @@ mod tests {
 
     #[test]
     fn unknown_levels_are_never_short() {
-        let look = PressureMonitor::new(&EvictionConfig::default()).observe(&HostResources::new(), at(0));
-        assert_eq!(look, PressureReport { pressure: NodePressure::default(), shortage: None });
+        let report = PressureMonitor::new(&EvictionConfig::default()).observe(&HostResources::new(), at(0));
+        assert_eq!(report, PressureReport { pressure: NodePressure::default(), shortage: None });
     }
 
     #[test]
@@ -158,14 +173,16 @@ mod tests {
         let mut monitor = PressureMonitor::new(&eviction(
             "pressure_transition_seconds = 60\n[minimum_reclaim]\n\"memory.available\" = \"50Mi\"\n",
         ));
-        let mut look = |second, left| {
+        let mut report = |second, remaining| {
             format!(
-                "{second} s, {left}: {}",
-                output(&monitor.observe(&resources(&[(Signal::Memory, left)]), at(second)))
+                "{second} s, {remaining}: {}",
+                format_report(
+                    &monitor.observe(&resources(&[(EvictionSignal::Memory, remaining)]), at(second))
+                )
             )
         };
         let output: String = [(0, 120), (10, 90), (20, 120), (30, 150), (40, 120), (79, 120), (80, 120)]
-            .map(|(second, left)| look(second, left))
+            .map(|(second, remaining)| report(second, remaining))
             .concat();
         expect![[r#"
             0 s, 120: []
@@ -182,7 +199,7 @@ mod tests {
     #[test]
     fn pressure_ends_when_the_clock_is_set_back() {
         let mut monitor = PressureMonitor::new(&EvictionConfig::default());
-        let short = resources(&[(Signal::Memory, 1)]);
+        let short = resources(&[(EvictionSignal::Memory, 1)]);
         assert_eq!(monitor.observe(&short, at(1_000_000)).pressure.names(), ["MemoryPressure"]);
         assert_eq!(monitor.observe(&resources(&[]), at(0)).pressure, NodePressure::default());
         assert_eq!(

@@ -11,8 +11,8 @@ use xebec_runtime::{DiskUsage, Runtime, RuntimeError, disk_usage};
 
 use super::victim::PodUsage;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::Resource;
-use crate::pod::container_run::parse_run;
+use crate::node::eviction_signal::StarvedResource;
+use crate::pod::container_run::parse_run_id;
 use crate::pod::model::BoundPod;
 use crate::pod::volumes;
 
@@ -26,29 +26,30 @@ type UsageByPod = BTreeMap<String, PodUsage>;
 pub(super) async fn measure_pods(
     runtime: &dyn Runtime,
     data_dir: &DataDir,
-    resource: Resource,
+    resource: StarvedResource,
     pods: &[Arc<Object>],
 ) -> Result<UsageByPod, RuntimeError> {
     match resource {
-        Resource::Memory => memory(runtime).await,
-        Resource::Pids => {
+        StarvedResource::Memory => measure_memory(runtime).await,
+        StarvedResource::Pids => {
             let pods = runtime.pod_usage().await?.into_iter();
             Ok(pods
                 .map(|pod| (pod.pod_uid, PodUsage { total: pod.processes, ..PodUsage::default() }))
                 .collect())
         }
-        Resource::EphemeralStorage => disk(runtime, data_dir, pods, |used| used.bytes).await,
-        Resource::Inodes => disk(runtime, data_dir, pods, |used| used.inodes).await,
+        StarvedResource::EphemeralStorage => measure_disk(runtime, data_dir, pods, |used| used.bytes).await,
+        StarvedResource::Inodes => measure_disk(runtime, data_dir, pods, |used| used.inodes).await,
     }
 }
 
-async fn memory(runtime: &dyn Runtime) -> Result<UsageByPod, RuntimeError> {
+async fn measure_memory(runtime: &dyn Runtime) -> Result<UsageByPod, RuntimeError> {
     let pods = runtime.pod_usage().await?.into_iter();
     let mut by_pod: UsageByPod = pods
         .map(|pod| (pod.pod_uid, PodUsage { total: pod.working_set_bytes, ..PodUsage::default() }))
         .collect();
     for container in runtime.usage().await? {
-        if let (Some(usage), Some((name, _))) = (by_pod.get_mut(&container.pod_uid), parse_run(&container.id))
+        if let (Some(usage), Some((name, _))) =
+            (by_pod.get_mut(&container.pod_uid), parse_run_id(&container.id))
         {
             usage.containers.insert(name.to_owned(), container.usage.working_set_bytes);
         }
@@ -57,7 +58,7 @@ async fn memory(runtime: &dyn Runtime) -> Result<UsageByPod, RuntimeError> {
 }
 
 /// Volumes on the disk, logs, and the writable layers of containers.
-async fn disk(
+async fn measure_disk(
     runtime: &dyn Runtime,
     data_dir: &DataDir,
     pods: &[Arc<Object>],
@@ -68,7 +69,8 @@ async fn disk(
         let Some(bound) = BoundPod::parse(pod) else { continue };
         let (volumes, logs) = (volumes::disk_folders(data_dir, &bound), data_dir.pod_logs(pod.uid()));
         // A failed walk counts as no usage.
-        let (volumes, logs) = spawn_blocking(move || walk(&volumes, &logs)).await.unwrap_or_default();
+        let (volumes, logs) =
+            spawn_blocking(move || measure_folders(&volumes, &logs)).await.unwrap_or_default();
         let mut usage = PodUsage { total: amount(volumes), ..PodUsage::default() };
         for (container, used) in logs {
             add_container_usage(&mut usage, &container, amount(used));
@@ -76,7 +78,7 @@ async fn disk(
         by_pod.insert(pod.uid().to_owned(), usage);
     }
     for layer in runtime.layer_usage().await? {
-        if let (Some(usage), Some((name, _))) = (by_pod.get_mut(&layer.pod_uid), parse_run(&layer.id)) {
+        if let (Some(usage), Some((name, _))) = (by_pod.get_mut(&layer.pod_uid), parse_run_id(&layer.id)) {
             add_container_usage(usage, name, amount(layer.disk));
         }
     }
@@ -89,13 +91,13 @@ fn add_container_usage(usage: &mut PodUsage, container: &str, used: u64) {
 }
 
 /// The usage of all volumes together, and of each container's logs.
-fn walk(volumes: &[PathBuf], logs: &Path) -> (DiskUsage, Vec<(String, DiskUsage)>) {
-    let mut together = DiskUsage::default();
+fn measure_folders(volumes: &[PathBuf], logs: &Path) -> (DiskUsage, Vec<(String, DiskUsage)>) {
+    let mut total = DiskUsage::default();
     for volume in volumes {
-        together += disk_usage(volume);
+        total += disk_usage(volume);
     }
     let folders = std::fs::read_dir(logs).into_iter().flatten().flatten();
     let logs =
         folders.map(|folder| (folder.file_name().to_string_lossy().into_owned(), disk_usage(&folder.path())));
-    (together, logs.collect())
+    (total, logs.collect())
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use xebec_api::quantity::Quantity;
 
-use crate::node::eviction_signal::Resource;
+use crate::node::eviction_signal::StarvedResource;
 
 /// A pod and its usage of the short resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,16 +40,17 @@ impl EvictionCandidate {
 
 /// Sorts the candidates, the first one to evict first: unknown usage, then usage above the request, then low
 /// priority, then the largest excess. Process ids have no requests, so that priority comes first.
-pub(crate) fn rank(resource: Resource, candidates: &mut [EvictionCandidate]) {
+pub(crate) fn rank(resource: StarvedResource, candidates: &mut [EvictionCandidate]) {
     candidates.sort_by(|one, other| one.uid.cmp(&other.uid));
     match resource {
-        Resource::Pids => {
-            candidates.sort_by_key(|it| (it.priority, it.usage.is_some(), Reverse(it.usage)));
+        StarvedResource::Pids => {
+            candidates.sort_by_key(|pod| (pod.priority, pod.usage.is_some(), Reverse(pod.usage)));
         }
-        Resource::Memory | Resource::EphemeralStorage | Resource::Inodes => candidates.sort_by_key(|it| {
-            let is_within_request = it.usage.is_some() && it.excess() <= 0;
-            (it.usage.is_some(), is_within_request, it.priority, Reverse(it.excess()))
-        }),
+        StarvedResource::Memory | StarvedResource::EphemeralStorage | StarvedResource::Inodes => candidates
+            .sort_by_key(|pod| {
+                let is_within_request = pod.usage.is_some() && pod.excess() <= 0;
+                (pod.usage.is_some(), is_within_request, pod.priority, Reverse(pod.excess()))
+            }),
     }
 }
 
@@ -63,16 +64,16 @@ mod tests {
         EvictionCandidate { uid: uid.to_owned(), priority, request, usage, ..EvictionCandidate::default() }
     }
 
-    fn ranked(resource: Resource, mut candidates: Vec<EvictionCandidate>) -> String {
+    fn ranked(resource: StarvedResource, mut candidates: Vec<EvictionCandidate>) -> String {
         rank(resource, &mut candidates);
-        let line = |it: &EvictionCandidate| {
-            let EvictionCandidate { uid, priority, request, usage, .. } = it;
+        let line = |pod: &EvictionCandidate| {
+            let EvictionCandidate { uid, priority, request, usage, .. } = pod;
             format!("{uid}: priority {priority}, takes {usage:?} of {request}\n")
         };
         candidates.iter().map(line).collect()
     }
 
-    fn some() -> Vec<EvictionCandidate> {
+    fn sample_candidates() -> Vec<EvictionCandidate> {
         vec![
             candidate("keeps-to-it", 0, 100, Some(100)),
             candidate("asks-for-much", 0, 900, Some(300)),
@@ -99,9 +100,10 @@ mod tests {
             keeps-to-it: priority 0, takes Some(100) of 100
             asks-for-much: priority 0, takes Some(300) of 900
         "#]];
-        for resource in [Resource::Memory, Resource::EphemeralStorage, Resource::Inodes] {
-            expected.assert_eq(&ranked(resource, some()));
-            expected.assert_eq(&ranked(resource, some().into_iter().rev().collect()));
+        for resource in [StarvedResource::Memory, StarvedResource::EphemeralStorage, StarvedResource::Inodes]
+        {
+            expected.assert_eq(&ranked(resource, sample_candidates()));
+            expected.assert_eq(&ranked(resource, sample_candidates().into_iter().rev().collect()));
         }
     }
 
@@ -118,6 +120,6 @@ mod tests {
             unknown: priority 7, takes None of 1000
             important: priority 9, takes Some(800) of 0
         "#]]
-        .assert_eq(&ranked(Resource::Pids, some()));
+        .assert_eq(&ranked(StarvedResource::Pids, sample_candidates()));
     }
 }

@@ -9,9 +9,9 @@ use xebec_api::object::Object;
 use xebec_api::pod;
 use xebec_api::quantity::Quantity;
 
-use super::monitor::Shortage;
+use super::monitor::ResourceShortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
-use crate::node::eviction_signal::Resource;
+use crate::node::eviction_signal::StarvedResource;
 use crate::pod::model::EvictionVictim;
 use crate::pod::priority::{is_critical, priority};
 
@@ -24,7 +24,7 @@ pub(crate) struct PodUsage {
 
 /// Chooses the first pod in the ranking that is not critical.
 pub(crate) fn choose_victim(
-    shortage: &Shortage,
+    shortage: &ResourceShortage,
     mut candidates: Vec<EvictionCandidate>,
 ) -> Option<EvictionVictim> {
     rank(shortage.signal.resource(), &mut candidates);
@@ -36,14 +36,14 @@ pub(crate) fn choose_victim(
 /// A pod with its request and usage.
 pub(crate) fn eviction_candidate(
     pod: &Object,
-    resource: Resource,
+    resource: StarvedResource,
     usage: Option<&PodUsage>,
 ) -> EvictionCandidate {
     let requests = pod::requests(pod);
     let request = match resource {
-        Resource::Memory => requests.memory_bytes,
-        Resource::EphemeralStorage => requests.other.get(resource.name()).copied().unwrap_or_default(),
-        Resource::Inodes | Resource::Pids => 0,
+        StarvedResource::Memory => requests.memory_bytes,
+        StarvedResource::EphemeralStorage => requests.other.get(resource.name()).copied().unwrap_or_default(),
+        StarvedResource::Inodes | StarvedResource::Pids => 0,
     };
     EvictionCandidate {
         uid: pod.uid().to_owned(),
@@ -57,8 +57,8 @@ pub(crate) fn eviction_candidate(
 }
 
 /// The main containers and sidecars that exceed their requests. Inodes and process ids have no requests.
-fn excess_usage(pod: &Object, resource: Resource, usage: &PodUsage) -> Vec<ExcessUsage> {
-    if matches!(resource, Resource::Inodes | Resource::Pids) {
+fn excess_usage(pod: &Object, resource: StarvedResource, usage: &PodUsage) -> Vec<ExcessUsage> {
+    if matches!(resource, StarvedResource::Inodes | StarvedResource::Pids) {
         return Vec::new();
     }
     let list = |field| pod.get(&["spec", field]).and_then(Value::as_array).into_iter().flatten();
@@ -72,7 +72,7 @@ fn excess_usage(pod: &Object, resource: Resource, usage: &PodUsage) -> Vec<Exces
     sidecars.chain(list("containers")).filter_map(container_usage).collect()
 }
 
-fn memory_or_disk_request(container: &Value, resource: Resource) -> Quantity {
+fn memory_or_disk_request(container: &Value, resource: StarvedResource) -> Quantity {
     let text = match &container["resources"]["requests"][resource.name()] {
         Value::String(text) => text.clone(),
         other => other.to_string(),
@@ -80,8 +80,8 @@ fn memory_or_disk_request(container: &Value, resource: Resource) -> Quantity {
     Quantity::parse(&text).unwrap_or(Quantity::from_bytes(0))
 }
 
-fn message(shortage: &Shortage, excess_usage: &[ExcessUsage]) -> String {
-    let Shortage { signal, threshold, available } = shortage;
+fn message(shortage: &ResourceShortage, excess_usage: &[ExcessUsage]) -> String {
+    let ResourceShortage { signal, threshold, available } = shortage;
     let resource = signal.resource().name();
     let mut message = format!(
         "The node was low on resource: {resource}. Threshold quantity: {threshold}, available: {available}. "
@@ -102,7 +102,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::node::eviction_signal::Signal;
+    use crate::node::eviction_signal::EvictionSignal;
 
     const MIB: u64 = 1 << 20;
 
@@ -117,7 +117,7 @@ mod tests {
         json!({"name": name, "resources": {"requests": requests}})
     }
 
-    fn taken(containers: &[(&str, u64)]) -> PodUsage {
+    fn pod_usage(containers: &[(&str, u64)]) -> PodUsage {
         let total = containers.iter().map(|(_, bytes)| bytes).sum();
         PodUsage {
             total,
@@ -125,14 +125,14 @@ mod tests {
         }
     }
 
-    fn short(signal: Signal, threshold: &str, available: &str) -> Shortage {
+    fn shortage(signal: EvictionSignal, threshold: &str, available: &str) -> ResourceShortage {
         let quantity = |text| Quantity::parse(text).expect("a quantity");
-        Shortage { signal, threshold: quantity(threshold), available: quantity(available) }
+        ResourceShortage { signal, threshold: quantity(threshold), available: quantity(available) }
     }
 
-    fn chosen(shortage: &Shortage, pods: &[(Object, Option<PodUsage>)]) -> String {
-        let to_candidate = |(pod, taken): &(Object, Option<PodUsage>)| {
-            eviction_candidate(pod, shortage.signal.resource(), taken.as_ref())
+    fn chosen(shortage: &ResourceShortage, pods: &[(Object, Option<PodUsage>)]) -> String {
+        let to_candidate = |(pod, pod_usage): &(Object, Option<PodUsage>)| {
+            eviction_candidate(pod, shortage.signal.resource(), pod_usage.as_ref())
         };
         match choose_victim(shortage, pods.iter().map(to_candidate).collect()) {
             Some(victim) => format!("{}: {}\n", victim.name, victim.message),
@@ -148,14 +148,14 @@ mod tests {
             "initContainers": [sidecar, container("once", json!({}))],
             "containers": [container("web", json!({"memory": "64M"})), container("quiet", json!({"memory": "1Gi"}))],
         });
-        let taken =
-            taken(&[("log", 2 * MIB), ("once", MIB), ("web", 100 * MIB + 1024), ("quiet", 500 * MIB)]);
-        let pods = [(pod("a", spec), Some(taken))];
+        let pod_usage =
+            pod_usage(&[("log", 2 * MIB), ("once", MIB), ("web", 100 * MIB + 1024), ("quiet", 500 * MIB)]);
+        let pods = [(pod("a", spec), Some(pod_usage))];
         let output = [
-            short(Signal::Memory, "100Mi", "95784Ki"),
-            short(Signal::NodeFs, "4Gi", "1Gi"),
-            short(Signal::ImageFsInodes, "16k", "12345"),
-            short(Signal::Pids, "1638", "7"),
+            shortage(EvictionSignal::Memory, "100Mi", "95784Ki"),
+            shortage(EvictionSignal::NodeFs, "4Gi", "1Gi"),
+            shortage(EvictionSignal::ImageFsInodes, "16k", "12345"),
+            shortage(EvictionSignal::Pids, "1638", "7"),
         ]
         .map(|shortage| chosen(&shortage, &pods))
         .concat();
@@ -173,12 +173,13 @@ mod tests {
         let pod_with = |uid: &str, requests: Value, class: &str| {
             pod(uid, json!({"containers": [container("web", requests)], "priorityClassName": class}))
         };
-        let modest = (pod_with("modest", json!({"memory": "1Gi"}), ""), Some(taken(&[("web", 900 * MIB)])));
-        let greedy = (pod_with("greedy", json!({}), ""), Some(taken(&[("web", MIB)])));
+        let modest =
+            (pod_with("modest", json!({"memory": "1Gi"}), ""), Some(pod_usage(&[("web", 900 * MIB)])));
+        let greedy = (pod_with("greedy", json!({}), ""), Some(pod_usage(&[("web", MIB)])));
         let proxy = (pod_with("proxy", json!({}), "system-node-critical"), None);
         let dns =
-            (pod_with("dns", json!({}), "system-cluster-critical"), Some(taken(&[("web", 5000 * MIB)])));
-        let memory = short(Signal::Memory, "100Mi", "1Mi");
+            (pod_with("dns", json!({}), "system-cluster-critical"), Some(pod_usage(&[("web", 5000 * MIB)])));
+        let memory = shortage(EvictionSignal::Memory, "100Mi", "1Mi");
         let output = [
             vec![modest.clone(), dns.clone(), greedy, proxy.clone()],
             vec![proxy.clone(), modest, dns.clone()],

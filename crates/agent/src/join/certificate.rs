@@ -42,11 +42,11 @@ impl CertificateValidity {
     /// A certificate is renewed after a third of its life, so that masters may be away for a long time before
     /// it expires.
     pub(crate) fn required_action(self, now: Timestamp) -> CertificateAction {
-        let life = self.not_after.as_second() - self.not_before.as_second();
-        let left = self.not_after.as_second() - now.as_second();
-        if left <= 0 {
+        let lifetime = self.not_after.as_second() - self.not_before.as_second();
+        let remaining = self.not_after.as_second() - now.as_second();
+        if remaining <= 0 {
             CertificateAction::Rejoin
-        } else if 3 * left < 2 * life {
+        } else if 3 * remaining < 2 * lifetime {
             CertificateAction::Renew
         } else {
             CertificateAction::Keep
@@ -77,8 +77,8 @@ mod tests {
             (30, CertificateAction::Rejoin),
             (300, CertificateAction::Rejoin),
         ];
-        for (days, need) in cases {
-            assert_eq!(validity.required_action(day(days)), need, "day {days}");
+        for (days, expected) in cases {
+            assert_eq!(validity.required_action(day(days)), expected, "day {days}");
         }
     }
 

@@ -20,8 +20,8 @@ impl NodePki {
     /// that any user could read.
     pub(crate) fn open(data_dir: &Path) -> Result<Self, AgentError> {
         let path = data_dir.join("pki");
-        private_folder(data_dir)?;
-        private_folder(&path)?;
+        create_private_folder(data_dir)?;
+        create_private_folder(&path)?;
         Ok(Self(path))
     }
 
@@ -41,27 +41,31 @@ impl NodePki {
 
     pub(super) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), AgentError> {
         let path = self.path(name);
-        let part = path.with_extension("part");
+        let temporary = path.with_extension("part");
         let write = || {
-            let mut file =
-                fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
+            let mut file = fs::OpenOptions::new()
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .mode(0o600)
+                .open(&temporary)?;
             file.write_all(bytes)?;
             file.sync_all()?;
-            fs::rename(&part, &path)
+            fs::rename(&temporary, &path)
         };
         write().map_err(|source| AgentError::Io { path: path.clone(), source })
     }
 
     /// Returns the node's key, and creates it if there is none. It is stored before the first request: a node
     /// that repeats a request whose answer was lost must show the same key.
-    pub(super) fn key(&self) -> Result<KeyPair, AgentError> {
+    pub(super) fn load_or_create_key(&self) -> Result<KeyPair, AgentError> {
         if self.has("node.key") {
             match KeyPair::from_pem(&String::from_utf8_lossy(&self.read("node.key")?)) {
                 Ok(key) => return Ok(key),
                 Err(error) => tracing::warn!(%error, "node.key cannot be read: another one takes its place"),
             }
         }
-        let key = KeyPair::generate().map_err(not_signed)?;
+        let key = KeyPair::generate().map_err(certificate_error)?;
         self.write("node.key", key.serialize_pem().as_bytes())?;
         Ok(key)
     }
@@ -82,17 +86,17 @@ impl NodePki {
     }
 }
 
-fn private_folder(path: &Path) -> Result<(), AgentError> {
-    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    let private = made.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
+fn create_private_folder(path: &Path) -> Result<(), AgentError> {
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    let private = created.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
     private.map_err(|source| AgentError::Io { path: path.to_owned(), source })
 }
 
-pub(super) fn csr(key: &KeyPair) -> Result<String, AgentError> {
-    let request = CertificateParams::default().serialize_request(key).map_err(not_signed)?;
-    request.pem().map_err(not_signed)
+pub(super) fn signing_request(key: &KeyPair) -> Result<String, AgentError> {
+    let request = CertificateParams::default().serialize_request(key).map_err(certificate_error)?;
+    request.pem().map_err(certificate_error)
 }
 
-pub(super) fn not_signed(error: rcgen::Error) -> AgentError {
+pub(super) fn certificate_error(error: rcgen::Error) -> AgentError {
     AgentError::Certificate(error.to_string())
 }

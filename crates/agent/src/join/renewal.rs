@@ -11,9 +11,9 @@ use xebec_rpc::v1::nodes_client::NodesClient;
 
 use super::certificate::CertificateAction;
 use super::join;
-use super::pki::{NodePki, csr, not_signed};
+use super::pki::{NodePki, certificate_error, signing_request};
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::AgentConfig;
 use crate::error::AgentError;
 
 /// How often the certificate is checked. It is valid for 30 days. The check is frequent because a sleeping
@@ -22,21 +22,21 @@ const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Checks the certificate at the start and then every hour, so that agents which restart often renew it too.
 pub(crate) async fn keep_renewed(
-    config: Config,
+    config: AgentConfig,
     client: Client,
     pki: NodePki,
     clock: Clock,
     stop: CancellationToken,
 ) {
     loop {
-        let look = async {
+        let check = async {
             let now = clock.now();
             if let Err(error) = renew_if_due(&config, &client, &pki, now).await {
                 tracing::error!(%error, "the certificate was not renewed; tried again in an hour");
             }
             tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
         };
-        if stop.run_until_cancelled(look).await.is_none() {
+        if stop.run_until_cancelled(check).await.is_none() {
             return;
         }
     }
@@ -44,7 +44,7 @@ pub(crate) async fn keep_renewed(
 
 /// Renews the certificate if it is due, or joins again if it has expired.
 pub(super) async fn renew_if_due(
-    config: &Config,
+    config: &AgentConfig,
     client: &Client,
     pki: &NodePki,
     now: Timestamp,
@@ -62,18 +62,19 @@ pub(super) async fn renew_if_due(
 /// Renews the certificate for the same key. Only one file is replaced, so that key and certificate match even
 /// after a crash.
 pub(super) async fn renew(client: &Client, pki: &NodePki) -> Result<(), AgentError> {
-    let key = KeyPair::from_pem(&String::from_utf8_lossy(&pki.read("node.key")?)).map_err(not_signed)?;
-    let csr = csr(&key)?;
-    let refused = |why: String| AgentError::Join(format!("renewal: {why}"));
-    let channel = client.channel().await.map_err(|error| refused(error.to_string()))?;
-    let answer = NodesClient::new(channel).renew(v1::RenewNodeRequest { csr }).await;
-    let answer = answer.map_err(|status| refused(status.message().to_owned()))?.into_inner();
-    pki.write("node.crt", answer.certificate.as_bytes())?;
+    let key =
+        KeyPair::from_pem(&String::from_utf8_lossy(&pki.read("node.key")?)).map_err(certificate_error)?;
+    let csr = signing_request(&key)?;
+    let renewal_error = |cause: String| AgentError::Join(format!("renewal: {cause}"));
+    let channel = client.channel().await.map_err(|error| renewal_error(error.to_string()))?;
+    let response = NodesClient::new(channel).renew(v1::RenewNodeRequest { csr }).await;
+    let response = response.map_err(|status| renewal_error(status.message().to_owned()))?.into_inner();
+    pki.write("node.crt", response.certificate.as_bytes())?;
     update_client_credentials(client, pki)
 }
 
 /// Makes the client use the current files from its next connection on.
 fn update_client_credentials(client: &Client, pki: &NodePki) -> Result<(), AgentError> {
-    let shown = client.set_credentials(&pki.credentials()?);
-    shown.map_err(|error| AgentError::Certificate(error.to_string()))
+    let updated = client.set_credentials(&pki.credentials()?);
+    updated.map_err(|error| AgentError::Certificate(error.to_string()))
 }

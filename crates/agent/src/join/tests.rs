@@ -13,22 +13,22 @@ use tonic::{Request, Response, Status, Streaming};
 use xebec_client::Client;
 use xebec_rpc::v1::nodes_server::{Nodes, NodesServer};
 
-use super::masters::servers;
+use super::masters::parse_master_addresses;
 use super::renewal::{renew, renew_if_due};
 use super::*;
 
 /// The validity of issued certificates. TLS uses the wall clock, so they must be valid today. They are due
 /// for renewal from 2016 on.
-const ISSUED: [i32; 2] = [2000, 2048];
+const VALID_YEARS: [i32; 2] = [2000, 2048];
 /// The validity of an expired certificate.
-const EXPIRED: [i32; 2] = [2000, 2010];
+const EXPIRED_YEARS: [i32; 2] = [2000, 2010];
 
-struct Authority {
+struct TestAuthority {
     pem: String,
     key: String,
 }
 
-impl Authority {
+impl TestAuthority {
     fn new() -> Self {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
@@ -63,23 +63,23 @@ fn der(pem: &[u8]) -> Vec<u8> {
 /// A fake master. It records the certificate of each caller and the certificates in join requests, and may
 /// refuse all requests.
 struct FakeMaster {
-    authority: Authority,
+    authority: TestAuthority,
     callers: Mutex<Vec<Option<Vec<u8>>>>,
     sent: Mutex<Vec<String>>,
     refuses: bool,
 }
 
-struct Service(Arc<FakeMaster>);
+struct FakeNodesService(Arc<FakeMaster>);
 
-impl Service {
-    fn answer<T>(&self, request: &Request<T>, csr: &str) -> Result<Response<v1::JoinNodeResponse>, Status> {
-        let shown = request.peer_certs().and_then(|chain| chain.first().map(|der| der.to_vec()));
-        self.0.callers.lock().expect("no panic").push(shown);
+impl FakeNodesService {
+    fn issue<T>(&self, request: &Request<T>, csr: &str) -> Result<Response<v1::JoinNodeResponse>, Status> {
+        let certificate_der = request.peer_certs().and_then(|chain| chain.first().map(|der| der.to_vec()));
+        self.0.callers.lock().expect("no panic").push(certificate_der);
         if self.0.refuses {
             return Err(Status::permission_denied("not today"));
         }
         Ok(Response::new(v1::JoinNodeResponse {
-            certificate: self.0.authority.sign(csr, ISSUED),
+            certificate: self.0.authority.sign(csr, VALID_YEARS),
             ca_certificate: self.0.authority.pem.clone(),
             ..v1::JoinNodeResponse::default()
         }))
@@ -87,7 +87,7 @@ impl Service {
 }
 
 #[tonic::async_trait]
-impl Nodes for Service {
+impl Nodes for FakeNodesService {
     type SessionStream = BoxStream<'static, Result<v1::SessionDown, Status>>;
     type TunnelStream = BoxStream<'static, Result<v1::TunnelFrame, Status>>;
 
@@ -97,7 +97,7 @@ impl Nodes for Service {
     ) -> Result<Response<v1::JoinNodeResponse>, Status> {
         self.0.sent.lock().expect("no panic").push(request.get_ref().certificate.clone());
         let csr = request.get_ref().csr.clone();
-        self.answer(&request, &csr)
+        self.issue(&request, &csr)
     }
 
     async fn renew(
@@ -105,7 +105,7 @@ impl Nodes for Service {
         request: Request<v1::RenewNodeRequest>,
     ) -> Result<Response<v1::JoinNodeResponse>, Status> {
         let csr = request.get_ref().csr.clone();
-        self.answer(&request, &csr)
+        self.issue(&request, &csr)
     }
 
     async fn session(
@@ -126,7 +126,7 @@ impl Nodes for Service {
 /// A node that has joined a fake master.
 struct TestNode {
     fake: Arc<FakeMaster>,
-    config: Config,
+    config: AgentConfig,
     pki: NodePki,
     dir: tempfile::TempDir,
 }
@@ -135,14 +135,14 @@ impl TestNode {
     async fn new(refuses: bool, validity: [i32; 2]) -> Self {
         xebec_rpc::tls::install_provider();
         let fake = Arc::new(FakeMaster {
-            authority: Authority::new(),
+            authority: TestAuthority::new(),
             callers: Mutex::default(),
             sent: Mutex::default(),
             refuses,
         });
         let address = serve(fake.clone()).await;
         let dir = tempfile::tempdir().expect("a folder");
-        let config = Config {
+        let config = AgentConfig {
             name: "n1".to_owned(),
             data_dir: dir.path().join("data"),
             address: "127.0.0.1".parse().expect("an address"),
@@ -150,22 +150,22 @@ impl TestNode {
             token_file: None,
             images_dir: None,
             labels: Default::default(),
-            pod_pids_limit: crate::POD_PIDS_LIMIT,
+            pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
             eviction: Default::default(),
         };
         let pki = NodePki::open(&config.data_dir).expect("a folder");
-        let csr = csr(&pki.key().expect("a key")).expect("a request");
+        let csr = signing_request(&pki.load_or_create_key().expect("a key")).expect("a request");
         pki.write("ca.crt", fake.authority.pem.as_bytes()).expect("written");
         pki.write("node.crt", fake.authority.sign(&csr, validity).as_bytes()).expect("written");
         Self { fake, config, pki, dir }
     }
 
     fn client(&self) -> Client {
-        let servers = servers(&self.config.masters).expect("servers");
+        let servers = parse_master_addresses(&self.config.masters).expect("servers");
         Client::new(servers, &self.pki.credentials().expect("files")).expect("usable")
     }
 
-    fn shown(&self) -> Vec<u8> {
+    fn certificate_der(&self) -> Vec<u8> {
         der(&self.pki.read("node.crt").expect("a certificate"))
     }
 
@@ -186,7 +186,7 @@ impl TestNode {
     }
 }
 
-fn private(names: [&str; 3]) -> Vec<(String, u32)> {
+fn private_files(names: [&str; 3]) -> Vec<(String, u32)> {
     names.map(|name| (name.to_owned(), 0o600)).to_vec()
 }
 
@@ -202,7 +202,7 @@ async fn serve(fake: Arc<FakeMaster>) -> String {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound").to_string();
     let mut server = Server::builder().tls_config(tls).expect("a TLS configuration");
-    let server = server.add_service(NodesServer::new(Service(fake)));
+    let server = server.add_service(NodesServer::new(FakeNodesService(fake)));
     tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
     address
 }
@@ -214,17 +214,17 @@ fn in_year(year: i32) -> Timestamp {
 
 #[tokio::test]
 async fn renewed_certificate_is_private_and_used_from_the_next_connection_on() {
-    let node = TestNode::new(false, ISSUED).await;
+    let node = TestNode::new(false, VALID_YEARS).await;
     let client = node.client();
-    let mut shown = vec![Some(node.shown())];
+    let mut certificate_der = vec![Some(node.certificate_der())];
     for _ in 0..2 {
         renew(&client, &node.pki).await.expect("renewed");
-        assert_eq!(node.files(), private(["ca.crt", "node.crt", "node.key"]), "nothing half written");
-        assert!(!shown.contains(&Some(node.shown())), "a new one");
-        shown.push(Some(node.shown()));
+        assert_eq!(node.files(), private_files(["ca.crt", "node.crt", "node.key"]), "nothing half written");
+        assert!(!certificate_der.contains(&Some(node.certificate_der())), "a new one");
+        certificate_der.push(Some(node.certificate_der()));
     }
-    shown.pop();
-    assert_eq!(node.callers(), shown, "each renewal showed what the one before had brought");
+    certificate_der.pop();
+    assert_eq!(node.callers(), certificate_der, "each renewal showed what the one before had brought");
 }
 
 #[test]
@@ -242,31 +242,31 @@ fn data_folder_becomes_private() {
 
 #[tokio::test]
 async fn refused_renewal_changes_nothing() {
-    let node = TestNode::new(true, ISSUED).await;
-    let (client, before) = (node.client(), node.shown());
+    let node = TestNode::new(true, VALID_YEARS).await;
+    let (client, before) = (node.client(), node.certificate_der());
     let error = renew(&client, &node.pki).await.expect_err("refused").to_string();
     assert_eq!(error, "join: renewal: not today");
-    assert_eq!(node.shown(), before);
+    assert_eq!(node.certificate_der(), before);
     node.pki.credentials().expect("both fit");
-    assert_eq!(node.files(), private(["ca.crt", "node.crt", "node.key"]));
+    assert_eq!(node.files(), private_files(["ca.crt", "node.crt", "node.key"]));
 }
 
 #[tokio::test]
 async fn certificate_is_renewed_when_it_is_due() {
-    let node = TestNode::new(false, ISSUED).await;
+    let node = TestNode::new(false, VALID_YEARS).await;
     let client = node.client();
-    let first = node.shown();
+    let first = node.certificate_der();
     renew_if_due(&node.config, &client, &node.pki, in_year(2010)).await.expect("fine");
-    assert_eq!((node.callers(), node.shown()), (vec![], first.clone()));
+    assert_eq!((node.callers(), node.certificate_der()), (vec![], first.clone()));
     renew_if_due(&node.config, &client, &node.pki, in_year(2030)).await.expect("renewed");
     assert_eq!(node.callers(), [Some(first.clone())]);
-    assert_ne!(node.shown(), first);
+    assert_ne!(node.certificate_der(), first);
 }
 
 #[tokio::test]
 async fn an_expired_certificate_is_replaced_by_the_token() {
-    let mut node = TestNode::new(false, EXPIRED).await;
-    let (now, expired) = (in_year(2026), node.shown());
+    let mut node = TestNode::new(false, EXPIRED_YEARS).await;
+    let (now, expired) = (in_year(2026), node.certificate_der());
     let crt = node.pki.path("node.crt");
     let crt = crt.display();
     let error = join(&node.config, &node.pki, now).await.expect_err("no token").to_string();
@@ -285,11 +285,11 @@ async fn an_expired_certificate_is_replaced_by_the_token() {
     let [key, certificate] = ["node.key", "node.crt"].map(read);
     join(&node.config, &node.pki, now).await.expect("joined anew");
     assert_eq!(node.callers(), [None::<Vec<u8>>], "nobody is shown what has expired");
-    assert_ne!(node.shown(), expired);
+    assert_ne!(node.certificate_der(), expired);
     assert_eq!(read("node.key"), key, "the node is the same as before");
     assert_eq!(*node.fake.sent.lock().expect("no panic"), [certificate], "and proves it");
     assert!(!needs_token(&node.config).expect("readable"));
-    assert_eq!(node.files(), private(["ca.crt", "node.crt", "node.key"]));
+    assert_eq!(node.files(), private_files(["ca.crt", "node.crt", "node.key"]));
 
     fs::remove_file(&token).expect("it is there");
     join(&node.config, &node.pki, now).await.expect("it is in, and needs no token");
@@ -299,7 +299,7 @@ async fn an_expired_certificate_is_replaced_by_the_token() {
 /// The answer may be lost after the master has stored the key.
 #[tokio::test]
 async fn repeated_join_request_uses_the_same_key() {
-    let mut node = TestNode::new(true, ISSUED).await;
+    let mut node = TestNode::new(true, VALID_YEARS).await;
     let token = node.dir.path().join("token");
     fs::write(&token, format!("xbc1{}.1234.5678\n", node.fake.authority.hash())).expect("a token");
     node.config.token_file = Some(token);

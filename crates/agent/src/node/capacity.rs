@@ -3,13 +3,13 @@
 
 use serde_json::{Value, json};
 
-use super::eviction_signal::Signal;
+use super::eviction_signal::EvictionSignal;
 use super::eviction_thresholds::EvictionConfig;
 use super::host_resources::HostMonitor;
 use super::meminfo::total_memory_bytes;
 
 /// The maximum number of pods on a node.
-const PODS: u32 = 110;
+const MAX_PODS: u32 = 110;
 
 /// The resources of a host.
 #[derive(Clone, Copy, Debug)]
@@ -26,7 +26,7 @@ impl NodeResources {
         let mut resources = json!({
             "cpu": self.cpus.to_string(),
             "memory": kibibytes(self.memory_bytes),
-            "pods": PODS.to_string(),
+            "pods": MAX_PODS.to_string(),
         });
         if let Some(bytes) = self.disk_bytes {
             resources["ephemeral-storage"] = kibibytes(bytes).into();
@@ -36,10 +36,10 @@ impl NodeResources {
 
     /// The resources without the amounts that must stay available.
     pub(crate) fn allocatable(self, eviction: &EvictionConfig) -> Self {
-        let left = |signal, all: u64| all.saturating_sub(eviction.reserved_amount(signal, all));
+        let unreserved = |signal, all: u64| all.saturating_sub(eviction.reserved_amount(signal, all));
         Self {
-            memory_bytes: left(Signal::Memory, self.memory_bytes),
-            disk_bytes: self.disk_bytes.map(|all| left(Signal::NodeFs, all)),
+            memory_bytes: unreserved(EvictionSignal::Memory, self.memory_bytes),
+            disk_bytes: self.disk_bytes.map(|all| unreserved(EvictionSignal::NodeFs, all)),
             ..self
         }
     }
@@ -51,7 +51,7 @@ fn kibibytes(bytes: u64) -> String {
 
 /// The node's resources, which apply to containers without limits.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NodeCapacity {
+pub(crate) struct DefaultLimits {
     pub(crate) cpu_millis: i64,
     pub(crate) memory_bytes: i64,
 }
@@ -69,7 +69,7 @@ impl CapacityReader {
         NodeResources {
             cpus: std::thread::available_parallelism().map_or(1, usize::from),
             memory_bytes: total_memory_bytes(),
-            disk_bytes: self.host.measure().get(&Signal::NodeFs).map(|disk| disk.capacity),
+            disk_bytes: self.host.measure().get(&EvictionSignal::NodeFs).map(|disk| disk.capacity),
         }
     }
 
@@ -79,10 +79,10 @@ impl CapacityReader {
     }
 
     /// The resources that containers without limits may use.
-    pub(crate) fn default_limits(&self) -> NodeCapacity {
+    pub(crate) fn default_limits(&self) -> DefaultLimits {
         let NodeResources { cpus, memory_bytes, .. } = self.allocatable();
         let signed = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        NodeCapacity { cpu_millis: signed(cpus as u64 * 1000), memory_bytes: signed(memory_bytes) }
+        DefaultLimits { cpu_millis: signed(cpus as u64 * 1000), memory_bytes: signed(memory_bytes) }
     }
 }
 
@@ -94,16 +94,16 @@ mod tests {
 
     #[test]
     fn allocatable_excludes_the_eviction_thresholds() {
-        let has = NodeResources { cpus: 4, memory_bytes: 1000 << 20, disk_bytes: Some(50 << 30) };
+        let host = NodeResources { cpus: 4, memory_bytes: 1000 << 20, disk_bytes: Some(50 << 30) };
         let configured = |text: &str| toml::from_str::<EvictionConfig>(text).expect("a configuration");
         let all = [
-            has,
-            has.allocatable(&EvictionConfig::default()),
-            has.allocatable(&configured(
+            host,
+            host.allocatable(&EvictionConfig::default()),
+            host.allocatable(&configured(
                 "[hard]\n\"memory.available\" = \"0%\"\n\"nodefs.available\" = \"1Gi\"\n",
             )),
-            has.allocatable(&configured("[hard]\n\"memory.available\" = \"2Ti\"\n")),
-            NodeResources { disk_bytes: None, ..has }.allocatable(&EvictionConfig::default()),
+            host.allocatable(&configured("[hard]\n\"memory.available\" = \"2Ti\"\n")),
+            NodeResources { disk_bytes: None, ..host }.allocatable(&EvictionConfig::default()),
         ];
         let output: String = all.iter().map(|resources| format!("{}\n", resources.to_json())).collect();
         expect![[r#"

@@ -6,7 +6,7 @@ use super::pressure::PressureKind;
 
 /// An eviction signal. Signals are handled in this order: a node without memory has the least time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-pub(crate) enum Signal {
+pub(crate) enum EvictionSignal {
     #[serde(rename = "memory.available")]
     Memory,
     /// The disk of the data folder.
@@ -25,39 +25,39 @@ pub(crate) enum Signal {
 
 /// The resource by which pods are ranked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Resource {
+pub(crate) enum StarvedResource {
     Memory,
     EphemeralStorage,
     Inodes,
     Pids,
 }
 
-impl Signal {
-    pub(crate) fn resource(self) -> Resource {
+impl EvictionSignal {
+    pub(crate) fn resource(self) -> StarvedResource {
         match self {
-            Self::Memory => Resource::Memory,
-            Self::NodeFs | Self::ImageFs => Resource::EphemeralStorage,
-            Self::NodeFsInodes | Self::ImageFsInodes => Resource::Inodes,
-            Self::Pids => Resource::Pids,
+            Self::Memory => StarvedResource::Memory,
+            Self::NodeFs | Self::ImageFs => StarvedResource::EphemeralStorage,
+            Self::NodeFsInodes | Self::ImageFsInodes => StarvedResource::Inodes,
+            Self::Pids => StarvedResource::Pids,
         }
     }
 
     /// The node condition of this signal.
     pub(crate) fn kind(self) -> PressureKind {
         match self.resource() {
-            Resource::Memory => PressureKind::Memory,
-            Resource::EphemeralStorage | Resource::Inodes => PressureKind::Disk,
-            Resource::Pids => PressureKind::Pids,
+            StarvedResource::Memory => PressureKind::Memory,
+            StarvedResource::EphemeralStorage | StarvedResource::Inodes => PressureKind::Disk,
+            StarvedResource::Pids => PressureKind::Pids,
         }
     }
 
     /// Whether the amount is in bytes: messages then use binary suffixes such as `Mi`.
     pub(crate) fn is_bytes(self) -> bool {
-        matches!(self.resource(), Resource::Memory | Resource::EphemeralStorage)
+        matches!(self.resource(), StarvedResource::Memory | StarvedResource::EphemeralStorage)
     }
 }
 
-impl Resource {
+impl StarvedResource {
     /// The name in messages.
     pub(crate) fn name(self) -> &'static str {
         match self {

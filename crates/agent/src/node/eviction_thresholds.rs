@@ -6,21 +6,21 @@ use std::time::Duration;
 use serde::Deserialize;
 use xebec_api::quantity::Quantity;
 
-use super::eviction_signal::Signal;
+use super::eviction_signal::EvictionSignal;
 
 /// The kubelet's defaults. It has none for process ids.
-const DEFAULTS: [(Signal, DefaultLimit); 6] = [
-    (Signal::Memory, DefaultLimit::Mebibytes(100)),
-    (Signal::NodeFs, DefaultLimit::Percent(10)),
-    (Signal::NodeFsInodes, DefaultLimit::Percent(5)),
-    (Signal::ImageFs, DefaultLimit::Percent(15)),
-    (Signal::ImageFsInodes, DefaultLimit::Percent(5)),
-    (Signal::Pids, DefaultLimit::Percent(5)),
+const DEFAULTS: [(EvictionSignal, DefaultLimit); 6] = [
+    (EvictionSignal::Memory, DefaultLimit::Mebibytes(100)),
+    (EvictionSignal::NodeFs, DefaultLimit::Percent(10)),
+    (EvictionSignal::NodeFsInodes, DefaultLimit::Percent(5)),
+    (EvictionSignal::ImageFs, DefaultLimit::Percent(15)),
+    (EvictionSignal::ImageFsInodes, DefaultLimit::Percent(5)),
+    (EvictionSignal::Pids, DefaultLimit::Percent(5)),
 ];
 /// Seconds that a condition stays after its threshold was last crossed.
 const DEFAULT_TRANSITION_SECONDS: u64 = 300;
-/// Shares are stored in units of 1/`WHOLE`.
-const WHOLE: u32 = 100_000;
+/// Shares are stored in units of 1/`SHARE_SCALE`.
+const SHARE_SCALE: u32 = 100_000;
 
 enum DefaultLimit {
     Mebibytes(i64),
@@ -31,7 +31,7 @@ impl DefaultLimit {
     fn limit(self) -> ThresholdAmount {
         match self {
             Self::Mebibytes(count) => ThresholdAmount::Amount(Quantity::from_bytes(count << 20)),
-            Self::Percent(percent) => ThresholdAmount::Share(percent * (WHOLE / 100)),
+            Self::Percent(percent) => ThresholdAmount::Share(percent * (SHARE_SCALE / 100)),
         }
     }
 }
@@ -42,9 +42,9 @@ impl DefaultLimit {
 pub struct EvictionConfig {
     /// The amount that must be available, by signal: a quantity such as `"100Mi"`, or a percentage such as
     /// `"10%"`. `"0%"` disables a signal.
-    hard: BTreeMap<Signal, ThresholdAmount>,
+    hard: BTreeMap<EvictionSignal, ThresholdAmount>,
     /// The additional amount that must be available before a shortage is over, by signal.
-    minimum_reclaim: BTreeMap<Signal, ThresholdAmount>,
+    minimum_reclaim: BTreeMap<EvictionSignal, ThresholdAmount>,
     /// How long a condition stays after its threshold was last crossed.
     pressure_transition_seconds: u64,
 }
@@ -59,8 +59,13 @@ impl Default for EvictionConfig {
 impl EvictionConfig {
     /// Thresholds for a node that shares its disk with other software: only an almost full disk counts.
     #[must_use]
-    pub fn on_a_shared_disk() -> Self {
-        let disks = [Signal::NodeFs, Signal::NodeFsInodes, Signal::ImageFs, Signal::ImageFsInodes];
+    pub fn for_shared_disk() -> Self {
+        let disks = [
+            EvictionSignal::NodeFs,
+            EvictionSignal::NodeFsInodes,
+            EvictionSignal::ImageFs,
+            EvictionSignal::ImageFsInodes,
+        ];
         let hard = disks.map(|signal| (signal, DefaultLimit::Percent(1).limit())).into();
         Self { hard, ..Self::default() }
     }
@@ -70,32 +75,37 @@ impl EvictionConfig {
     /// # Errors
     /// Which field is wrong, and how to fix it.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let is_nothing =
+        let is_zero =
             |limit: &ThresholdAmount| matches!(limit, ThresholdAmount::Amount(amount) if amount.is_zero());
-        if self.hard.values().any(is_nothing) {
+        if self.hard.values().any(is_zero) {
             return Err("eviction.hard: an amount must be above zero; \"0%\" turns a signal off".to_owned());
         }
         Ok(())
     }
 
-    /// All active thresholds, in the order of [`Signal`].
+    /// All active thresholds, in the order of [`EvictionSignal`].
     pub(crate) fn thresholds(&self) -> Vec<EvictionThreshold> {
-        let threshold = |(signal, least): (Signal, DefaultLimit)| {
-            let least = self.hard.get(&signal).copied().unwrap_or_else(|| least.limit());
+        let threshold = |(signal, min_available): (EvictionSignal, DefaultLimit)| {
+            let min_available = self.hard.get(&signal).copied().unwrap_or_else(|| min_available.limit());
             let reclaim = self.minimum_reclaim.get(&signal).copied();
-            EvictionThreshold { signal, least, reclaim }
+            EvictionThreshold { signal, min_available, reclaim }
         };
-        DEFAULTS.map(threshold).into_iter().filter(|threshold| !threshold.least.is_disabled()).collect()
+        DEFAULTS
+            .map(threshold)
+            .into_iter()
+            .filter(|threshold| !threshold.min_available.is_disabled())
+            .collect()
     }
 
     /// The amount of a resource that must stay available.
-    pub(crate) fn reserved_amount(&self, signal: Signal, capacity: u64) -> u64 {
+    pub(crate) fn reserved_amount(&self, signal: EvictionSignal, capacity: u64) -> u64 {
         let threshold = self.thresholds().into_iter().find(|threshold| threshold.signal == signal);
-        let least = threshold.map_or(0, |threshold| threshold.least.amount_of(capacity).value());
-        u64::try_from(least).unwrap_or(u64::MAX)
+        let min_available =
+            threshold.map_or(0, |threshold| threshold.min_available.for_capacity(capacity).value());
+        u64::try_from(min_available).unwrap_or(u64::MAX)
     }
 
-    pub(crate) fn transition(&self) -> Duration {
+    pub(crate) fn transition_period(&self) -> Duration {
         Duration::from_secs(self.pressure_transition_seconds)
     }
 }
@@ -103,9 +113,9 @@ impl EvictionConfig {
 /// The threshold of one signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EvictionThreshold {
-    pub(crate) signal: Signal,
+    pub(crate) signal: EvictionSignal,
     /// The amount that must be available.
-    pub(crate) least: ThresholdAmount,
+    pub(crate) min_available: ThresholdAmount,
     /// The additional amount that ends a shortage.
     pub(crate) reclaim: Option<ThresholdAmount>,
 }
@@ -115,17 +125,17 @@ pub(crate) struct EvictionThreshold {
 #[serde(try_from = "String")]
 pub(crate) enum ThresholdAmount {
     Amount(Quantity),
-    /// A share in units of 1/[`WHOLE`].
+    /// A share in units of 1/[`SHARE_SCALE`].
     Share(u32),
 }
 
 impl ThresholdAmount {
     /// The amount for a capacity.
-    pub(crate) fn amount_of(self, capacity: u64) -> Quantity {
+    pub(crate) fn for_capacity(self, capacity: u64) -> Quantity {
         match self {
             Self::Amount(amount) => amount,
             Self::Share(share) => {
-                let amount = u128::from(capacity) * u128::from(share) / u128::from(WHOLE);
+                let amount = u128::from(capacity) * u128::from(share) / u128::from(SHARE_SCALE);
                 Quantity::from_bytes(i64::try_from(amount).unwrap_or(i64::MAX))
             }
         }
@@ -133,7 +143,7 @@ impl ThresholdAmount {
 
     /// 0% and 100% disable a threshold, as in the kubelet.
     fn is_disabled(self) -> bool {
-        matches!(self, Self::Share(0 | WHOLE))
+        matches!(self, Self::Share(0 | SHARE_SCALE))
     }
 }
 
@@ -144,7 +154,7 @@ impl TryFrom<String> for ThresholdAmount {
         if let Some(percent) = text.strip_suffix('%') {
             let share =
                 Quantity::parse(percent).ok().and_then(|percent| u32::try_from(percent.millis()).ok());
-            let share = share.filter(|share| *share <= WHOLE);
+            let share = share.filter(|share| *share <= SHARE_SCALE);
             return share.map(Self::Share).ok_or_else(|| {
                 format!("{text:?} is no share: write a percentage from \"0%\" to \"100%\", such as \"10%\"")
             });
@@ -169,13 +179,19 @@ mod tests {
     }
 
     /// Each threshold on a node that has 1000 MiB of everything.
-    fn output(eviction: &EvictionConfig) -> String {
-        let all = eviction.thresholds().into_iter().map(|it| {
-            let reclaim =
-                it.reclaim.map(|more| format!(", and {} more once it was short", more.amount_of(1000 << 20)));
-            format!("{:?} < {}{}\n", it.signal, it.least.amount_of(1000 << 20), reclaim.unwrap_or_default())
+    fn format_thresholds(eviction: &EvictionConfig) -> String {
+        let all = eviction.thresholds().into_iter().map(|threshold| {
+            let reclaim = threshold
+                .reclaim
+                .map(|reclaim| format!(", and {} more once it was short", reclaim.for_capacity(1000 << 20)));
+            format!(
+                "{:?} < {}{}\n",
+                threshold.signal,
+                threshold.min_available.for_capacity(1000 << 20),
+                reclaim.unwrap_or_default()
+            )
         });
-        format!("{}for {:?}\n", all.collect::<String>(), eviction.transition())
+        format!("{}for {:?}\n", all.collect::<String>(), eviction.transition_period())
     }
 
     #[test]
@@ -189,8 +205,8 @@ mod tests {
             Pids < 50Mi
             for 300s
         "#]]
-        .assert_eq(&output(&EvictionConfig::default()));
-        let named = r#"
+        .assert_eq(&format_thresholds(&EvictionConfig::default()));
+        let configured = r#"
             pressure_transition_seconds = 7
             [hard]
             "memory.available" = "1.5Gi"
@@ -209,8 +225,8 @@ mod tests {
             Pids < 1k
             for 7s
         "#]]
-        .assert_eq(&output(&parse(named).expect("a good one")));
-        assert!(output(&EvictionConfig::on_a_shared_disk()).contains("NodeFs < 10Mi\n"));
+        .assert_eq(&format_thresholds(&parse(configured).expect("a good one")));
+        assert!(format_thresholds(&EvictionConfig::for_shared_disk()).contains("NodeFs < 10Mi\n"));
     }
 
     #[test]

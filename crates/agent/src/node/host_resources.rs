@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use nix::sys::statvfs::statvfs;
 
-use super::eviction_signal::Signal;
+use super::eviction_signal::EvictionSignal;
 use super::meminfo;
 
 /// The available and the total amount of a resource.
@@ -19,7 +19,7 @@ pub(crate) struct ResourceLevel {
 }
 
 /// Resource levels by signal. A missing resource is unknown, and never short.
-pub(crate) type HostResources = BTreeMap<Signal, ResourceLevel>;
+pub(crate) type HostResources = BTreeMap<EvictionSignal, ResourceLevel>;
 
 /// Measures the host. Tests replace it.
 #[derive(Clone)]
@@ -45,16 +45,16 @@ impl HostMonitor {
 fn measure_host(data_dir: &Path) -> HostResources {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let mut resources = HostResources::new();
-    resources.extend(memory_level(&meminfo::read()).map(|level| (Signal::Memory, level)));
-    resources.extend(disk_levels(data_dir, Signal::NodeFs, Signal::NodeFsInodes));
+    resources.extend(memory_level(&meminfo::read()).map(|level| (EvictionSignal::Memory, level)));
+    resources.extend(disk_levels(data_dir, EvictionSignal::NodeFs, EvictionSignal::NodeFsInodes));
     // Images on the disk of the data folder have no signal of their own.
     let images = data_dir.join("images");
-    let device = |path: &Path| fs::metadata(path).ok().map(|found| found.dev());
-    if device(&images).is_some_and(|own| Some(own) != device(data_dir)) {
-        resources.extend(disk_levels(&images, Signal::ImageFs, Signal::ImageFsInodes));
+    let device = |path: &Path| fs::metadata(path).ok().map(|stat| stat.dev());
+    if device(&images).is_some_and(|images_device| Some(images_device) != device(data_dir)) {
+        resources.extend(disk_levels(&images, EvictionSignal::ImageFs, EvictionSignal::ImageFsInodes));
     }
-    let most = [read("/proc/sys/kernel/pid_max"), read("/proc/sys/kernel/threads-max")];
-    resources.extend(pid_level(&read("/proc/loadavg"), &most).map(|level| (Signal::Pids, level)));
+    let limits = [read("/proc/sys/kernel/pid_max"), read("/proc/sys/kernel/threads-max")];
+    resources.extend(pid_level(&read("/proc/loadavg"), &limits).map(|level| (EvictionSignal::Pids, level)));
     resources
 }
 
@@ -64,20 +64,24 @@ fn memory_level(meminfo: &str) -> Option<ResourceLevel> {
 }
 
 /// The bytes and inodes of a disk. File systems without an inode limit report a capacity of 0.
-fn disk_levels(folder: &Path, bytes: Signal, inodes: Signal) -> Vec<(Signal, ResourceLevel)> {
-    let Ok(found) = statvfs(folder) else { return Vec::new() };
-    let in_bytes = |blocks: u64| blocks.saturating_mul(found.fragment_size());
+fn disk_levels(
+    folder: &Path,
+    bytes: EvictionSignal,
+    inodes: EvictionSignal,
+) -> Vec<(EvictionSignal, ResourceLevel)> {
+    let Ok(stat) = statvfs(folder) else { return Vec::new() };
+    let in_bytes = |blocks: u64| blocks.saturating_mul(stat.fragment_size());
     let disk =
-        ResourceLevel { available: in_bytes(found.blocks_available()), capacity: in_bytes(found.blocks()) };
-    let files = ResourceLevel { available: found.files_available(), capacity: found.files() };
-    let both = [(bytes, disk), (inodes, files)];
-    both.into_iter().filter(|(_, level)| level.capacity > 0).collect()
+        ResourceLevel { available: in_bytes(stat.blocks_available()), capacity: in_bytes(stat.blocks()) };
+    let files = ResourceLevel { available: stat.files_available(), capacity: stat.files() };
+    let levels = [(bytes, disk), (inodes, files)];
+    levels.into_iter().filter(|(_, level)| level.capacity > 0).collect()
 }
 
 /// The fourth field of `/proc/loadavg` is `RUNNING/ALL`. The lowest of the kernel's limits applies.
-fn pid_level(loadavg: &str, most: &[String]) -> Option<ResourceLevel> {
+fn pid_level(loadavg: &str, limits: &[String]) -> Option<ResourceLevel> {
     let all = loadavg.split_whitespace().nth(3)?.split_once('/')?.1.parse::<u64>().ok()?;
-    let capacity = most.iter().filter_map(|most| most.trim().parse::<u64>().ok()).min()?;
+    let capacity = limits.iter().filter_map(|limits| limits.trim().parse::<u64>().ok()).min()?;
     Some(ResourceLevel { available: capacity.saturating_sub(all), capacity })
 }
 
@@ -90,25 +94,28 @@ mod tests {
         let level = |available, capacity| Some(ResourceLevel { available, capacity });
         let meminfo = "MemTotal:       2048 kB\nMemFree: 1 kB\nMemAvailable:   1024 kB\n";
         assert_eq!((memory_level(meminfo), memory_level("")), (level(1 << 20, 2 << 20), None));
-        let most = ["1000\n".to_owned(), "900\n".to_owned(), String::new()];
-        assert_eq!(pid_level("0.1 0.1 0.1 1/860 77", &most), level(40, 900));
-        assert_eq!((pid_level("", &most), pid_level("0 0 0 1/2 3", &[])), (None, None));
+        let limits = ["1000\n".to_owned(), "900\n".to_owned(), String::new()];
+        assert_eq!(pid_level("0.1 0.1 0.1 1/860 77", &limits), level(40, 900));
+        assert_eq!((pid_level("", &limits), pid_level("0 0 0 1/2 3", &[])), (None, None));
     }
 
     #[test]
     fn host_reports_memory_process_ids_and_one_disk() {
         let dir = tempfile::tempdir().expect("a folder");
-        let none = measure_host(dir.path());
+        let without_images = measure_host(dir.path());
         std::fs::create_dir(dir.path().join("images")).expect("made");
-        for resources in [none, measure_host(dir.path())] {
-            assert!(resources.contains_key(&Signal::Memory) && resources.contains_key(&Signal::Pids));
-            assert!(resources.contains_key(&Signal::NodeFs), "{resources:?}");
+        for resources in [without_images, measure_host(dir.path())] {
             assert!(
-                !resources.contains_key(&Signal::ImageFs),
+                resources.contains_key(&EvictionSignal::Memory)
+                    && resources.contains_key(&EvictionSignal::Pids)
+            );
+            assert!(resources.contains_key(&EvictionSignal::NodeFs), "{resources:?}");
+            assert!(
+                !resources.contains_key(&EvictionSignal::ImageFs),
                 "the images are on the same disk: {resources:?}"
             );
             assert!(resources.values().all(|level| level.available <= level.capacity), "{resources:?}");
         }
-        assert_eq!(measure_host(Path::new("/nowhere")).get(&Signal::NodeFs), None);
+        assert_eq!(measure_host(Path::new("/nowhere")).get(&EvictionSignal::NodeFs), None);
     }
 }

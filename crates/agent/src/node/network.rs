@@ -26,13 +26,13 @@ impl NetworkSync {
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         let nodes = resource_table::find("", "nodes").expect("a built-in kind");
         let (cache, mut changes) = Cache::start(self.client.clone(), Selection::all(nodes));
-        let mut known = NodeNetwork::default();
+        let mut applied = NodeNetwork::default();
         loop {
             let range = self.cluster_cidr.borrow_and_update().clone();
-            let now = pod_network(&self.node_name, &range, &cache.list());
-            if cache.is_synced() && now != known {
-                match self.runtime.set_network(now.clone()).await {
-                    Ok(()) => known = now,
+            let desired = pod_network(&self.node_name, &range, &cache.list());
+            if cache.is_synced() && desired != applied {
+                match self.runtime.set_network(desired.clone()).await {
+                    Ok(()) => applied = desired,
                     Err(error) => tracing::error!(%error, "the pod network was not set"),
                 }
             }
@@ -40,7 +40,7 @@ impl NetworkSync {
                 // The whole list is read again, even if changes were missed.
                 _ = changes.recv() => {}
                 Ok(()) = self.cluster_cidr.changed() => {}
-                () = tokio::time::sleep(Duration::from_secs(1)), if !cache.is_synced() || known.pod_cidrs.is_empty() => {}
+                () = tokio::time::sleep(Duration::from_secs(1)), if !cache.is_synced() || applied.pod_cidrs.is_empty() => {}
                 () = stop.cancelled() => return,
             }
         }
@@ -48,7 +48,7 @@ impl NetworkSync {
 }
 
 /// Derives the pod network of this node from the Node objects. `cluster_cidr` is "" until a master sends it.
-fn pod_network(own: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> NodeNetwork {
+fn pod_network(node_name: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> NodeNetwork {
     let cluster_cidr = Some(cluster_cidr.to_owned()).filter(|range| !range.is_empty());
     let mut network = NodeNetwork { cluster_cidr, ..NodeNetwork::default() };
     // Oldest first: if two Nodes have the same range, the older one keeps it.
@@ -57,7 +57,7 @@ fn pod_network(own: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> NodeNetw
     for node in nodes {
         let cidrs = node.get(&["spec", "podCIDRs"]).and_then(Value::as_array);
         let cidrs = cidrs.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned);
-        if node.name() == own {
+        if node.name() == node_name {
             network.pod_cidrs = cidrs.collect();
         } else if let Some(address) = internal_ip(node) {
             network.peers.extend(cidrs.map(|cidr| (cidr, address)));
@@ -68,7 +68,7 @@ fn pod_network(own: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> NodeNetw
 
 fn internal_ip(node: &Object) -> Option<IpAddr> {
     let addresses = node.get(&["status", "addresses"])?.as_array()?;
-    addresses.iter().find(|a| a["type"] == "InternalIP")?["address"].as_str()?.parse().ok()
+    addresses.iter().find(|entry| entry["type"] == "InternalIP")?["address"].as_str()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -38,16 +38,18 @@ impl NodePressure {
     /// The types of the conditions that are true.
     pub(crate) fn names(self) -> Vec<&'static str> {
         let all = [("MemoryPressure", self.memory), ("DiskPressure", self.disk), ("PIDPressure", self.pids)];
-        all.into_iter().filter(|(_, holds)| *holds).map(|(name, _)| name).collect()
+        all.into_iter().filter(|(_, is_true)| *is_true).map(|(name, _)| name).collect()
     }
 
-    pub(crate) fn is_of_memory_alone(self) -> bool {
+    pub(crate) fn is_memory_only(self) -> bool {
         self == Self::from_iter([PressureKind::Memory])
     }
 
     /// All conditions for the node's status.
     pub(crate) fn conditions(self) -> [NodeCondition; 4] {
-        let pick = |short: bool, yes: NodeCondition, no: NodeCondition| if short { yes } else { no };
+        let pick = |under_pressure: bool, yes: NodeCondition, no: NodeCondition| {
+            if under_pressure { yes } else { no }
+        };
         [
             pick(
                 self.memory,
@@ -90,8 +92,8 @@ mod tests {
 
     #[test]
     fn pressure_sets_conditions() {
-        let short = NodePressure::from_iter([PressureKind::Disk]);
-        let output: Vec<String> = short
+        let under_pressure = NodePressure::from_iter([PressureKind::Disk]);
+        let output: Vec<String> = under_pressure
             .conditions()
             .iter()
             .map(|(kind, status, reason, _)| format!("{kind} {status} {reason}"))
@@ -110,8 +112,8 @@ mod tests {
             ["MemoryPressure", "PIDPressure"]
         );
         assert!(
-            NodePressure::from_iter([PressureKind::Memory]).is_of_memory_alone()
-                && !short.is_of_memory_alone()
+            NodePressure::from_iter([PressureKind::Memory]).is_memory_only()
+                && !under_pressure.is_memory_only()
         );
     }
 }

@@ -22,7 +22,7 @@ use crate::clock::Clock;
 /// How often the status is checked without a change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause between two attempts while no master accepts the status.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Writes the Node object of this node.
 pub(crate) struct NodeReporter {
@@ -39,11 +39,11 @@ impl NodeReporter {
     /// Registers the node and updates its status until the agent stops.
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         for (key, value) in split_labels(&self.configured_labels).1 {
-            let (node, fix) = (&self.name, format!("xctl label node {} {key}={value}", self.name));
+            let (node, command) = (&self.name, format!("xctl label node {} {key}={value}", self.name));
             tracing::warn!(
                 node,
                 key,
-                "a node may not give itself this label of its configuration: an admin may: `{fix}`"
+                "a node may not give itself this label of its configuration: an admin may: `{command}`"
             );
         }
         loop {
@@ -52,7 +52,7 @@ impl NodeReporter {
                 Ok(()) => CHECK_INTERVAL,
                 Err(error) => {
                     tracing::warn!(%error, "the node's status was not taken");
-                    RETRY
+                    RETRY_INTERVAL
                 }
             };
             tokio::select! {
@@ -66,33 +66,33 @@ impl NodeReporter {
 
     /// Writes the agent's own fields if they differ. Other fields stay.
     async fn report(&self) -> Result<(), xebec_client::ApiError> {
-        let row = resource_table::find("", "nodes").expect("a built-in kind");
+        let resource = resource_table::find("", "nodes").expect("a built-in kind");
         let name = &self.name;
-        let present = match self.client.get(row, "", name).await {
+        let stored = match self.client.get(resource, "", name).await {
             Ok(node) => node,
             Err(error) if error.reason == Reason::NotFound => {
-                self.client.create(row, &self.new_node()).await?
+                self.client.create(resource, &self.new_node()).await?
             }
             Err(error) => return Err(error),
         };
-        let outdated = outdated(&present, self.labels());
-        if !outdated.is_empty() {
-            let patch = Patch::Merge(json!({"metadata": {"labels": outdated}}));
-            match self.client.patch(row, "", name, &patch).await {
-                Ok(_) => tracing::info!(node = name, labels = ?outdated, "the node's labels are told"),
+        let outdated_labels = outdated_labels(&stored, self.labels());
+        if !outdated_labels.is_empty() {
+            let patch = Patch::Merge(json!({"metadata": {"labels": outdated_labels}}));
+            match self.client.patch(resource, "", name, &patch).await {
+                Ok(_) => tracing::info!(node = name, labels = ?outdated_labels, "the node's labels are told"),
                 // The status does not depend on the labels.
                 Err(error) if matches!(error.reason, Reason::Forbidden | Reason::Invalid) => {
-                    tracing::warn!(node = name, labels = ?outdated, %error, "labels of the configuration are refused");
+                    tracing::warn!(node = name, labels = ?outdated_labels, %error, "labels of the configuration are refused");
                 }
                 Err(error) => return Err(error),
             }
         }
-        let expected = self.status(&present, self.clock.now());
-        if is_current(&present, &expected) {
+        let expected = self.status(&stored, self.clock.now());
+        if is_current(&stored, &expected) {
             return Ok(());
         }
         self.client
-            .patch_subresource(row, "", name, "status", &Patch::Merge(json!({"status": expected})))
+            .patch_subresource(resource, "", name, "status", &Patch::Merge(json!({"status": expected})))
             .await?;
         tracing::info!(node = name, "the node's status is told");
         Ok(())
@@ -101,14 +101,14 @@ impl NodeReporter {
     /// The standard labels, and those of the configuration.
     fn labels(&self) -> BTreeMap<String, String> {
         let name = self.name.as_str();
-        let own = [
+        let standard = [
             ("kubernetes.io/hostname", name),
             ("kubernetes.io/os", "linux"),
             ("kubernetes.io/arch", "amd64"),
         ];
-        let mut labels = BTreeMap::from(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
-        let (mine, _) = split_labels(&self.configured_labels);
-        labels.extend(mine);
+        let mut labels = BTreeMap::from(standard.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        let (agent_owned, _) = split_labels(&self.configured_labels);
+        labels.extend(agent_owned);
         labels
     }
 
@@ -121,7 +121,7 @@ impl NodeReporter {
         node
     }
 
-    fn status(&self, present: &Object, now: Timestamp) -> Value {
+    fn status(&self, stored: &Object, now: Timestamp) -> Value {
         json!({
             "capacity": self.resources.capacity().to_json(),
             "allocatable": self.resources.allocatable().to_json(),
@@ -132,7 +132,7 @@ impl NodeReporter {
             "nodeInfo": self.node_info(),
             "features": {"supplementalGroupsPolicy": true},
             "runtimeHandlers": runtime_handlers(),
-            "conditions": conditions(present, *self.pressure.borrow(), &rfc3339(now)),
+            "conditions": conditions(stored, *self.pressure.borrow(), &rfc3339(now)),
         })
     }
 
@@ -160,9 +160,9 @@ fn split_labels(labels: &BTreeMap<String, String>) -> (BTreeMap<String, String>,
 
 /// The labels that are missing or different in the API. Other labels stay, even those that were removed from
 /// the configuration: they may belong to somebody else.
-fn outdated(present: &Object, mut expected: BTreeMap<String, String>) -> BTreeMap<String, String> {
-    let said: BTreeMap<&str, &str> = present.labels().collect();
-    expected.retain(|key, value| said.get(key.as_str()) != Some(&value.as_str()));
+fn outdated_labels(stored: &Object, mut expected: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let stored_labels: BTreeMap<&str, &str> = stored.labels().collect();
+    expected.retain(|key, value| stored_labels.get(key.as_str()) != Some(&value.as_str()));
     expected
 }
 
@@ -173,14 +173,17 @@ fn runtime_handlers() -> Value {
 }
 
 /// The agent's conditions merged with those of others. A transition time changes only with its status.
-fn conditions(present: &Object, pressure: NodePressure, now: &str) -> Vec<Value> {
-    let mine = pressure.conditions();
-    let old = present.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
-    let mut all: Vec<Value> =
-        old.iter().filter(|c| !mine.iter().any(|(kind, ..)| c["type"] == *kind)).cloned().collect();
-    for (kind, status, reason, message) in mine {
-        let before = old.iter().find(|c| c["type"] == kind && c["status"] == status);
-        let since = before.and_then(|c| c["lastTransitionTime"].as_str()).unwrap_or(now);
+fn conditions(stored: &Object, pressure: NodePressure, now: &str) -> Vec<Value> {
+    let agent_owned = pressure.conditions();
+    let old = stored.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
+    let mut all: Vec<Value> = old
+        .iter()
+        .filter(|condition| !agent_owned.iter().any(|(kind, ..)| condition["type"] == *kind))
+        .cloned()
+        .collect();
+    for (kind, status, reason, message) in agent_owned {
+        let before = old.iter().find(|condition| condition["type"] == kind && condition["status"] == status);
+        let since = before.and_then(|condition| condition["lastTransitionTime"].as_str()).unwrap_or(now);
         all.push(json!({
             "type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": since,
         }));
@@ -189,8 +192,8 @@ fn conditions(present: &Object, pressure: NodePressure, now: &str) -> Vec<Value>
 }
 
 /// Whether the API has every field of this status.
-fn is_current(present: &Object, expected: &Value) -> bool {
-    let mut merged = present.get(&["status"]).cloned().unwrap_or(json!({}));
+fn is_current(stored: &Object, expected: &Value) -> bool {
+    let mut merged = stored.get(&["status"]).cloned().unwrap_or(json!({}));
     let before = merged.clone();
     for (key, value) in expected.as_object().into_iter().flatten() {
         merged[key] = value.clone();
@@ -205,7 +208,7 @@ mod tests {
     #[test]
     fn labels_reserved_for_admins_are_left_out() {
         let labels = ["tier", "node-role.kubernetes.io/x"].map(|key| (key.to_owned(), "a".to_owned()));
-        let (mine, others) = split_labels(&labels.into());
-        assert_eq!((mine.into_keys().collect::<Vec<_>>(), others.len()), (vec!["tier".to_owned()], 1));
+        let (agent_owned, others) = split_labels(&labels.into());
+        assert_eq!((agent_owned.into_keys().collect::<Vec<_>>(), others.len()), (vec!["tier".to_owned()], 1));
     }
 }

@@ -35,7 +35,8 @@ pub(crate) fn container_id(uid: &str, run: &str) -> String {
 /// from it, so that the pod stays ready.
 pub(super) fn reported_running<'a>(pod: &'a Pod, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
     let id = container_id(uid, run);
-    container_statuses(pod).find(|it| is_reported_running(it) && it.container_id.as_deref() == Some(&id))
+    container_statuses(pod)
+        .find(|status| is_reported_running(status) && status.container_id.as_deref() == Some(&id))
 }
 
 /// Whether the API has the pod's final phase and shows no container as running. Before that, the sandbox must

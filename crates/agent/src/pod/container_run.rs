@@ -9,7 +9,7 @@ pub(crate) fn run_id(container: &str, attempt: u32) -> String {
 }
 
 /// The container and the attempt of a run's id.
-pub(crate) fn parse_run(id: &str) -> Option<(&str, u32)> {
+pub(crate) fn parse_run_id(id: &str) -> Option<(&str, u32)> {
     let (container, attempt) = id.rsplit_once('.')?;
     Some((container, attempt.parse().ok()?))
 }
@@ -20,7 +20,7 @@ pub(crate) fn newest_run<'a>(
     container: &str,
 ) -> Option<(u32, &'a ContainerState)> {
     let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-    let runs = runs.filter_map(|state| Some((parse_run(&state.id)?, state)));
+    let runs = runs.filter_map(|state| Some((parse_run_id(&state.id)?, state)));
     runs.filter(|((name, _), _)| *name == container).map(|((_, n), state)| (n, state)).max_by_key(|(n, _)| *n)
 }
 
@@ -31,7 +31,7 @@ pub(super) fn find_run<'a>(
     attempt: u32,
 ) -> Option<&'a ContainerState> {
     let mut runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-    runs.find(|state| parse_run(&state.id) == Some((container, attempt)))
+    runs.find(|state| parse_run_id(&state.id) == Some((container, attempt)))
 }
 
 pub(crate) fn is_running(state: &ContainerState) -> bool {

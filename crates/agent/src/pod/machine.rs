@@ -44,7 +44,7 @@
 //!   The pause before a restart grows from 0 to 5 minutes.
 //! - A container whose image changes restarts at once, whatever its policy.
 //! - A run gets SIGTERM after its `preStop` hook, and SIGKILL after the grace period. A hook that outlasts the
-//!   grace period is aborted ([`Step::Insist`]), and the run gets SIGTERM and 2 more seconds.
+//!   grace period is aborted ([`PodStep::Insist`]), and the run gets SIGTERM and 2 more seconds.
 //! - [`stop_order`] decides in which order the runs of a pod stop.
 //! - Nothing starts in a finished or deleted pod.
 //! - The sandbox of a finished pod is stopped only after the API has the final status: until then it is the
@@ -64,10 +64,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
 use xebec_runtime::Sandbox;
 
-use self::backoff::after;
+use self::backoff::time_after;
 use self::container_plan::{ContainerContext, blocks_later_containers, is_finished, plan_container};
 use self::history::PodHistory;
-use self::plan::{PodPlan, Step};
+use self::plan::{PodPlan, PodStep};
 use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
 use super::api_status::{has_final_phase, is_final_status_stored};
@@ -85,12 +85,12 @@ pub(crate) fn plan_pod(
     now: Timestamp,
 ) -> PodPlan {
     match pod {
-        Some(it) if it.metadata.deletion_timestamp.is_some() => {
+        Some(pod) if pod.metadata.deletion_timestamp.is_some() => {
             // An eviction may shorten the grace period of a deletion, never extend it.
-            let grace = history
-                .forced_grace_seconds()
-                .map_or(deletion_grace_seconds(it), |forced| forced.min(deletion_grace_seconds(it)));
-            plan_deleted_pod(pod, grace, sandbox, history, now)
+            let requested = deletion_grace_seconds(pod);
+            let grace_seconds =
+                history.forced_grace_seconds().map_or(requested, |forced| forced.min(requested));
+            plan_deleted_pod(Some(pod), grace_seconds, sandbox, history, now)
         }
         Some(pod) => plan_active_pod(pod, sandbox, history, now),
         // Deleted by force: there is no grace period.
@@ -108,17 +108,17 @@ fn spec_grace_seconds(pod: &Pod) -> i64 {
 
 fn plan_deleted_pod(
     pod: Option<&Pod>,
-    grace: i64,
+    grace_seconds: i64,
     sandbox: Option<&Sandbox>,
     history: &PodHistory,
     now: Timestamp,
 ) -> PodPlan {
     match sandbox {
-        None => PodPlan { steps: vec![Step::Forget], wake_at: None },
+        None => PodPlan { steps: vec![PodStep::Forget], wake_at: None },
         Some(sandbox) if sandbox.alive && sandbox.containers.iter().any(is_running) => {
-            stop_containers(pod, grace, sandbox, history, now)
+            stop_containers(pod, grace_seconds, sandbox, history, now)
         }
-        Some(_) => PodPlan { steps: vec![Step::RemoveSandbox, Step::Forget], wake_at: None },
+        Some(_) => PodPlan { steps: vec![PodStep::RemoveSandbox, PodStep::Forget], wake_at: None },
     }
 }
 
@@ -135,19 +135,19 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
     let context = ContainerContext {
         pod,
         policy: pod_restart_policy(pod),
-        grace: spec_grace_seconds(pod),
+        grace_seconds: spec_grace_seconds(pod),
         is_blocked: false,
         sandbox,
         history,
         now,
     };
-    let mut out = PodPlan::default();
-    if let Some(end) = deadline(pod) {
-        out.wake_by(end);
+    let mut plan = PodPlan::default();
+    if let Some(end) = active_deadline(pod) {
+        plan.wake_by(end);
     }
     let main_containers_finished = spec.containers.iter().all(|container| is_finished(container, &context));
-    if !plan_init_containers(spec, &context, main_containers_finished, &mut out) {
-        return out;
+    if !plan_init_containers(spec, &context, main_containers_finished, &mut plan) {
+        return plan;
     }
     if main_containers_finished {
         // Only sidecars may still run.
@@ -161,18 +161,18 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
             continue;
         }
         let policy = effective_restart_policy(container, context.policy, false);
-        plan_container(container, &ContainerContext { policy, is_blocked, ..context }, &mut out);
-        is_blocked |= blocks_later_containers(container, &context, &out);
+        plan_container(container, &ContainerContext { policy, is_blocked, ..context }, &mut plan);
+        is_blocked |= blocks_later_containers(container, &context, &plan);
     }
-    out
+    plan
 }
 
 /// Plans for a pod that has no sandbox yet, or has lost it.
 fn plan_without_sandbox(pod: &Pod, lost: Option<&Sandbox>, history: &PodHistory, now: Timestamp) -> PodPlan {
     match lost {
         _ if lost_sandbox::pod_continues(pod, lost) => {
-            let removed = lost.map(|_| Step::RemoveSandbox);
-            PodPlan { steps: removed.into_iter().chain([Step::RunSandbox]).collect(), wake_at: None }
+            let removed = lost.map(|_| PodStep::RemoveSandbox);
+            PodPlan { steps: removed.into_iter().chain([PodStep::RunSandbox]).collect(), wake_at: None }
         }
         Some(sandbox) => plan_finished_pod(pod, sandbox, history, now),
         None => PodPlan::default(),
@@ -185,7 +185,7 @@ fn plan_init_containers(
     spec: &PodSpec,
     context: &ContainerContext<'_>,
     main_containers_finished: bool,
-    out: &mut PodPlan,
+    plan: &mut PodPlan,
 ) -> bool {
     for container in spec.init_containers.iter().flatten() {
         let is_sidecar = is_sidecar(container);
@@ -195,7 +195,7 @@ fn plan_init_containers(
         let policy = effective_restart_policy(container, context.policy, !is_sidecar);
         let is_init_done = is_init_done(context.pod, container, context.sandbox, context.history);
         if !is_init_done || is_sidecar {
-            plan_container(container, &ContainerContext { policy, ..*context }, out);
+            plan_container(container, &ContainerContext { policy, ..*context }, plan);
         }
         if !is_init_done {
             return false;
@@ -205,10 +205,10 @@ fn plan_init_containers(
 }
 
 /// When a pod with `activeDeadlineSeconds` must end.
-pub(crate) fn deadline(pod: &Pod) -> Option<Timestamp> {
+pub(crate) fn active_deadline(pod: &Pod) -> Option<Timestamp> {
     let seconds = pod.spec.as_ref()?.active_deadline_seconds?;
     let started = pod.status.as_ref()?.start_time.as_ref()?.0;
-    Some(after(started, Duration::from_secs(seconds.max(0).unsigned_abs())))
+    Some(time_after(started, Duration::from_secs(seconds.max(0).unsigned_abs())))
 }
 
 /// Whether the containers after an init container may start. A plain init container must have exited with 0,
@@ -224,24 +224,24 @@ pub(crate) fn is_init_done(
     if !is_sidecar(container) {
         return run.is_some_and(|(_, state)| exit_code(state) == Some(0));
     }
-    let up = run.is_some_and(|(_, state)| is_running(state) && history.started.contains(&state.id));
+    let is_started = run.is_some_and(|(_, state)| is_running(state) && history.started.contains(&state.id));
     let spec = pod.spec.iter();
     let mut later = spec
         .flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
         .skip_while(|other| other.name != container.name)
         .skip(1);
-    up || later.any(|other| newest_run(Some(sandbox), &other.name).is_some())
+    is_started || later.any(|other| newest_run(Some(sandbox), &other.name).is_some())
 }
 
 /// Plans for a finished pod: stops what still runs. When the API has the final status, the node keeps only
 /// the record of the sandbox and its logs.
 fn plan_finished_pod(pod: &Pod, sandbox: &Sandbox, history: &PodHistory, now: Timestamp) -> PodPlan {
     if sandbox.alive && sandbox.containers.iter().any(is_running) {
-        let grace = history.forced_grace_seconds().unwrap_or_else(|| spec_grace_seconds(pod));
-        return stop_containers(Some(pod), grace, sandbox, history, now);
+        let grace_seconds = history.forced_grace_seconds().unwrap_or_else(|| spec_grace_seconds(pod));
+        return stop_containers(Some(pod), grace_seconds, sandbox, history, now);
     }
     let steps =
-        if is_final_status_stored(pod) && !sandbox.stopped { vec![Step::StopSandbox] } else { Vec::new() };
+        if is_final_status_stored(pod) && !sandbox.stopped { vec![PodStep::StopSandbox] } else { Vec::new() };
     PodPlan { steps, wake_at: None }
 }
 

@@ -51,9 +51,9 @@ pub(crate) enum WorkerMessage {
     /// The run became ready or unready.
     ReadinessChanged { run: String, ready: bool },
     /// One attempt of a probe failed.
-    ProbeFailed { run: String, why: String },
+    ProbeFailed { run: String, message: String },
     /// The run failed a liveness probe, a startup probe or a hook, and must stop.
-    RunFailed { run: String, failed: &'static str, grace_seconds: Option<i64> },
+    RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },
     /// The pod must be evicted. `is_disruption` is true when the node is under pressure, false when the pod
     /// exceeds its own limit.
     Evict { message: String, is_disruption: bool },

@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::SYSTEM_PRIORITIES;
 
 /// The lowest priority that counts as critical.
-const CRITICAL: i64 = 2_000_000_000;
+const MIN_CRITICAL_PRIORITY: i64 = 2_000_000_000;
 
 /// `spec.priority`. Pods from before priorities existed have that of their system priority class.
 pub(crate) fn priority(pod: &Object) -> i64 {
@@ -18,7 +18,7 @@ pub(crate) fn priority(pod: &Object) -> i64 {
 }
 
 pub(crate) fn is_critical(pod: &Object) -> bool {
-    priority(pod) >= CRITICAL
+    priority(pod) >= MIN_CRITICAL_PRIORITY
 }
 
 #[cfg(test)]

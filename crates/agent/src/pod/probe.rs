@@ -24,18 +24,18 @@ impl ProbeTasks {
         &mut self,
         target: ProbeTarget,
         container: &Container,
-        known: InitialProbeState,
+        initial: InitialProbeState,
         messages: mpsc::Sender<WorkerMessage>,
     ) {
         let run = target.run.clone();
-        let task = tokio::spawn(schedule::run_probes(target, container.clone(), known, messages));
+        let task = tokio::spawn(schedule::run_probes(target, container.clone(), initial, messages));
         self.0.insert(run, task);
     }
 
     /// Stops the probes of runs that have ended.
-    pub(crate) fn retain_runs(&mut self, runs: impl Fn(&str) -> bool) {
+    pub(crate) fn retain_runs(&mut self, is_running: impl Fn(&str) -> bool) {
         self.0.retain(|run, task| {
-            let keep = runs(run);
+            let keep = is_running(run);
             if !keep {
                 task.abort();
             }

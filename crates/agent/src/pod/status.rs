@@ -76,10 +76,11 @@ fn phase(
         return "Failed";
     }
     let is_terminating = input.pod.metadata.deletion_timestamp.is_some();
-    let stays =
+    let is_finished =
         |status: &ContainerSummary| status.exit_code().is_some() && (is_terminating || !status.runs_again);
-    let failed =
-        |status: &ContainerSummary| !status.is_sidecar && status.exit_code() != Some(0) && stays(status);
+    let failed = |status: &ContainerSummary| {
+        !status.is_sidecar && status.exit_code() != Some(0) && is_finished(status)
+    };
     if init.iter().any(failed) {
         return "Failed";
     }
@@ -87,9 +88,9 @@ fn phase(
         return "Pending";
     }
     let codes: Vec<Option<i32>> = containers.iter().map(ContainerSummary::exit_code).collect();
-    let over = containers.iter().all(stays);
+    let all_finished = containers.iter().all(is_finished);
     let sidecar_runs = init.iter().any(|status| status.is_sidecar && status.is_running());
-    if over && !sidecar_runs {
+    if all_finished && !sidecar_runs {
         return if codes.iter().all(|code| *code == Some(0)) { "Succeeded" } else { "Failed" };
     }
     if containers.iter().any(ContainerSummary::has_never_run) { "Pending" } else { "Running" }

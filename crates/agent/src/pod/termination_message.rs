@@ -10,16 +10,16 @@ use std::os::unix::fs::PermissionsExt;
 use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
-use super::container_run::parse_run;
+use super::container_run::parse_run_id;
 use super::model::{BoundPod, find_container};
 use crate::data_dir::DataDir;
 use crate::logs;
 
 /// The size limit for the file.
-const FILE_BYTES: u64 = 4096;
+const MAX_FILE_BYTES: u64 = 4096;
 /// The limits for the end of a log.
-const LOG_BYTES: usize = 2048;
-const LOG_LINES: usize = 80;
+const MAX_LOG_BYTES: usize = 2048;
+const MAX_LOG_LINES: usize = 80;
 /// How much of a log is searched for its last lines.
 const LOG_WINDOW_BYTES: u64 = 64 << 10;
 
@@ -45,18 +45,18 @@ pub(super) fn prepare_message_file(
 
 /// Reads the termination message of a run; empty if there is none.
 pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &ContainerState) -> String {
-    let Some((name, attempt)) = parse_run(&state.id) else { return String::new() };
+    let Some((name, attempt)) = parse_run_id(&state.id) else { return String::new() };
     let Some(container) = find_container(&bound.pod, name) else { return String::new() };
     let mut message = Vec::new();
     if let Ok(file) = fs::File::open(data_dir.termination_message(bound.object.uid(), name, attempt)) {
         // An unreadable file counts as empty.
-        let _ = file.take(FILE_BYTES).read_to_end(&mut message);
+        let _ = file.take(MAX_FILE_BYTES).read_to_end(&mut message);
     }
     let failed = matches!(state.phase, ContainerPhase::Exited { code, .. } if code != 0);
     let falls_back = container.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
     if message.is_empty() && failed && falls_back {
         let log = data_dir.run_log(bound.object.uid(), name, attempt);
-        return logs::read_tail(&log, LOG_WINDOW_BYTES, LOG_LINES, LOG_BYTES);
+        return logs::read_tail(&log, LOG_WINDOW_BYTES, MAX_LOG_LINES, MAX_LOG_BYTES);
     }
     String::from_utf8_lossy(&message).into_owned()
 }

@@ -28,7 +28,7 @@ pub(crate) use self::secret_memory::memory_dirs;
 use self::service_account::ServiceAccountVolume;
 use self::token::TokenCache;
 use super::model::BoundPod;
-use super::references::config_sources::{Freshness, SourceCache};
+use super::references::config_sources::{SourceCache, SourceFreshness};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::node::capacity::CapacityReader;
@@ -62,7 +62,7 @@ impl VolumeStore {
     /// # Errors
     /// A folder or a mount cannot be created.
     pub(crate) fn prepare_sandbox(&self, bound: &BoundPod) -> std::io::Result<()> {
-        secret_memory::make_dirs(&self.data_dir, bound)?;
+        secret_memory::create_dirs(&self.data_dir, bound)?;
         for volume in bound.volumes() {
             if let Some(source) = volume.empty_dir.as_ref().filter(|source| empty_dir::is_memory(source)) {
                 let path = self.data_dir.volume(bound.object.uid(), &volume.name);
@@ -86,10 +86,12 @@ impl VolumeStore {
             let volume = bound.volumes().find(|volume| volume.name == mount.name);
             let volume =
                 volume.ok_or_else(|| format!("volume {:?} is not in the pod's volumes", mount.name))?;
-            let done = self.set_up_volume(bound, volume).await;
-            done.map_err(|why| format!("MountVolume.SetUp failed for volume {:?} : {why}", volume.name))?;
+            let outcome = self.set_up_volume(bound, volume).await;
+            outcome.map_err(|cause| {
+                format!("MountVolume.SetUp failed for volume {:?} : {cause}", volume.name)
+            })?;
         }
-        if self.service_account.is_wanted(bound, container).await? {
+        if self.service_account.should_mount(bound, container).await? {
             self.service_account.write(bound).await?;
         }
         Ok(())
@@ -98,19 +100,19 @@ impl VolumeStore {
     async fn set_up_volume(&self, bound: &BoundPod, volume: &Volume) -> Result<(), String> {
         if let Some(source) = &volume.empty_dir {
             // Volumes in memory are mounted before the sandbox is created.
-            let made = if empty_dir::is_memory(source) {
+            let created = if empty_dir::is_memory(source) {
                 Ok(())
             } else {
                 let path = self.data_dir.volume(bound.object.uid(), &volume.name);
                 empty_dir::create_folder(&path)
                     .and_then(|()| fs_group::assign_folder(&path, fs_group::fs_group(&bound.pod)))
             };
-            return made.map_err(|error| error.to_string());
+            return created.map_err(|error| error.to_string());
         }
         if let Some(host) = &volume.host_path {
             return host_path::set_up(&host.path, host.type_.as_deref().unwrap_or_default());
         }
-        match self.contents.volume_files(bound, volume, Freshness::Fresh).await? {
+        match self.contents.volume_files(bound, volume, SourceFreshness::Fresh).await? {
             Some(files) => self.writer.write(bound, &volume.name, &files),
             None => Err("it is of a kind that is not supported yet".to_owned()),
         }
@@ -128,8 +130,8 @@ impl VolumeStore {
     ) -> Result<Vec<Mount>, String> {
         let mut mounts = mounts::volume_mounts(&self.data_dir, bound, container, env)?;
         if self.service_account.is_mounted(bound, container) {
-            let source = self.data_dir.volume(bound.object.uid(), service_account::VOLUME);
-            mounts.push(Mount::bind(source, service_account::FOLDER, true));
+            let source = self.data_dir.volume(bound.object.uid(), service_account::VOLUME_NAME);
+            mounts.push(Mount::bind(source, service_account::MOUNT_PATH, true));
         }
         Ok(mounts)
     }
@@ -167,6 +169,6 @@ pub(crate) fn disk_folders(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf>
     let is_memory = |volume: &Volume| {
         secret_memory::is_secret(volume) || volume.empty_dir.as_ref().is_some_and(empty_dir::is_memory)
     };
-    let own = bound.volumes().filter(|volume| volume.host_path.is_none() && !is_memory(volume));
-    own.map(|volume| data_dir.volume(bound.object.uid(), &volume.name)).collect()
+    let on_disk = bound.volumes().filter(|volume| volume.host_path.is_none() && !is_memory(volume));
+    on_disk.map(|volume| data_dir.volume(bound.object.uid(), &volume.name)).collect()
 }

@@ -22,11 +22,11 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use super::api_status::has_final_phase;
 use super::machine::history::PodHistory;
-use super::machine::plan::Step;
+use super::machine::plan::PodStep;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
 use super::runtime_spec::container::ContainerSpecBuilder;
 use super::runtime_spec::sandbox::SandboxSpecBuilder;
-use super::status::input::{Readiness, StatusInput};
+use super::status::input::{ReadinessByRun, StatusInput};
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
 use super::volumes::VolumeStore;
@@ -37,7 +37,7 @@ use crate::events::EventRecorder;
 use crate::node::pressure::NodePressure;
 
 /// The pause after a failed step.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the worker checks its pod without any event.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// The limit of rounds in one sync. A pod that still has steps then is synced again after a pause.
@@ -59,7 +59,7 @@ pub(crate) struct PodWorker {
 
     uid: String,
     history: PodHistory,
-    readiness: Readiness,
+    readiness: ReadinessByRun,
     probes: probe::ProbeTasks,
     messages: mpsc::Sender<WorkerMessage>,
     reporter: StatusReporter,
@@ -146,7 +146,7 @@ impl PodWorker {
                 Ok(sandbox) => sandbox,
                 Err(error) => {
                     tracing::error!(%error, "the runtime does not answer");
-                    return SyncOutcome::Wait(RETRY);
+                    return SyncOutcome::Wait(RETRY_INTERVAL);
                 }
             };
             self.replace_runs_with_old_address(bound, sandbox.as_ref());
@@ -159,9 +159,10 @@ impl PodWorker {
             self.enforce_deadline(bound, now);
             self.remove_finished_volumes(bound, sandbox.as_ref());
             let plan = machine::plan_pod(bound.map(|b| &*b.pod), sandbox.as_ref(), &self.history, now);
-            let killing = plan.steps.iter().all(|step| matches!(step, Step::Kill { .. }));
-            let needs_final_status = |step: &Step| matches!(step, Step::StopSandbox | Step::Forget);
-            if killing || plan.steps.iter().any(needs_final_status) {
+            // Nothing is left to do, or only kills, which take effect later.
+            let must_wait = plan.steps.iter().all(|step| matches!(step, PodStep::Kill { .. }));
+            let needs_final_status = |step: &PodStep| matches!(step, PodStep::StopSandbox | PodStep::Forget);
+            if must_wait || plan.steps.iter().any(needs_final_status) {
                 self.report(bound, sandbox.as_ref());
             }
             for step in &plan.steps {
@@ -171,16 +172,16 @@ impl PodWorker {
                     Err(error) => {
                         self.record_step_error(bound, step, &error);
                         self.report(bound, sandbox.as_ref());
-                        return SyncOutcome::Wait(RETRY);
+                        return SyncOutcome::Wait(RETRY_INTERVAL);
                     }
                 }
             }
-            if killing {
+            if must_wait {
                 let until = plan.wake_at.map(|at| at.duration_since(now).unsigned_abs());
                 return SyncOutcome::Wait(until.unwrap_or(RESYNC_INTERVAL).min(RESYNC_INTERVAL));
             }
         }
-        SyncOutcome::Wait(RETRY)
+        SyncOutcome::Wait(RETRY_INTERVAL)
     }
 
     /// Must be called before the volumes are removed, so that nothing writes to them.

@@ -20,7 +20,7 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
-use crate::pod::container_run::{is_running, newest_run, parse_run};
+use crate::pod::container_run::{is_running, newest_run, parse_run_id};
 
 /// The number of messages in a stream's buffer.
 const STREAM_BUFFER: usize = 16;
@@ -36,14 +36,18 @@ pub(crate) struct NodeService {
 
 impl NodeService {
     async fn sandbox(&self, pod: PodRef<'_>) -> Result<Sandbox, Status> {
-        let all = self.runtime.list().await.map_err(|error| runtime_status(&error))?;
+        let sandboxes = self.runtime.list().await.map_err(|error| runtime_status(&error))?;
         let found =
-            all.into_iter().filter(|sandbox| pod.matches(sandbox)).max_by_key(|sandbox| sandbox.alive);
+            sandboxes.into_iter().filter(|sandbox| pod.matches(sandbox)).max_by_key(|sandbox| sandbox.alive);
         found.ok_or_else(|| bad_request(format!("pod {:?} has not started on this node yet", pod.name)))
     }
 
     /// The uid of a pod, and the id of the current run of its container.
-    async fn running(&self, pod: PodRef<'_>, container: &str) -> Result<(String, String), Status> {
+    async fn find_running_container(
+        &self,
+        pod: PodRef<'_>,
+        container: &str,
+    ) -> Result<(String, String), Status> {
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, container)?;
         let run = newest_run(Some(&sandbox), &container).filter(|(_, state)| is_running(state));
@@ -70,22 +74,22 @@ impl PodRef<'_> {
 }
 
 /// Returns the named container, or the only one if no name is given.
-fn resolve_container(sandbox: &Sandbox, named: &str) -> Result<String, Status> {
+fn resolve_container(sandbox: &Sandbox, requested: &str) -> Result<String, Status> {
     let mut names: Vec<&str> =
-        sandbox.containers.iter().filter_map(|state| Some(parse_run(&state.id)?.0)).collect();
+        sandbox.containers.iter().filter_map(|state| Some(parse_run_id(&state.id)?.0)).collect();
     names.sort_unstable();
     names.dedup();
     match names.as_slice() {
-        _ if names.contains(&named) => Ok(named.to_owned()),
-        [only] if named.is_empty() => Ok((*only).to_owned()),
+        _ if names.contains(&requested) => Ok(requested.to_owned()),
+        [only] if requested.is_empty() => Ok((*only).to_owned()),
         [] => Err(bad_request("no container of the pod has started yet".to_owned())),
-        _ if named.is_empty() => Err(bad_request(format!("container: choose one of {names:?}"))),
-        _ => Err(bad_request(format!("container {named:?} has not started: the pod has {names:?}"))),
+        _ if requested.is_empty() => Err(bad_request(format!("container: choose one of {names:?}"))),
+        _ => Err(bad_request(format!("container {requested:?} has not started: the pod has {names:?}"))),
     }
 }
 
-fn bad_request(why: String) -> Status {
-    to_status(&ApiError::new(Reason::BadRequest, why))
+fn bad_request(message: String) -> Status {
+    to_status(&ApiError::new(Reason::BadRequest, message))
 }
 
 /// Converts an error of the runtime: a bad request, or an internal error.

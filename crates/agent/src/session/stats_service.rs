@@ -13,10 +13,10 @@ use xebec_rpc::v1;
 use xebec_runtime::{CgroupUsage, ContainerUsage, Runtime};
 
 use crate::node::meminfo;
-use crate::pod::container_run::parse_run;
+use crate::pod::container_run::parse_run_id;
 
 /// The time between the two samples.
-const WINDOW: Duration = Duration::from_secs(1);
+const SAMPLE_WINDOW: Duration = Duration::from_secs(1);
 /// Nanoseconds in one tick of `/proc/stat`, which counts hundredths of a second on Linux.
 const TICK_NS: u64 = 10_000_000;
 
@@ -50,7 +50,7 @@ impl Stats for StatsService {
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
         let node_only = request.into_inner().node_only;
         let before = self.sample(node_only).await?;
-        sleep(WINDOW).await;
+        sleep(SAMPLE_WINDOW).await;
         let after = self.sample(node_only).await?;
         let sandboxes = self.runtime.list().await.map_err(unavailable)?;
         let pods: BTreeMap<&str, (&str, &str)> = sandboxes
@@ -58,24 +58,25 @@ impl Stats for StatsService {
             .map(|sandbox| (sandbox.pod_uid.as_str(), (sandbox.namespace.as_str(), sandbox.name.as_str())))
             .collect();
         let window = after.at.duration_since(before.at);
-        let mut answer =
+        let mut response =
             UsageResponse { node: Some(rate(before.node, after.node, window)), ..Default::default() };
-        for now in &after.containers {
+        for current in &after.containers {
             let (Some((namespace, pod)), Some((container, _))) =
-                (pods.get(now.pod_uid.as_str()), parse_run(&now.id))
+                (pods.get(current.pod_uid.as_str()), parse_run_id(&current.id))
             else {
                 continue;
             };
-            let same = |then: &&ContainerUsage| then.pod_uid == now.pod_uid && then.id == now.id;
-            let Some(then) = before.containers.iter().find(same) else { continue };
-            answer.containers.push(usage_response::Container {
+            let is_same_run =
+                |previous: &&ContainerUsage| previous.pod_uid == current.pod_uid && previous.id == current.id;
+            let Some(previous) = before.containers.iter().find(is_same_run) else { continue };
+            response.containers.push(usage_response::Container {
                 namespace: (*namespace).to_owned(),
                 pod: (*pod).to_owned(),
                 container: container.to_owned(),
-                usage: Some(rate(then.usage, now.usage, window)),
+                usage: Some(rate(previous.usage, current.usage, window)),
             });
         }
-        Ok(Response::new(answer))
+        Ok(Response::new(response))
     }
 }
 
@@ -114,11 +115,11 @@ mod tests {
 
     #[test]
     fn rate_is_the_difference_of_two_samples() {
-        let look = |cpu_ns, working_set_bytes| CgroupUsage { cpu_ns, working_set_bytes };
-        let half = rate(look(1_000, 5), look(1_000_001_000, 7), Duration::from_secs(2));
+        let sample = |cpu_ns, working_set_bytes| CgroupUsage { cpu_ns, working_set_bytes };
+        let half = rate(sample(1_000, 5), sample(1_000_001_000, 7), Duration::from_secs(2));
         assert_eq!(half, v1::Usage { cpu_nanocores: 500_000_000, memory_working_set_bytes: 7 });
         // The counter of a restarted container starts at zero.
-        assert_eq!(rate(look(9, 0), look(1, 0), WINDOW).cpu_nanocores, 0);
+        assert_eq!(rate(sample(9, 0), sample(1, 0), SAMPLE_WINDOW).cpu_nanocores, 0);
     }
 
     #[test]

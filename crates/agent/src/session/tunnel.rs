@@ -13,7 +13,7 @@ use xebec_rpc::v1::nodes_client::NodesClient;
 use super::node_service::NodeService;
 use super::stats_service::StatsService;
 
-const TUNNEL_BYTES: usize = 64 << 10;
+const BUFFER_BYTES: usize = 64 << 10;
 
 /// The services that masters call through tunnels.
 #[derive(Clone)]
@@ -25,8 +25,8 @@ pub(crate) struct TunnelServer {
 impl TunnelServer {
     /// Serves `xebec.node.v1.Node` and `Stats` over a tunnel that the master requested.
     pub(super) async fn serve(self, channel: Channel, tunnel_id: String) -> Result<(), Status> {
-        let (ours, theirs) = tokio::io::duplex(TUNNEL_BYTES);
-        let (reader, mut writer) = tokio::io::split(ours);
+        let (tunnel_end, server_end) = tokio::io::duplex(BUFFER_BYTES);
+        let (reader, mut writer) = tokio::io::split(tunnel_end);
         let first = v1::TunnelFrame { tunnel_id, data: bytes::Bytes::new() };
         let outgoing =
             tokio_util::io::ReaderStream::new(reader).filter_map(|read| std::future::ready(read.ok()));
@@ -37,7 +37,7 @@ impl TunnelServer {
             .add_service(NodeServer::new(self.node))
             .add_service(StatsServer::new(self.stats))
             .serve_with_incoming(
-                futures::stream::iter([Ok::<_, std::io::Error>(theirs)]).chain(pending_connections()),
+                futures::stream::iter([Ok::<_, std::io::Error>(server_end)]).chain(pending_connections()),
             );
         let pump = async move {
             while let Some(frame) = incoming.message().await? {

@@ -14,7 +14,7 @@ async fn events_cover_the_life_of_a_pod() {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until_running("a").await;
-    cluster.change("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
+    cluster.update_pod("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
     cluster.until_event("1 Normal Killing Stopping container web").await;
     expect![[r#"
         1 Normal Pulled Container image "nginx" already present on machine
@@ -22,10 +22,10 @@ async fn events_cover_the_life_of_a_pod() {
         1 Normal Started Started container web
         1 Normal Killing Stopping container web"#]]
     .assert_eq(&cluster.events().join("\n"));
-    let event = &cluster.fake.store.list("events", "")[0];
-    let about = json!({"apiVersion": "v1", "kind": "Pod", "namespace": "default", "name": "a", "uid": "uid-1",
+    let event = &cluster.api.store.list("events", "")[0];
+    let involved_object = json!({"apiVersion": "v1", "kind": "Pod", "namespace": "default", "name": "a", "uid": "uid-1",
         "fieldPath": "spec.containers{web}"});
-    assert_eq!(event.get(&["involvedObject"]), Some(&about));
+    assert_eq!(event.get(&["involvedObject"]), Some(&involved_object));
     cluster.stop().await;
 }
 
@@ -83,9 +83,10 @@ async fn long_probe_output_is_shortened() {
     let mut spec = single_container("nginx", "Always");
     spec["containers"][0]["livenessProbe"] = json!({"exec": {"command": ["check"]}, "failureThreshold": 100});
     cluster.bind("a", spec);
-    let said = |cluster: &TestCluster| cluster.events().into_iter().find(|event| event.contains("Unhealthy"));
-    cluster.until("an event", |cluster| said(cluster).is_some()).await;
-    let event = said(&cluster).expect("it was told");
+    let unhealthy_event =
+        |cluster: &TestCluster| cluster.events().into_iter().find(|event| event.contains("Unhealthy"));
+    cluster.until("an event", |cluster| unhealthy_event(cluster).is_some()).await;
+    let event = unhealthy_event(&cluster).expect("it was told");
     assert!(event.starts_with("1 Warning Unhealthy Liveness probe failed: no no ") && event.ends_with("..."));
     assert_eq!(event.len(), "1 Warning Unhealthy ".len() + 1024);
     cluster.stop().await;

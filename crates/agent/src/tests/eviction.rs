@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::{TestCluster, single_container};
-use crate::node::eviction_signal::Signal;
+use crate::node::eviction_signal::EvictionSignal;
 
 const MIB: u64 = 1 << 20;
 
@@ -42,13 +42,13 @@ async fn memory_pressure_evicts_the_pod_above_its_request() {
     proxy["priorityClassName"] = "system-node-critical".into();
     let pods = [("modest", spec("1Gi"), 800), ("greedy", spec("64Mi"), 100), ("proxy", proxy, 900)];
     run_pods_with_memory(&cluster, &pods).await;
-    cluster.leave(Signal::Memory, 100 * MIB, 2000 * MIB);
-    cluster.pass(60).await;
+    cluster.set_host_resource(EvictionSignal::Memory, 100 * MIB, 2000 * MIB);
+    cluster.advance_seconds(60).await;
     let names = ["modest", "greedy", "proxy"];
     assert_eq!(phases(&cluster, &names), ["Running", "Running", "Running"], "it is just enough");
-    cluster.leave(Signal::Memory, 99 * MIB, 2000 * MIB);
+    cluster.set_host_resource(EvictionSignal::Memory, 99 * MIB, 2000 * MIB);
     cluster.until("evicted", |cluster| cluster.status("greedy")["phase"] == "Failed").await;
-    cluster.leave(Signal::Memory, 199 * MIB, 2000 * MIB);
+    cluster.set_host_resource(EvictionSignal::Memory, 199 * MIB, 2000 * MIB);
     cluster.until("ended", |cluster| cluster.container("greedy")["state"]["terminated"].is_object()).await;
     let message = "The node was low on resource: memory. Threshold quantity: 100Mi, available: 99Mi. \
                    Container web was using 100Mi, request is 64Mi, has larger consumption of memory. ";
@@ -60,7 +60,7 @@ async fn memory_pressure_evicts_the_pod_above_its_request() {
     let expected = (&json!("True"), &json!("TerminationByKubelet"), &json!(message));
     assert_eq!((&target["status"], &target["reason"], &target["message"]), expected);
     cluster.until_event(&format!("1 Warning Evicted {message}")).await;
-    cluster.pass(100).await;
+    cluster.advance_seconds(100).await;
     assert_eq!(phases(&cluster, &names), ["Running", "Failed", "Running"], "there is enough again");
     assert_eq!(cluster.container("greedy")["restartCount"], 0);
     cluster.stop().await;
@@ -73,11 +73,11 @@ async fn pods_are_evicted_one_at_a_time_and_critical_pods_stay() {
     dns["priorityClassName"] = "system-cluster-critical".into();
     let pods = [("a", spec(""), 300), ("b", spec(""), 200), ("c", spec("1Gi"), 100), ("dns", dns, 900)];
     run_pods_with_memory(&cluster, &pods).await;
-    cluster.leave(Signal::Memory, MIB, 2000 * MIB);
+    cluster.set_host_resource(EvictionSignal::Memory, MIB, 2000 * MIB);
     let names = ["a", "b", "c", "dns"];
     let mut seen = vec![phases(&cluster, &names).join(" ")];
     for _ in 0..600 {
-        cluster.pass(1).await;
+        cluster.advance_seconds(1).await;
         let now = phases(&cluster, &names).join(" ");
         if seen.last() != Some(&now) {
             seen.push(now);
@@ -97,10 +97,10 @@ async fn pods_are_evicted_one_at_a_time_and_critical_pods_stay() {
 async fn pods_are_evicted_while_no_master_is_reachable() {
     let mut cluster = TestCluster::start().await;
     let uids = run_pods_with_memory(&cluster, &[("a", spec(""), 300), ("b", spec(""), 200)]).await;
-    cluster.fake.stop().await;
+    cluster.api.stop().await;
     cluster.runtime.take_calls();
-    cluster.leave(Signal::Memory, MIB, 2000 * MIB);
-    cluster.pass(60).await;
+    cluster.set_host_resource(EvictionSignal::Memory, MIB, 2000 * MIB);
+    cluster.advance_seconds(60).await;
     let expected = uids.iter().map(|uid| format!("signal_container {uid} web.0 15")).collect::<Vec<_>>();
     assert_eq!(cluster.runtime.take_calls(), expected);
     cluster.stop().await;
@@ -111,20 +111,20 @@ async fn node_under_pressure_rejects_new_pods() {
     let eviction = toml::from_str("pressure_transition_seconds = 60").expect("a configuration");
     let mut cluster = TestCluster::start_with(eviction).await;
     cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "spec": {}}));
-    let keeper = cluster.spawn_node_reporter();
+    let reporter = cluster.spawn_node_reporter();
     cluster.runtime.add_image("nginx", Behaviour::Run);
-    let says = |cluster: &TestCluster, kind: &str| {
-        let node = cluster.fake.store.get("nodes", "", "n1").expect("a node");
+    let node_condition = |cluster: &TestCluster, kind: &str| {
+        let node = cluster.api.store.get("nodes", "", "n1").expect("a node");
         let conditions =
             node.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
         let found = conditions.into_iter().find(|condition| condition["type"] == kind);
         found.map(|condition| condition["status"].clone()).unwrap_or_default()
     };
-    cluster.until("its status", |cluster| says(cluster, "DiskPressure") == "False").await;
-    cluster.leave(Signal::NodeFs, 9, 100);
-    cluster.until("pressure", |cluster| says(cluster, "DiskPressure") == "True").await;
-    cluster.leave(Signal::NodeFs, 90, 100);
-    assert_eq!(says(&cluster, "MemoryPressure"), "False");
+    cluster.until("its status", |cluster| node_condition(cluster, "DiskPressure") == "False").await;
+    cluster.set_host_resource(EvictionSignal::NodeFs, 9, 100);
+    cluster.until("pressure", |cluster| node_condition(cluster, "DiskPressure") == "True").await;
+    cluster.set_host_resource(EvictionSignal::NodeFs, 90, 100);
+    assert_eq!(node_condition(&cluster, "MemoryPressure"), "False");
     let uid = cluster.bind("after", spec("1Gi"));
     cluster.until("refused", |cluster| cluster.status("after")["phase"] == "Failed").await;
     let status = cluster.status("after");
@@ -133,18 +133,18 @@ async fn node_under_pressure_rejects_new_pods() {
     assert_eq!(status["containerStatuses"], Value::Null, "nothing of it was begun");
     cluster.until_event("1 Warning Evicted The node had condition: [DiskPressure]. ").await;
     assert!(cluster.runtime.sandbox_spec(&uid).is_none());
-    cluster.until("its end", |cluster| says(cluster, "DiskPressure") == "False").await;
+    cluster.until("its end", |cluster| node_condition(cluster, "DiskPressure") == "False").await;
     cluster.bind("later", spec(""));
     cluster.until_running("later").await;
     assert_eq!(cluster.status("after")["phase"], "Failed", "once and for good");
     // An admitted pod is not new to the next agent, even if it does not run yet.
     cluster.bind("waits", single_container("absent", "Always"));
     cluster.until_state("waits", "waiting", "ErrImagePull").await;
-    cluster.leave(Signal::NodeFs, 9, 100);
+    cluster.set_host_resource(EvictionSignal::NodeFs, 9, 100);
     cluster.restart().await;
     cluster.until("evicted", |cluster| cluster.status("waits")["phase"] == "Failed").await;
-    let why = cluster.status("waits")["message"].as_str().expect("a message").to_owned();
-    assert!(why.starts_with("The node was low on resource: ephemeral-storage. "), "{why}");
+    let message = cluster.status("waits")["message"].as_str().expect("a message").to_owned();
+    assert!(message.starts_with("The node was low on resource: ephemeral-storage. "), "{message}");
     cluster.stop().await;
-    keeper.await.expect("it ends with the agent");
+    reporter.await.expect("it ends with the agent");
 }

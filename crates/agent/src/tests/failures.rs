@@ -17,7 +17,7 @@ async fn pod_fails_after_its_active_deadline() {
     spec["activeDeadlineSeconds"] = 60.into();
     cluster.bind("a", spec);
     cluster.until_running("a").await;
-    cluster.pass(50).await;
+    cluster.advance_seconds(50).await;
     assert_eq!(cluster.status("a")["phase"], "Running");
     cluster.until("failed", |cluster| cluster.status("a")["phase"] == "Failed").await;
     cluster.until("ended", |cluster| cluster.container("a")["state"]["terminated"].is_object()).await;
@@ -25,7 +25,7 @@ async fn pod_fails_after_its_active_deadline() {
     let status = cluster.status("a");
     assert_eq!((&status["reason"], &status["message"]), (&json!("DeadlineExceeded"), &json!(message)));
     cluster.until_event(&format!("1 Normal DeadlineExceeded {message}")).await;
-    cluster.pass(100).await;
+    cluster.advance_seconds(100).await;
     assert_eq!(cluster.container("a")["restartCount"], 0, "nothing starts again");
     cluster.stop().await;
 }
@@ -53,25 +53,25 @@ async fn failed_pod_shows_the_exit_of_a_replaced_run() {
         let mut cluster = TestCluster::start().await;
         cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
         cluster.runtime.add_image("two", Behaviour::Run);
-        let change = |cluster: &TestCluster, image: &str| {
+        let set_image = |cluster: &TestCluster, image: &str| {
             let containers = json!([{"name": "web", "image": image}]);
-            cluster.change("a", |pod| pod.set(&["spec", "containers"], containers));
+            cluster.update_pod("a", |pod| pod.set(&["spec", "containers"], containers));
         };
         let mut spec = single_container("deaf", "Always");
         spec["activeDeadlineSeconds"] = 60.into();
         cluster.bind("a", spec);
         cluster.until_running("a").await;
-        cluster.pass(50).await;
-        change(&cluster, "two");
+        cluster.advance_seconds(50).await;
+        set_image(&cluster, "two");
         cluster.until("failed", |cluster| cluster.status("a")["phase"] == "Failed").await;
         if is_restarted {
             cluster.restart().await;
-            change(&cluster, "three");
+            set_image(&cluster, "three");
         }
         cluster
             .until("ended", |cluster| cluster.container("a")["state"]["terminated"]["exitCode"] == 137)
             .await;
-        cluster.pass(60).await;
+        cluster.advance_seconds(60).await;
         let container = cluster.container("a");
         assert_eq!((&container["image"], &container["restartCount"]), (&json!("deaf"), &json!(0)));
         let changes = cluster.events().into_iter().filter(|event| event.contains("definition changed"));
@@ -92,7 +92,7 @@ async fn volume_over_its_limit_evicts_the_pod() {
     cluster.until_running("a").await;
     let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").mounts;
     let MountSource::Bind(cache) = &mounts[0].source else { panic!("a folder of the host") };
-    cluster.pass(10).await;
+    cluster.advance_seconds(10).await;
     assert_eq!(cluster.status("a")["phase"], "Running");
     fs::write(cache.join("large"), vec![1; 100 << 10]).expect("written");
     cluster.until("failed", |cluster| cluster.status("a")["phase"] == "Failed").await;
@@ -117,7 +117,7 @@ async fn critical_pod_is_not_evicted_for_its_volumes() {
     let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").mounts;
     let MountSource::Bind(cache) = &mounts[0].source else { panic!("a folder of the host") };
     fs::write(cache.join("large"), vec![1; 100 << 10]).expect("written");
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     assert_eq!(cluster.status("a")["phase"], "Running");
     cluster.stop().await;
 }
@@ -141,7 +141,7 @@ async fn readiness_gate_controls_the_ready_condition() {
             json!("corresponding condition of pod readiness gate \"example.com/gate\" does not exist.")
         )
     );
-    cluster.change("a", |pod| {
+    cluster.update_pod("a", |pod| {
         let mut status = pod.get(&["status"]).cloned().expect("a status");
         let gate = json!({"type": "example.com/gate", "status": "True"});
         status["conditions"].as_array_mut().expect("conditions").push(gate);

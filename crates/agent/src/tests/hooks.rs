@@ -5,21 +5,21 @@ use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::TestCluster;
 
-fn hooked(lifecycle: Value) -> Value {
+fn spec_with_hooks(lifecycle: Value) -> Value {
     let container = json!({"name": "web", "image": "nginx", "lifecycle": lifecycle});
     json!({"terminationGracePeriodSeconds": 30, "containers": [container]})
 }
 
-async fn begin(lifecycle: Value) -> TestCluster {
+async fn bind_pod(lifecycle: Value) -> TestCluster {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.runtime.on_exec("broken", 2, "no");
-    cluster.bind("a", hooked(lifecycle));
+    cluster.bind("a", spec_with_hooks(lifecycle));
     cluster
 }
 
-async fn run(lifecycle: Value) -> TestCluster {
-    let cluster = begin(lifecycle).await;
+async fn run_pod(lifecycle: Value) -> TestCluster {
+    let cluster = bind_pod(lifecycle).await;
     cluster.until_running("a").await;
     cluster
 }
@@ -31,7 +31,7 @@ fn delete(cluster: &TestCluster) {
 
 #[tokio::test(start_paused = true)]
 async fn sigterm_follows_the_pre_stop_hook() {
-    let cluster = run(json!({"preStop": {"exec": {"command": ["drain"]}}})).await;
+    let cluster = run_pod(json!({"preStop": {"exec": {"command": ["drain"]}}})).await;
     delete(&cluster);
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     let expected = ["exec uid-1 web.0: drain", "signal_container uid-1 web.0 15", "remove_sandbox uid-1"];
@@ -47,8 +47,8 @@ async fn services_drop_the_pod_before_sigterm() {
     let metadata = json!({"namespace": "default", "name": "web"});
     let spec = json!({"selector": {"app": "web"}});
     cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}));
-    let uid = cluster.bind("a", hooked(json!({})));
-    cluster.change("a", |pod| pod.set(&["metadata", "labels"], json!({"app": "web"})));
+    let uid = cluster.bind("a", spec_with_hooks(json!({})));
+    cluster.update_pod("a", |pod| pod.set(&["metadata", "labels"], json!({"app": "web"})));
     cluster.until("the Service", |cluster| !cluster.services.list().is_empty()).await;
     cluster.until_running("a").await;
     delete(&cluster);
@@ -65,21 +65,21 @@ async fn services_drop_the_pod_before_sigterm() {
 async fn pre_stop_is_limited_by_the_grace_period() {
     let sent = |signal: i32| format!("signal_container uid-1 web.0 {signal}");
     let removed = "remove_sandbox uid-1".to_owned();
-    for (behaviour, expected) in [
+    for (behavior, expected) in [
         (Behaviour::Run, vec![sent(15), removed.clone()]),
         (Behaviour::IgnoreSignals, vec![sent(15), sent(9), removed]),
     ] {
         let cluster = TestCluster::start().await;
-        cluster.runtime.add_image("nginx", behaviour);
-        cluster.bind("a", hooked(json!({"preStop": {"sleep": {"seconds": 300}}})));
+        cluster.runtime.add_image("nginx", behavior);
+        cluster.bind("a", spec_with_hooks(json!({"preStop": {"sleep": {"seconds": 300}}})));
         cluster.until_running("a").await;
         delete(&cluster);
         let deleted = tokio::time::Instant::now();
-        cluster.pass(25).await;
+        cluster.advance_seconds(25).await;
         assert_eq!(cluster.runtime.take_calls(), Vec::<String>::new());
         cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
-        let least = if expected.len() == 3 { 32 } else { 30 };
-        assert!(deleted.elapsed().as_secs() >= least, "{:?}", deleted.elapsed());
+        let min_seconds = if expected.len() == 3 { 32 } else { 30 };
+        assert!(deleted.elapsed().as_secs() >= min_seconds, "{:?}", deleted.elapsed());
         assert_eq!(cluster.runtime.take_calls(), expected);
         cluster.stop().await;
     }
@@ -87,13 +87,13 @@ async fn pre_stop_is_limited_by_the_grace_period() {
 
 #[tokio::test(start_paused = true)]
 async fn failed_hook_has_an_event_and_post_start_failure_stops_the_run() {
-    let cluster = begin(json!({"postStart": {"exec": {"command": ["broken"]}}})).await;
+    let cluster = bind_pod(json!({"postStart": {"exec": {"command": ["broken"]}}})).await;
     let failed = "Warning FailedPostStartHook PostStartHook failed: command \"broken\" exited with 2";
     cluster.until(failed, |cluster| cluster.events().iter().any(|event| event.ends_with(failed))).await;
     cluster.until("a restart", |cluster| cluster.container("a")["restartCount"].as_u64() >= Some(1)).await;
     assert_eq!(cluster.condition("a", "Ready"), "False", "it never counts as running");
     cluster.stop().await;
-    let cluster = run(json!({"preStop": {"exec": {"command": ["broken"]}}})).await;
+    let cluster = run_pod(json!({"preStop": {"exec": {"command": ["broken"]}}})).await;
     delete(&cluster);
     cluster
         .until_event("1 Warning FailedPreStopHook PreStopHook failed: command \"broken\" exited with 2")
@@ -111,7 +111,7 @@ async fn container_is_not_running_before_its_post_start_succeeds() {
     let containers =
         json!([{"name": "proxy", "image": "nginx", "lifecycle": hook}, {"name": "web", "image": "nginx"}]);
     let uid = cluster.bind("a", json!({"containers": containers}));
-    cluster.pass(15).await;
+    cluster.advance_seconds(15).await;
     let starts = |cluster: &TestCluster| {
         let calls = cluster.runtime.take_calls().into_iter();
         calls.filter(|call| call.starts_with("start_container")).collect::<Vec<_>>()
@@ -130,8 +130,8 @@ async fn container_is_not_running_before_its_post_start_succeeds() {
 
 #[tokio::test(start_paused = true)]
 async fn restarted_agent_treats_a_pending_post_start_as_done() {
-    let mut cluster = begin(json!({"postStart": {"sleep": {"seconds": 1000}}})).await;
-    cluster.pass(10).await;
+    let mut cluster = bind_pod(json!({"postStart": {"sleep": {"seconds": 1000}}})).await;
+    cluster.advance_seconds(10).await;
     assert_eq!(cluster.condition("a", "Ready"), "False");
     cluster.restart().await;
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;

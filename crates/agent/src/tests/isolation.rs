@@ -9,11 +9,11 @@ use xebec_runtime::fake::Behaviour;
 use super::test_cluster::{TestCluster, single_container};
 
 /// A spec of one container, with additional fields of the pod and of the container.
-fn asking(mut pod: Value, container: Value) -> Value {
+fn spec_with(mut pod: Value, container: Value) -> Value {
     let mut spec = single_container("nginx", "Always");
     spec.as_object_mut().expect("a map").append(pod.as_object_mut().expect("a map"));
-    let own = spec["containers"][0].as_object_mut().expect("a map");
-    own.extend(container.as_object().cloned().expect("a map"));
+    let fields = spec["containers"][0].as_object_mut().expect("a map");
+    fields.extend(container.as_object().cloned().expect("a map"));
     spec
 }
 
@@ -24,9 +24,9 @@ async fn pod_with_unsupported_isolation_is_rejected_for_good() {
     let sysctls = |name: &str| json!({"securityContext": {"sysctls": [{"name": name, "value": "1"}]}});
     let profile = json!({"securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}});
     let pods = [
-        ("sysctl", asking(sysctls("vm.swappiness"), json!({})), "SysctlForbidden"),
-        ("apparmor", asking(json!({}), profile), "AppArmor"),
-        ("windows", asking(json!({"os": {"name": "windows"}}), json!({})), "PodOSNotSupported"),
+        ("sysctl", spec_with(sysctls("vm.swappiness"), json!({})), "SysctlForbidden"),
+        ("apparmor", spec_with(json!({}), profile), "AppArmor"),
+        ("windows", spec_with(json!({"os": {"name": "windows"}}), json!({})), "PodOSNotSupported"),
     ];
     for (name, spec, reason) in pods {
         let uid = cluster.bind(name, spec);
@@ -34,13 +34,13 @@ async fn pod_with_unsupported_isolation_is_rejected_for_good() {
         let status = cluster.status(name);
         let message = status["message"].as_str().expect("a message").to_owned();
         assert_eq!(status["reason"], reason);
-        let why = message.strip_prefix("Pod was rejected: ").expect("who did it").to_owned();
+        let cause = message.strip_prefix("Pod was rejected: ").expect("who did it").to_owned();
         assert_eq!(status["containerStatuses"], Value::Null, "nothing of it was begun");
-        cluster.until_event(&format!("1 Warning {reason} {why}")).await;
+        cluster.until_event(&format!("1 Warning {reason} {cause}")).await;
         assert!(cluster.runtime.sandbox_spec(&uid).is_none());
     }
     cluster.restart().await;
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     assert_eq!(cluster.status("sysctl")["phase"], "Failed");
     assert!(cluster.runtime.take_calls().is_empty());
     cluster.stop().await;
@@ -51,11 +51,11 @@ async fn rejection_of_a_controllers_pod_is_delayed() {
     let cluster = TestCluster::start().await;
     let owner =
         json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "uid": "1", "controller": true});
-    let spec = asking(json!({"nodeName": "n1", "os": {"name": "windows"}}), json!({}));
+    let spec = spec_with(json!({"nodeName": "n1", "os": {"name": "windows"}}), json!({}));
     cluster.put(json!({"apiVersion": "v1", "kind": "Pod", "spec": spec, "status": {"phase": "Pending"},
         "metadata": {"name": "a", "namespace": "default", "ownerReferences": [owner],
             "creationTimestamp": "2026-01-01T00:00:00Z"}}));
-    cluster.pass(5).await;
+    cluster.advance_seconds(5).await;
     assert_eq!(cluster.status("a")["phase"], "Pending");
     let events = cluster.events();
     assert!(events.iter().any(|event| event.contains("FailedCreatePodSandBox") && event.contains("windows")));
@@ -76,12 +76,12 @@ async fn pod_waits_for_its_runtime_handler_and_namespaces() {
         ("none", json!({"runtimeClassName": "later"})),
         ("users", json!({"hostUsers": false})),
     ];
-    let uids: Vec<String> = pods.map(|(name, pod)| cluster.bind(name, asking(pod, json!({})))).into();
-    cluster.bind("usual", asking(json!({"runtimeClassName": "usual", "hostUsers": true}), json!({})));
+    let uids: Vec<String> = pods.map(|(name, pod)| cluster.bind(name, spec_with(pod, json!({})))).into();
+    cluster.bind("usual", spec_with(json!({"runtimeClassName": "usual", "hostUsers": true}), json!({})));
     cluster.until_running("usual").await;
     cluster
         .until("events", |cluster| {
-            cluster.events().iter().filter(|it| it.contains("FailedCreate")).count() >= 3
+            cluster.events().iter().filter(|event| event.contains("FailedCreate")).count() >= 3
         })
         .await;
     let mut events = cluster.events();
@@ -106,7 +106,7 @@ async fn container_waits_for_its_seccomp_profile() {
     let localhost = |name: &str| json!({"seccompProfile": {"type": "Localhost", "localhostProfile": name}});
     let pod = json!({"securityContext": localhost("other.json")});
     let container = json!({"securityContext": localhost("profiles/audit.json")});
-    let uid = cluster.bind("a", asking(pod, container));
+    let uid = cluster.bind("a", spec_with(pod, container));
     cluster.until_state("a", "waiting", "CreateContainerError").await;
     let folder = cluster.config.data_dir.join("seccomp/profiles");
     let file = folder.join("audit.json");
@@ -139,14 +139,14 @@ async fn security_context_is_applied_or_refused() {
         seccomp("Localhost", "../a.json"),
         seccomp("Localhost", "/etc/a.json"),
     ];
-    let mut shown = String::new();
+    let mut output = String::new();
     for (number, context) in refused.into_iter().enumerate() {
         let name = format!("refused-{number}");
-        cluster.bind(&name, asking(json!({}), json!({"securityContext": context})));
+        cluster.bind(&name, spec_with(json!({}), json!({"securityContext": context})));
         cluster.until_state(&name, "waiting", "CreateContainerError").await;
         let message =
             cluster.container(&name)["state"]["waiting"]["message"].as_str().expect("a text").to_owned();
-        shown += &format!("{}\n", message.replace(&*cluster.config.data_dir.to_string_lossy(), "DATA_DIR"));
+        output += &format!("{}\n", message.replace(&*cluster.config.data_dir.to_string_lossy(), "DATA_DIR"));
     }
     expect![[r#"
         securityContext.seLinuxOptions: this node gives no SELinux labels: leave the field out
@@ -155,8 +155,8 @@ async fn security_context_is_applied_or_refused() {
         securityContext.seccompProfile.localhostProfile "../a.json" must be a path below DATA_DIR/seccomp
         securityContext.seccompProfile.localhostProfile "/etc/a.json" must be a path below DATA_DIR/seccomp
     "#]]
-    .assert_eq(&shown);
-    let given = [
+    .assert_eq(&output);
+    let accepted = [
         (json!({"seLinuxOptions": {"type": "spc_t", "level": "s0"}}), false, false),
         (json!({"seLinuxOptions": {}}), false, false),
         (json!({"seccompProfile": {"type": "Unconfined"}}), true, false),
@@ -164,9 +164,9 @@ async fn security_context_is_applied_or_refused() {
         (json!({"supplementalGroupsPolicy": "Merge"}), false, false),
         (json!({"supplementalGroupsPolicy": "Strict"}), false, true),
     ];
-    for (number, (context, unconfined, strict)) in given.into_iter().enumerate() {
+    for (number, (context, unconfined, strict)) in accepted.into_iter().enumerate() {
         let name = format!("given-{number}");
-        let uid = cluster.bind(&name, asking(json!({"securityContext": context}), json!({})));
+        let uid = cluster.bind(&name, spec_with(json!({"securityContext": context}), json!({})));
         cluster.until_running(&name).await;
         let security = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").security;
         let found = (security.seccomp_unconfined, security.only_given_groups, security.seccomp_profile);
@@ -187,7 +187,7 @@ async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
             json!({"name": "v", "mountPath": path, "readOnly": true, "recursiveReadOnly": recursive})
         })
         .collect();
-    let uid = cluster.bind("a", asking(pod, json!({"volumeMounts": mounts})));
+    let uid = cluster.bind("a", spec_with(pod, json!({"volumeMounts": mounts})));
     cluster.until_running("a").await;
     let sandbox = cluster.runtime.sandbox_spec(&uid).expect("it runs");
     assert_eq!(sandbox.sysctls, [("net.ipv4.tcp_fin_timeout".to_owned(), "20".to_owned())]);
@@ -201,7 +201,7 @@ async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
 async fn too_small_memory_limit_is_explained() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
-    cluster.bind("a", asking(json!({}), json!({"resources": {"limits": {"memory": "128m"}}})));
+    cluster.bind("a", spec_with(json!({}), json!({"resources": {"limits": {"memory": "128m"}}})));
     cluster.until_state("a", "waiting", "CreateContainerConfigError").await;
     let message = cluster.container("a")["state"]["waiting"]["message"].as_str().expect("a text").to_owned();
     assert!(message.starts_with("resources.limits.memory \"128m\" is 0.128 bytes"), "{message}");

@@ -6,7 +6,7 @@ use xebec_client::fake::Fault;
 use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::TestCluster;
-use crate::config::Config;
+use crate::config::AgentConfig;
 
 #[tokio::test(start_paused = true)]
 async fn labels_follow_the_configuration_and_others_stay() {
@@ -15,43 +15,43 @@ async fn labels_follow_the_configuration_and_others_stay() {
     cluster.put(
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "labels": labels}, "spec": {}}),
     );
-    let keeper = cluster.spawn_node_reporter();
-    let found = |cluster: &TestCluster| {
-        let node = cluster.fake.store.get("nodes", "", "n1").expect("a node");
+    let reporter = cluster.spawn_node_reporter();
+    let node_labels = |cluster: &TestCluster| {
+        let node = cluster.api.store.get("nodes", "", "n1").expect("a node");
         node.get(&["metadata", "labels"]).cloned().expect("labels")
     };
     let expected = json!({"tier": "front", "zone": "somebody's", "kubernetes.io/hostname": "n1",
         "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"});
-    cluster.until("the labels", |cluster| found(cluster) == expected).await;
-    let _ = cluster.fake.take_calls();
-    cluster.pass(60).await;
-    let calls = cluster.fake.take_calls();
+    cluster.until("the labels", |cluster| node_labels(cluster) == expected).await;
+    let _ = cluster.api.take_calls();
+    cluster.advance_seconds(60).await;
+    let calls = cluster.api.take_calls();
     assert!(!calls.iter().any(|call| call.starts_with("patch nodes /n1")), "{calls:?}");
     cluster.stop().await;
-    keeper.await.expect("it ends with the agent");
+    reporter.await.expect("it ends with the agent");
 }
 
 #[tokio::test(start_paused = true)]
 async fn refused_label_does_not_block_the_status() {
     let cluster = TestCluster::start().await;
     cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "spec": {}}));
-    cluster.pass(1).await;
-    let _ = cluster.fake.take_calls();
+    cluster.advance_seconds(1).await;
+    let _ = cluster.api.take_calls();
     // The first error is for the read, which ignores it, the second for the labels.
     let refused = ApiError::new(Reason::Forbidden, "node \"n1\" is not allowed to modify its labels");
-    cluster.fake.fail_next(Fault::DoThenFail(refused.clone()));
-    cluster.fake.fail_next(Fault::Refuse(refused));
-    let keeper = cluster.spawn_node_reporter();
-    let node = |cluster: &TestCluster| cluster.fake.store.get("nodes", "", "n1").expect("a node");
+    cluster.api.fail_next(Fault::DoThenFail(refused.clone()));
+    cluster.api.fail_next(Fault::Refuse(refused));
+    let reporter = cluster.spawn_node_reporter();
+    let node = |cluster: &TestCluster| cluster.api.store.get("nodes", "", "n1").expect("a node");
     cluster.until("the status", |cluster| node(cluster).get(&["status", "capacity"]).is_some()).await;
-    let calls = cluster.fake.take_calls().into_iter().filter(|call| call.ends_with(" /n1"));
+    let calls = cluster.api.take_calls().into_iter().filter(|call| call.ends_with(" /n1"));
     let expected = ["get nodes /n1", "patch nodes /n1", "patch nodes/status /n1"];
     assert_eq!(calls.collect::<Vec<_>>(), expected);
     cluster
         .until("the labels", |cluster| node(cluster).labels().any(|label| label == ("tier", "front")))
         .await;
     cluster.stop().await;
-    keeper.await.expect("it ends with the agent");
+    reporter.await.expect("it ends with the agent");
 }
 
 /// The proxy gets the masters' addresses when it starts. On a host that is also a master, they change with
@@ -60,23 +60,25 @@ async fn refused_label_does_not_block_the_status() {
 async fn host_network_pods_restart_after_an_address_change() {
     let mut cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
-    let by_host = json!([{"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]);
-    let spec = |host_network: bool| json!({"hostNetwork": host_network, "containers": [{"name": "web", "image": "nginx", "env": by_host}]});
+    let env = json!([{"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]);
+    let spec = |host_network: bool| json!({"hostNetwork": host_network, "containers": [{"name": "web", "image": "nginx", "env": env}]});
     let uid = cluster.bind("proxy", spec(true));
     cluster.bind("other", spec(false));
     cluster.until_running("proxy").await;
     cluster.until_running("other").await;
     cluster.restart().await;
-    cluster.pass(40).await;
+    cluster.advance_seconds(40).await;
     assert_eq!(cluster.container("proxy")["restartCount"], 0, "the address is the same");
-    cluster.restart_with(|cluster| Config { address: [192, 0, 2, 9].into(), ..cluster.config.clone() }).await;
+    cluster
+        .restart_with(|cluster| AgentConfig { address: [192, 0, 2, 9].into(), ..cluster.config.clone() })
+        .await;
     cluster.until("the next run", |cluster| cluster.container("proxy")["restartCount"] == 1).await;
     cluster.until_running("proxy").await;
     let env = cluster.runtime.container_spec(&uid, "web.1").expect("it runs").env;
     assert_eq!(env, [("IP".to_owned(), "192.0.2.9".to_owned())]);
     let output = |name: &str| ["podIP", "hostIP"].map(|field| cluster.status(name)[field].clone());
     assert_eq!(output("proxy"), ["192.0.2.9", "192.0.2.9"]);
-    cluster.pass(40).await;
+    cluster.advance_seconds(40).await;
     assert_eq!(output("other")[1], "192.0.2.9");
     let restarts = ["proxy", "other"].map(|name| cluster.container(name)["restartCount"].clone());
     assert_eq!(restarts, [1, 0]);

@@ -5,7 +5,7 @@ use xebec_runtime::fake::Behaviour;
 
 use super::test_cluster::TestCluster;
 
-fn probed(probes: Value) -> Value {
+fn spec_with_probes(probes: Value) -> Value {
     let mut container = json!({"name": "web", "image": "nginx"});
     for (key, value) in probes.as_object().into_iter().flatten() {
         container[key] = value.clone();
@@ -18,8 +18,10 @@ async fn readiness_probe_changes_ready_both_ways() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.runtime.on_exec("check", 1, "not yet");
-    cluster
-        .bind("a", probed(json!({"readinessProbe": {"exec": {"command": ["check"]}, "periodSeconds": 1}})));
+    cluster.bind(
+        "a",
+        spec_with_probes(json!({"readinessProbe": {"exec": {"command": ["check"]}, "periodSeconds": 1}})),
+    );
     cluster.until_running("a").await;
     assert_eq!(
         (cluster.condition("a", "Ready"), cluster.container("a")["ready"].clone()),
@@ -39,7 +41,7 @@ async fn liveness_failure_restarts_after_the_grace_period_of_the_probe() {
     cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 2,
         "terminationGracePeriodSeconds": 5});
-    cluster.bind("a", probed(json!({"livenessProbe": probe})));
+    cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe})));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
     cluster.runtime.on_exec("alive", 1, "dead");
@@ -48,7 +50,7 @@ async fn liveness_failure_restarts_after_the_grace_period_of_the_probe() {
             cluster.runtime.take_calls().contains(&"signal_container uid-1 web.0 15".into())
         })
         .await;
-    cluster.pass(4).await;
+    cluster.advance_seconds(4).await;
     assert_eq!(cluster.container("a")["restartCount"], 0, "it has five seconds");
     cluster.runtime.on_exec("alive", 0, "");
     cluster.until("a restart", |cluster| cluster.container("a")["restartCount"] == 1).await;
@@ -63,7 +65,7 @@ async fn liveness_failure_restarts_after_the_grace_period_of_the_probe() {
 }
 
 /// The signals and hooks of runs, in order.
-fn ends(cluster: &TestCluster) -> Vec<String> {
+fn stop_calls(cluster: &TestCluster) -> Vec<String> {
     let calls = cluster.runtime.take_calls().into_iter();
     calls.filter(|call| call.starts_with("signal_container") || call.ends_with("drain")).collect()
 }
@@ -75,18 +77,18 @@ async fn failed_run_gets_sigterm_once_and_is_killed_on_deletion() {
     cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
     let hook = json!({"preStop": {"exec": {"command": ["drain"]}}});
-    cluster.bind("a", probed(json!({"livenessProbe": probe, "lifecycle": hook})));
+    cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe, "lifecycle": hook})));
     cluster.until_running("a").await;
     cluster.runtime.on_exec("alive", 1, "dead");
     cluster.until_event("1 Normal Killing Container web failed liveness probe, will be restarted").await;
-    cluster.pass(1).await;
+    cluster.advance_seconds(1).await;
     cluster.delete_gracefully("a");
-    cluster.pass(25).await;
+    cluster.advance_seconds(25).await;
     assert!(cluster.pod("a").is_some(), "it has thirty seconds");
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     let expected =
         ["exec uid-1 web.0: drain", "signal_container uid-1 web.0 15", "signal_container uid-1 web.0 9"];
-    assert_eq!(ends(&cluster), expected);
+    assert_eq!(stop_calls(&cluster), expected);
     cluster.stop().await;
 }
 
@@ -95,7 +97,7 @@ async fn probe_failures_are_ignored_while_the_pod_ends() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
-    cluster.bind("a", probed(json!({"livenessProbe": probe})));
+    cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe})));
     cluster.until_running("a").await;
     cluster.delete_gracefully("a");
     cluster.until_event("1 Normal Killing Stopping container web").await;
@@ -113,7 +115,7 @@ async fn event_mentions_a_restart_only_if_there_is_one() {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.runtime.on_exec("alive", 1, "dead");
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
-    let mut spec = probed(json!({"livenessProbe": probe}));
+    let mut spec = spec_with_probes(json!({"livenessProbe": probe}));
     spec["restartPolicy"] = "Never".into();
     cluster.bind("a", spec);
     cluster.until("failed", |cluster| cluster.status("a")["phase"] == "Failed").await;
@@ -127,9 +129,9 @@ async fn probe_failures_are_ignored_for_a_replaced_run() {
     cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
     cluster.runtime.add_image("two", Behaviour::Run);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
-    cluster.bind("a", probed(json!({"livenessProbe": probe})));
+    cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe})));
     cluster.until_running("a").await;
-    cluster.change("a", |pod| {
+    cluster.update_pod("a", |pod| {
         let mut containers = pod.get(&["spec", "containers"]).cloned().expect("containers");
         containers[0]["image"] = "two".into();
         pod.set(&["spec", "containers"], containers);
@@ -139,7 +141,7 @@ async fn probe_failures_are_ignored_for_a_replaced_run() {
     cluster.until_event("1 Warning Unhealthy Liveness probe failed: dead").await;
     cluster.runtime.on_exec("alive", 0, "");
     cluster.until("the new one", |cluster| cluster.container("a")["image"] == "two").await;
-    assert_eq!(ends(&cluster), ["signal_container uid-1 web.0 15", "signal_container uid-1 web.0 9"]);
+    assert_eq!(stop_calls(&cluster), ["signal_container uid-1 web.0 15", "signal_container uid-1 web.0 9"]);
     let events = cluster.events();
     assert!(!events.iter().any(|event| event.contains("failed liveness probe")), "{events:?}");
     cluster.stop().await;
@@ -154,9 +156,12 @@ async fn startup_probe_delays_the_other_probes() {
     let every_second = |command: &str| json!({"exec": {"command": [command]}, "periodSeconds": 1});
     let mut startup = every_second("started");
     startup["failureThreshold"] = 30.into();
-    cluster.bind("a", probed(json!({"startupProbe": startup, "livenessProbe": every_second("alive")})));
+    cluster.bind(
+        "a",
+        spec_with_probes(json!({"startupProbe": startup, "livenessProbe": every_second("alive")})),
+    );
     cluster.until_running("a").await;
-    cluster.pass(10).await;
+    cluster.advance_seconds(10).await;
     assert_eq!(
         (cluster.container("a")["restartCount"].clone(), cluster.condition("a", "Ready")),
         (json!(0), json!("False"))
@@ -173,7 +178,8 @@ async fn restarted_agent_continues_from_the_reported_status() {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let check =
         |command: &str| json!({"exec": {"command": [command]}, "periodSeconds": 1, "failureThreshold": 5});
-    cluster.bind("a", probed(json!({"startupProbe": check("up"), "readinessProbe": check("check")})));
+    cluster
+        .bind("a", spec_with_probes(json!({"startupProbe": check("up"), "readinessProbe": check("check")})));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     let since = |cluster: &TestCluster| {
         let conditions = cluster.status("a")["conditions"].as_array().cloned().unwrap_or_default();
@@ -186,14 +192,14 @@ async fn restarted_agent_continues_from_the_reported_status() {
     cluster.runtime.on_exec("check", 1, "not now");
     cluster.runtime.take_calls();
     cluster.restart().await;
-    cluster.pass(3).await;
+    cluster.advance_seconds(3).await;
     assert_eq!((cluster.condition("a", "Ready"), since(&cluster)), (json!("True"), before));
     let calls = cluster.runtime.take_calls();
     assert!(calls.iter().any(|call| call.ends_with("check")), "{calls:?}");
     assert!(!calls.iter().any(|call| call.ends_with("up")), "{calls:?}");
     cluster.until("not ready", |cluster| cluster.condition("a", "Ready") == "False").await;
     cluster.restart().await;
-    cluster.pass(3).await;
+    cluster.advance_seconds(3).await;
     assert_eq!(cluster.condition("a", "Ready"), "False", "it was told so");
     assert_eq!(cluster.container("a")["started"], true);
     cluster.runtime.on_exec("check", 0, "");
@@ -206,16 +212,19 @@ async fn restarted_agent_continues_from_the_reported_status() {
 async fn started_container_without_readiness_probe_is_ready() {
     let mut cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
-    cluster.bind("a", probed(json!({"startupProbe": {"exec": {"command": ["up"]}, "periodSeconds": 1}})));
+    cluster.bind(
+        "a",
+        spec_with_probes(json!({"startupProbe": {"exec": {"command": ["up"]}, "periodSeconds": 1}})),
+    );
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
-    let half_told = |cluster: &TestCluster| {
-        cluster.change("a", |pod| {
+    let mark_unready = |cluster: &TestCluster| {
+        cluster.update_pod("a", |pod| {
             let mut statuses = pod.get(&["status", "containerStatuses"]).cloned().expect("statuses");
             statuses[0]["ready"] = false.into();
             pod.set(&["status", "containerStatuses"], statuses);
         });
     };
-    cluster.restart_after(half_told).await;
+    cluster.restart_after(mark_unready).await;
     cluster.until("ready again", |cluster| cluster.container("a")["ready"] == true).await;
     cluster.stop().await;
 }
@@ -226,13 +235,13 @@ async fn exec_probe_runs_once_per_period_while_successes_are_counted() {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.runtime.on_exec("check", 1, "not yet");
     let probe = json!({"exec": {"command": ["check"]}, "periodSeconds": 10, "successThreshold": 3});
-    cluster.bind("a", probed(json!({"readinessProbe": probe})));
+    cluster.bind("a", spec_with_probes(json!({"readinessProbe": probe})));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
     let tries = |cluster: &TestCluster| {
         cluster.runtime.take_calls().iter().filter(|call| call.ends_with("check")).count()
     };
-    cluster.pass(30).await;
+    cluster.advance_seconds(30).await;
     let failed = tries(&cluster);
     assert!((3..=4).contains(&failed), "{failed}");
     cluster.runtime.on_exec("check", 0, "");

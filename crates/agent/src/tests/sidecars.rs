@@ -65,7 +65,7 @@ async fn later_containers_wait_for_a_sidecar_to_start() {
     let probe = json!({"exec": {"command": ["up"]}, "periodSeconds": 1, "failureThreshold": 100});
     spec["initContainers"][0]["startupProbe"] = probe;
     cluster.bind("a", spec);
-    cluster.pass(10).await;
+    cluster.advance_seconds(10).await;
     assert_eq!(calls(&cluster, "start_container"), ["log.0"]);
     let status = cluster.status("a");
     assert_eq!(

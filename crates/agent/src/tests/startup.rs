@@ -183,7 +183,7 @@ async fn pull_policy_never_is_shown_for_a_missing_image() {
     cluster
         .bind("a", json!({"containers": [{"name": "web", "image": "absent", "imagePullPolicy": "Never"}]}));
     cluster.until_state("a", "waiting", "ErrImageNeverPull").await;
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     let waiting = cluster.container("a")["state"]["waiting"].clone();
     let message = "Container image \"absent\" is not present with pull policy of Never";
     assert_eq!(waiting, json!({"reason": "ErrImageNeverPull", "message": message}));
@@ -224,7 +224,7 @@ async fn missing_command_counts_as_a_run() {
           }
         }"#]]
     .assert_eq(&pretty(&cluster.container("again")));
-    cluster.pass(100).await;
+    cluster.advance_seconds(100).await;
     expect![[r#"
         {
           "image": "broken",
@@ -277,8 +277,9 @@ async fn container_waits_for_a_missing_volume() {
         "containers": [{"name": "web", "image": "nginx", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}],
         "volumes": [{"name": "v", "secret": {"secretName": "keys"}}],
     }));
-    let is_told = |cluster: &TestCluster| cluster.container("a")["state"]["waiting"]["message"].is_string();
-    cluster.until("a message", is_told).await;
+    let has_message =
+        |cluster: &TestCluster| cluster.container("a")["state"]["waiting"]["message"].is_string();
+    cluster.until("a message", has_message).await;
     assert_eq!(cluster.container("a")["state"]["waiting"]["reason"], "ContainerCreating");
     cluster.put(json!({"apiVersion": "v1", "kind": "Secret",
         "metadata": {"name": "keys", "namespace": "default"}, "data": {"k": "dg=="}}));
@@ -306,11 +307,12 @@ async fn slow_start_is_not_repeated() {
     let mut spec = single_container("slow", "Always");
     spec["containers"][0]["lifecycle"] = json!({"postStart": {"exec": {"command": ["greet"]}}});
     let uid = cluster.bind("a", spec);
-    let is_told = |cluster: &TestCluster| cluster.container("a")["state"]["waiting"]["message"].is_string();
-    cluster.until("a message", is_told).await;
+    let has_message =
+        |cluster: &TestCluster| cluster.container("a")["state"]["waiting"]["message"].is_string();
+    cluster.until("a message", has_message).await;
     assert_eq!(cluster.container("a")["state"]["waiting"]["reason"], "ContainerCreating");
     cluster.until_running("a").await;
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     assert_eq!(cluster.container("a")["restartCount"], 0);
     let calls = cluster.runtime.take_calls();
     let others = calls.iter().filter(|call| call.contains("web.") && !call.contains(" web.0"));

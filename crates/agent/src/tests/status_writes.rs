@@ -14,7 +14,7 @@ async fn status_changed_by_others_is_restored() {
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     // The leader does this while a node is unreachable.
-    cluster.change("a", |pod| {
+    cluster.update_pod("a", |pod| {
         let mut status = pod.get(&["status"]).cloned().expect("a status");
         for condition in status["conditions"].as_array_mut().expect("conditions") {
             if condition["type"] == "Ready" {
@@ -34,9 +34,9 @@ async fn status_changed_by_others_is_restored() {
 async fn status_write_is_retried_after_conflicts_and_errors() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
-    cluster.pass(1).await;
-    cluster.fake.fail_next(Fault::Refuse(ApiError::new(Reason::Conflict, "another was quicker")));
-    cluster.fake.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not now")));
+    cluster.advance_seconds(1).await;
+    cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Conflict, "another was quicker")));
+    cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not now")));
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     cluster.stop().await;
@@ -49,10 +49,10 @@ async fn unchanged_status_is_not_written() {
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     cluster.until_event("1 Normal Started Started container web").await;
-    let _ = cluster.fake.take_calls();
-    cluster.pass(300).await;
+    let _ = cluster.api.take_calls();
+    cluster.advance_seconds(300).await;
     let writes: Vec<String> = cluster
-        .fake
+        .api
         .take_calls()
         .into_iter()
         .filter(|call| call.starts_with("update") || call.starts_with("patch"))
@@ -67,7 +67,7 @@ async fn containers_restart_while_no_master_is_reachable() {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let uid = cluster.bind("a", single_container("nginx", "Always"));
     cluster.until_running("a").await;
-    cluster.fake.stop().await;
+    cluster.api.stop().await;
     cluster.runtime.exit(&uid, "web.0", 1, false);
     cluster.until("a restart", |cluster| cluster.runtime.container_spec(&uid, "web.1").is_some()).await;
     cluster.stop().await;

@@ -35,9 +35,9 @@ fn exec(pod: &str, container: &str, words: &[&str]) -> v1::ExecRequest {
 }
 
 async fn outputs(mut node: NodeClient<Channel>, request: v1::ExecRequest) -> Result<Vec<Output>, String> {
-    let answers = node.exec(futures::stream::iter([request])).await;
-    let answers = answers.map_err(|status| status.message().to_owned())?.into_inner();
-    Ok(answers.map(|answer| answer.expect("no error").message.expect("a message")).collect().await)
+    let responses = node.exec(futures::stream::iter([request])).await;
+    let responses = responses.map_err(|status| status.message().to_owned())?.into_inner();
+    Ok(responses.map(|response| response.expect("no error").message.expect("a message")).collect().await)
 }
 
 #[tokio::test(start_paused = true)]
@@ -66,16 +66,16 @@ async fn pods_of_the_same_name_are_distinguished() {
     let uid = cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
     let node = node(&cluster).await;
-    let of = |uid: &str| {
+    let exec_in = |uid: &str| {
         let mut request = exec("a", "", &["ls", "/"]);
         if let Some(exec_request::Message::Start(start)) = &mut request.message {
             uid.clone_into(&mut start.pod_uid);
         }
         request
     };
-    assert!(outputs(node.clone(), of(&uid)).await.is_ok());
-    let gone = "pod \"a\" has not started on this node yet".to_owned();
-    assert_eq!(outputs(node.clone(), of("another")).await, Err(gone.clone()));
+    assert!(outputs(node.clone(), exec_in(&uid)).await.is_ok());
+    let not_started = "pod \"a\" has not started on this node yet".to_owned();
+    assert_eq!(outputs(node.clone(), exec_in("another")).await, Err(not_started.clone()));
     let (namespace, pod, pod_uid) = ("default".to_owned(), "a".to_owned(), "another".to_owned());
     let request = v1::LogsRequest {
         namespace: namespace.clone(),
@@ -83,11 +83,11 @@ async fn pods_of_the_same_name_are_distinguished() {
         pod_uid: pod_uid.clone(),
         ..v1::LogsRequest::default()
     };
-    assert_eq!(node.clone().logs(request).await.expect_err("another's").message(), gone);
+    assert_eq!(node.clone().logs(request).await.expect_err("another's").message(), not_started);
     let start = port_forward_request::Start { namespace, pod, port: 80, pod_uid };
     let request = v1::PortForwardRequest { message: Some(port_forward_request::Message::Start(start)) };
     let refused = node.clone().port_forward(futures::stream::iter([request])).await.expect_err("another's");
-    assert_eq!(refused.message(), gone);
+    assert_eq!(refused.message(), not_started);
     cluster.stop().await;
 }
 
@@ -106,9 +106,10 @@ async fn attach_connects_to_the_container_process() {
         attach_request::Message::StdinClosed(true),
     ];
     let requests = messages.map(|message| v1::AttachRequest { message: Some(message) });
-    let answers = node(&cluster).await.attach(futures::stream::iter(requests)).await.expect("attached");
-    let said: Vec<_> = answers.into_inner().map(|answer| answer.expect("no error").message).collect().await;
-    assert_eq!(said, [Some(Output::Stdout("hello".into())), Some(Output::ExitCode(0))]);
+    let responses = node(&cluster).await.attach(futures::stream::iter(requests)).await.expect("attached");
+    let received: Vec<_> =
+        responses.into_inner().map(|response| response.expect("no error").message).collect().await;
+    assert_eq!(received, [Some(Output::Stdout("hello".into())), Some(Output::ExitCode(0))]);
     assert_eq!(cluster.runtime.take_calls(), [format!("attach {uid} web.0, stdin true")]);
     cluster.stop().await;
 }
@@ -124,9 +125,9 @@ async fn followed_log_ends_with_its_run() {
     std::fs::write(folder.join("0.log"), "2026-01-01T00:00:01.0Z stdout F one\n").expect("written");
     let (namespace, pod) = ("default".into(), "a".into());
     let request = v1::LogsRequest { namespace, pod, follow: true, ..v1::LogsRequest::default() };
-    let mut pieces = node(&cluster).await.logs(request).await.expect("a log").into_inner();
-    assert_eq!(pieces.message().await.expect("no error").expect("a piece").data, "one\n");
-    assert_eq!(pieces.message().await.expect("no error"), None, "the container has ended");
+    let mut chunks = node(&cluster).await.logs(request).await.expect("a log").into_inner();
+    assert_eq!(chunks.message().await.expect("no error").expect("a piece").data, "one\n");
+    assert_eq!(chunks.message().await.expect("no error"), None, "the container has ended");
     assert_eq!(cluster.container("a")["state"]["terminated"]["exitCode"], json!(0));
     cluster.stop().await;
 }
@@ -152,11 +153,12 @@ async fn forwarded_connection_closes_each_direction_separately() {
     };
     send(port_forward_request::Message::Start(start(port))).await;
     let mut node = node(&cluster).await;
-    let (answers, accepted) =
+    let (responses, accepted) =
         tokio::join!(node.port_forward(ReceiverStream::new(requests)), listener.accept());
-    let (mut answers, (mut pod, _)) =
-        (answers.expect("forwarded").into_inner(), accepted.expect("connected"));
-    let mut next = async || answers.message().await.expect("no error").and_then(|answer| answer.message);
+    let (mut responses, (mut pod, _)) =
+        (responses.expect("forwarded").into_inner(), accepted.expect("connected"));
+    let mut next =
+        async || responses.message().await.expect("no error").and_then(|response| response.message);
     assert_eq!(next().await, Some(port_forward_response::Message::Connected(true)));
     pod.write_all(b"welcome").await.expect("written");
     pod.shutdown().await.expect("half closed");
@@ -164,9 +166,9 @@ async fn forwarded_connection_closes_each_direction_separately() {
     assert_eq!(next().await, Some(port_forward_response::Message::Closed(true)));
     send(port_forward_request::Message::Data("late".into())).await;
     send(port_forward_request::Message::Closed(true)).await;
-    let mut said = String::new();
-    pod.read_to_string(&mut said).await.expect("read");
-    assert_eq!((said.as_str(), next().await), ("late", None));
+    let mut received = String::new();
+    pod.read_to_string(&mut received).await.expect("read");
+    assert_eq!((received.as_str(), next().await), ("late", None));
 
     drop(listener);
     let refused = v1::PortForwardRequest { message: Some(port_forward_request::Message::Start(start(port))) };

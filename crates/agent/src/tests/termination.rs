@@ -20,11 +20,11 @@ async fn failing_container_restarts_with_backoff() {
     cluster.bind("a", single_container("crash", "Always"));
     let mut seen = Vec::new();
     for restarts in 1..5 {
-        let is_so = |cluster: &TestCluster| {
+        let condition = |cluster: &TestCluster| {
             cluster.container("a")["restartCount"] == restarts
                 && cluster.container("a")["state"]["waiting"].is_object()
         };
-        cluster.until("a restart", is_so).await;
+        cluster.until("a restart", condition).await;
         seen.push(cluster.container("a")["state"]["waiting"]["message"].clone());
     }
     let back_off =
@@ -74,7 +74,7 @@ async fn restart_policy_decides_the_final_phase() {
     for (number, (policy, image, _)) in cases.iter().enumerate() {
         cluster.bind(&format!("p{number}"), single_container(image, policy));
     }
-    cluster.pass(100).await;
+    cluster.advance_seconds(100).await;
     for (number, (policy, image, phase)) in cases.iter().enumerate() {
         let name = format!("p{number}");
         let container = cluster.container(&name);
@@ -97,9 +97,9 @@ async fn out_of_memory_kill_is_shown() {
     cluster.runtime.exit(&uid, "web.0", 137, true);
     cluster.until_state("a", "terminated", "OOMKilled").await;
     assert_eq!(cluster.container("a")["state"]["terminated"]["exitCode"], 137);
-    let again = cluster.bind("b", single_container("nginx", "Always"));
+    let restarting = cluster.bind("b", single_container("nginx", "Always"));
     cluster.until_running("b").await;
-    cluster.runtime.exit(&again, "web.0", 137, true);
+    cluster.runtime.exit(&restarting, "web.0", 137, true);
     cluster.until("a restart", |cluster| cluster.container("b")["restartCount"] == 1).await;
     assert_eq!(cluster.container("b")["lastState"]["terminated"]["reason"], "OOMKilled");
     cluster.stop().await;
@@ -110,7 +110,7 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
-    let (polite, deaf) = (
+    let (graceful, ignoring) = (
         cluster.bind("nginx", single_container("nginx", "Always")),
         cluster.bind("deaf", single_container("deaf", "Always")),
     );
@@ -121,16 +121,16 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
         cluster.delete_gracefully(name);
     }
     cluster.until("the polite one", |cluster| cluster.pod("nginx").is_none()).await;
-    cluster.pass(20).await;
+    cluster.advance_seconds(20).await;
     assert!(cluster.pod("deaf").is_some(), "it has thirty seconds");
     cluster.until("the deaf one", |cluster| cluster.pod("deaf").is_none()).await;
     let calls = cluster.runtime.take_calls();
-    let of = |uid: &str| calls.iter().filter(|call| call.contains(uid)).cloned().collect::<Vec<_>>();
+    let calls_for = |uid: &str| calls.iter().filter(|call| call.contains(uid)).cloned().collect::<Vec<_>>();
     let signal = |uid: &str, signal: i32| format!("signal_container {uid} web.0 {signal}");
     let removal = |uid: &str| format!("remove_sandbox {uid}");
-    assert_eq!(of(&polite), [signal(&polite, 15), removal(&polite)]);
-    assert_eq!(of(&deaf), [signal(&deaf, 15), signal(&deaf, 9), removal(&deaf)]);
-    assert!(!cluster.config.data_dir.join("logs").join(&polite).exists());
+    assert_eq!(calls_for(&graceful), [signal(&graceful, 15), removal(&graceful)]);
+    assert_eq!(calls_for(&ignoring), [signal(&ignoring, 15), signal(&ignoring, 9), removal(&ignoring)]);
+    assert!(!cluster.config.data_dir.join("logs").join(&graceful).exists());
     cluster.stop().await;
 }
 
@@ -141,7 +141,7 @@ async fn force_deleted_pod_is_killed_at_once() {
     let uid = cluster.bind("a", single_container("deaf", "Always"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
-    let gone = cluster.fake.store.remove("pods", "default", "a");
+    let gone = cluster.api.store.remove("pods", "default", "a");
     assert!(gone.is_some());
     cluster.until("its end", |cluster| cluster.runtime.sandbox_spec(&uid).is_none()).await;
     assert_eq!(cluster.runtime.take_calls(), ["signal_container uid-1 web.0 9", "remove_sandbox uid-1"]);
@@ -156,14 +156,14 @@ async fn changed_image_replaces_the_run_with_any_policy() {
         cluster.bind("a", single_container("one", policy));
         cluster.until_running("a").await;
         cluster.runtime.take_calls();
-        let change = |image: &'static str| {
-            cluster.change("a", |pod| {
+        let set_image = |image: &'static str| {
+            cluster.update_pod("a", |pod| {
                 let mut containers = pod.get(&["spec", "containers"]).cloned().expect("containers");
                 containers[0]["image"] = image.into();
                 pod.set(&["spec", "containers"], containers);
             });
         };
-        change("two");
+        set_image("two");
         cluster.until_event("1 Normal Killing Container web definition changed, will be restarted").await;
         cluster.until_state("a", "waiting", "ErrImagePull").await;
         assert_eq!(cluster.container("a")["image"], "two", "it is what is waited for");
@@ -187,8 +187,8 @@ async fn status_shows_the_running_image() {
     cluster.runtime.add_image("two", Behaviour::Run);
     cluster.bind("a", single_container("deaf", "Always"));
     cluster.until_running("a").await;
-    cluster.change("a", |pod| pod.set(&["spec", "containers"], json!([{"name": "web", "image": "two"}])));
-    cluster.pass(20).await;
+    cluster.update_pod("a", |pod| pod.set(&["spec", "containers"], json!([{"name": "web", "image": "two"}])));
+    cluster.advance_seconds(20).await;
     assert_eq!(cluster.container("a")["image"], "deaf", "it has thirty seconds");
     cluster.until("the new one", |cluster| cluster.container("a")["image"] == "two").await;
     cluster.stop().await;
@@ -204,28 +204,28 @@ async fn finished_pod_keeps_only_its_record_and_logs() {
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
     let data_dir = cluster.config.data_dir.clone();
-    let of = |kind: &str| data_dir.join(kind).join(&uid);
-    std::fs::create_dir_all(of("logs")).expect("a folder");
-    assert!(of("volumes").join("cache").exists());
-    cluster.until("its end", |_| !of("volumes").exists()).await;
-    assert!(of("logs").exists());
+    let pod_folder = |kind: &str| data_dir.join(kind).join(&uid);
+    std::fs::create_dir_all(pod_folder("logs")).expect("a folder");
+    assert!(pod_folder("volumes").join("cache").exists());
+    cluster.until("its end", |_| !pod_folder("volumes").exists()).await;
+    assert!(pod_folder("logs").exists());
     let sandbox = cluster.runtime.list().await.expect("lists").remove(0);
     assert_eq!((sandbox.alive, sandbox.stopped, sandbox.containers.len()), (false, true, 1));
     let before = cluster.status("a");
     assert_eq!(before["phase"], "Succeeded");
     assert_eq!(before["containerStatuses"][0]["state"]["terminated"]["exitCode"], 0);
-    cluster.pass(100).await;
+    cluster.advance_seconds(100).await;
     assert_eq!(cluster.status("a"), before);
     let calls = cluster.runtime.take_calls();
     assert_eq!(calls.last(), Some(&format!("stop_sandbox {uid}")), "{calls:?}");
     // The files that a killed agent has left behind.
-    std::fs::create_dir_all(of("volumes").join("cache")).expect("a folder");
+    std::fs::create_dir_all(pod_folder("volumes").join("cache")).expect("a folder");
     cluster.restart().await;
-    cluster.until("its end", |_| !of("volumes").exists()).await;
-    cluster.change("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
+    cluster.until("its end", |_| !pod_folder("volumes").exists()).await;
+    cluster.update_pod("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     assert_eq!(cluster.runtime.take_calls(), [format!("remove_sandbox {uid}")]);
-    assert!(!of("logs").exists());
+    assert!(!pod_folder("logs").exists());
     cluster.stop().await;
 }
 
@@ -240,12 +240,12 @@ async fn lost_sandbox_is_replaced_unless_the_pod_has_finished() {
     );
     cluster.until_running("web").await;
     cluster.until("done", |cluster| cluster.status("done")["phase"] == "Succeeded").await;
-    cluster.pass(1).await;
+    cluster.advance_seconds(1).await;
     let before = cluster.status("done");
     cluster.runtime.take_calls();
     cluster.runtime.lose_sandbox(&web);
     cluster.runtime.lose_sandbox(&done);
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     assert_eq!(
         cluster.runtime.take_calls(),
         ["remove_sandbox uid-1", "run_sandbox default/web uid-1", "start_container uid-1 web.1 nginx"]
@@ -272,7 +272,7 @@ async fn pod_with_policy_never_fails_when_its_sandbox_is_lost() {
         (&container["state"]["terminated"]["exitCode"], &container["restartCount"]),
         (&json!(137), &json!(0))
     );
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     assert_eq!(cluster.runtime.take_calls(), [format!("stop_sandbox {uid}")]);
     assert_eq!(cluster.container("a"), container);
     cluster.stop().await;
@@ -285,15 +285,19 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let containers = json!([{"name": "once", "image": "once"}, {"name": "web", "image": "nginx"}]);
     let uid = cluster.bind("a", json!({"restartPolicy": "OnFailure", "containers": containers}));
-    let of = |cluster: &TestCluster, index: usize| cluster.status("a")["containerStatuses"][index].clone();
+    let container_at =
+        |cluster: &TestCluster, index: usize| cluster.status("a")["containerStatuses"][index].clone();
     cluster
-        .until("the end of one", |cluster| of(cluster, 0)["state"]["terminated"]["reason"] == "Completed")
+        .until("the end of one", |cluster| {
+            container_at(cluster, 0)["state"]["terminated"]["reason"] == "Completed"
+        })
         .await;
     cluster.runtime.take_calls();
     cluster.runtime.lose_sandbox(&uid);
     cluster
         .until("a restart", |cluster| {
-            of(cluster, 1)["state"]["running"].is_object() && of(cluster, 1)["restartCount"] == 1
+            container_at(cluster, 1)["state"]["running"].is_object()
+                && container_at(cluster, 1)["restartCount"] == 1
         })
         .await;
     let expected = [
@@ -302,12 +306,12 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
         format!("start_container {uid} web.1 nginx"),
     ];
     assert_eq!(cluster.runtime.take_calls(), expected);
-    let once = of(&cluster, 0);
+    let once = container_at(&cluster, 0);
     let output = (&once["state"]["terminated"]["reason"], &once["restartCount"], &once["containerID"]);
     assert_eq!(output, (&json!("Completed"), &json!(0), &json!(format!("xebec://{uid}/once.0"))));
     cluster.runtime.exit(&uid, "web.1", 0, false);
     cluster.until("over", |cluster| cluster.status("a")["phase"] == "Succeeded").await;
-    cluster.pass(60).await;
+    cluster.advance_seconds(60).await;
     assert_eq!(cluster.runtime.take_calls(), [format!("stop_sandbox {uid}")]);
     cluster.stop().await;
 }

@@ -16,8 +16,8 @@ use xebec_runtime::Runtime;
 use xebec_runtime::fake::FakeRuntime;
 
 use crate::clock::Clock;
-use crate::config::Config;
-use crate::node::eviction_signal::Signal;
+use crate::config::AgentConfig;
+use crate::node::eviction_signal::EvictionSignal;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::{HostMonitor, HostResources, ResourceLevel};
 use crate::run::{self, PodTasks};
@@ -26,12 +26,12 @@ use crate::session::node_service::NodeService;
 /// How long a test waits for a condition, in paused time.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1000);
 /// The pause between two checks.
-const STEP: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct TestCluster {
-    pub(super) fake: Fake,
+    pub(super) api: Fake,
     pub(super) runtime: Arc<FakeRuntime>,
-    pub(super) config: Config,
+    pub(super) config: AgentConfig,
     /// The agent's cache of Services.
     pub(super) services: Arc<Cache>,
     client: Client,
@@ -52,10 +52,10 @@ impl TestCluster {
 
     /// Starts an agent with these eviction thresholds.
     pub(super) async fn start_with(eviction: EvictionConfig) -> Self {
-        let fake = Fake::start().await;
-        let client = client_of(&[&fake]);
+        let api = Fake::start().await;
+        let client = client_of(&[&api]);
         let dir = TempDir::new().expect("a folder");
-        let config = Config {
+        let config = AgentConfig {
             name: "n1".into(),
             data_dir: dir.path().to_owned(),
             address: [192, 0, 2, 1].into(),
@@ -77,7 +77,7 @@ impl TestCluster {
         let (services, stop) = (run::watch_services(&client), CancellationToken::new());
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
         let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &services, &stop);
-        Self { fake, runtime, config, services, client, clock, host, resources, pod_tasks, stop, _dir: dir }
+        Self { api, runtime, config, services, client, clock, host, resources, pod_tasks, stop, _dir: dir }
     }
 
     /// Restarts the agent. The new one knows only the data folder, the runtime and the API.
@@ -95,10 +95,10 @@ impl TestCluster {
     }
 
     /// Restarts the agent with another configuration.
-    pub(super) async fn restart_with(&mut self, configure: impl FnOnce(&Self) -> Config) {
+    pub(super) async fn restart_with(&mut self, configure: impl FnOnce(&Self) -> AgentConfig) {
         self.stop_tasks().await;
         self.config = configure(self);
-        self.client = client_of(&[&self.fake]);
+        self.client = client_of(&[&self.api]);
         self.services = run::watch_services(&self.client);
         self.stop = CancellationToken::new();
         let runtime: Arc<dyn Runtime> = self.runtime.clone();
@@ -127,7 +127,7 @@ impl TestCluster {
     }
 
     /// Sets the level of a host resource.
-    pub(super) fn leave(&self, signal: Signal, available: u64, capacity: u64) {
+    pub(super) fn set_host_resource(&self, signal: EvictionSignal, available: u64, capacity: u64) {
         self.resources.lock().expect("no panic").insert(signal, ResourceLevel { available, capacity });
     }
 
@@ -145,23 +145,23 @@ impl TestCluster {
     /// Stores an object. Returns its uid.
     pub(super) fn put(&self, object: Value) -> String {
         let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
-        self.fake.store.put(object).uid().to_owned()
+        self.api.store.put(object).uid().to_owned()
     }
 
     pub(super) fn pod(&self, name: &str) -> Option<Object> {
-        self.fake.store.get("pods", "default", name)
+        self.api.store.get("pods", "default", name)
     }
 
     /// Changes a stored pod, as another client would.
-    pub(super) fn change(&self, name: &str, change: impl FnOnce(&mut Object)) {
+    pub(super) fn update_pod(&self, name: &str, edit: impl FnOnce(&mut Object)) {
         let mut pod = self.pod(name).expect("a pod");
-        change(&mut pod);
-        self.fake.store.put(pod);
+        edit(&mut pod);
+        self.api.store.put(pod);
     }
 
     /// Marks a pod as deleted, with a grace period of 30 seconds.
     pub(super) fn delete_gracefully(&self, name: &str) {
-        self.change(name, |pod| {
+        self.update_pod(name, |pod| {
             pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z");
             pod.set(&["metadata", "deletionGracePeriodSeconds"], 30);
         });
@@ -183,21 +183,21 @@ impl TestCluster {
     }
 
     /// Waits for a condition, in steps of paused time.
-    pub(super) async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+    pub(super) async fn until(&self, description: &str, condition: impl Fn(&Self) -> bool) {
         let deadline = Instant::now() + WAIT_TIMEOUT;
-        while !is_so(self) {
+        while !condition(self) {
             if Instant::now() > deadline {
-                let pods = self.fake.store.list("pods", "");
-                panic!("{what}: {pods:#?}");
+                let pods = self.api.store.list("pods", "");
+                panic!("{description}: {pods:#?}");
             }
-            tokio::time::sleep(STEP).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until the pod's only container is in a state for a reason.
     pub(super) async fn until_state(&self, name: &str, state: &str, reason: &str) {
-        let what = format!("{name} {state} {reason}");
-        self.until(&what, |cluster| cluster.container(name)["state"][state]["reason"] == reason).await;
+        let description = format!("{name} {state} {reason}");
+        self.until(&description, |cluster| cluster.container(name)["state"][state]["reason"] == reason).await;
     }
 
     pub(super) async fn until_running(&self, name: &str) {
@@ -205,15 +205,15 @@ impl TestCluster {
     }
 
     /// Advances the paused time, in small steps because requests are answered in real time.
-    pub(super) async fn pass(&self, seconds: u64) {
+    pub(super) async fn advance_seconds(&self, seconds: u64) {
         for _ in 0..seconds * 10 {
-            tokio::time::sleep(STEP).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// All events in order of creation, as `COUNT TYPE REASON MESSAGE`.
     pub(super) fn events(&self) -> Vec<String> {
-        let mut events = self.fake.store.list("events", "");
+        let mut events = self.api.store.list("events", "");
         events.sort_by_key(|event| event.uid().trim_start_matches("uid-").parse::<u64>().expect("a number"));
         let line = |event: &Object| {
             let count = event.get(&["count"]).cloned().unwrap_or_default();

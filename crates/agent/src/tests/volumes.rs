@@ -11,10 +11,10 @@ use xebec_tests::skips::root_or_skip;
 
 use super::test_cluster::TestCluster;
 
-const TOKENS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// A pod with one volume, mounted at `/v`.
-fn with(volume: Value) -> Value {
+fn spec_with_volume(volume: Value) -> Value {
     let mut volume = volume;
     volume["name"] = "v".into();
     let mounts = json!([{"name": "v", "mountPath": "/v"}]);
@@ -55,7 +55,7 @@ fn listing(folder: &Path) -> Vec<String> {
     lines
 }
 
-async fn run(cluster: &TestCluster, spec: Value) -> String {
+async fn run_pod(cluster: &TestCluster, spec: Value) -> String {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
@@ -66,20 +66,20 @@ async fn run(cluster: &TestCluster, spec: Value) -> String {
 async fn changed_config_map_reaches_the_file_within_seconds() {
     let cluster = TestCluster::start().await;
     cluster.put(config_map(json!({"color": "red", "size": "7"})));
-    let mut spec = with(json!({"configMap": {"name": "paint", "defaultMode": 0o640}}));
+    let mut spec = spec_with_volume(json!({"configMap": {"name": "paint", "defaultMode": 0o640}}));
     let sub = json!({"name": "v", "mountPath": "/etc/color", "subPath": "color"});
     spec["containers"][0]["volumeMounts"].as_array_mut().expect("mounts").push(sub);
-    let uid = run(&cluster, spec).await;
+    let uid = run_pod(&cluster, spec).await;
     let folder = source(&cluster, &uid, "/v");
     assert_eq!(listing(&folder), ["color 640 red", "size 640 7"]);
     assert!(mounts(&cluster, &uid)[0].read_only);
     assert_eq!(source(&cluster, &uid, "/etc/color"), folder.join("color"));
     cluster.put(config_map(json!({"color": "blue"})));
-    cluster.pass(10).await;
+    cluster.advance_seconds(10).await;
     assert_eq!(listing(&folder), ["color 640 blue"]);
-    let gone = cluster.fake.store.remove("configmaps", "default", "paint");
-    assert!(gone.is_some());
-    cluster.pass(10).await;
+    let removed = cluster.api.store.remove("configmaps", "default", "paint");
+    assert!(removed.is_some());
+    cluster.advance_seconds(10).await;
     assert_eq!(listing(&folder), ["color 640 blue"], "what runs keeps what it has");
     cluster.stop().await;
 }
@@ -88,17 +88,17 @@ async fn changed_config_map_reaches_the_file_within_seconds() {
 async fn volumes_are_refreshed_until_the_pod_is_removed() {
     let cluster = TestCluster::start().await;
     cluster.put(config_map(json!({"color": "red"})));
-    let uid = run(&cluster, with(json!({"configMap": {"name": "paint"}}))).await;
-    let _ = cluster.fake.take_calls();
-    cluster.pass(60).await;
-    let asked =
-        cluster.fake.take_calls().iter().filter(|call| *call == "get configmaps default/paint").count();
-    assert!((10..=13).contains(&asked), "once in five seconds, not {asked} times in sixty");
-    cluster.change("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
+    let uid = run_pod(&cluster, spec_with_volume(json!({"configMap": {"name": "paint"}}))).await;
+    let _ = cluster.api.take_calls();
+    cluster.advance_seconds(60).await;
+    let reads =
+        cluster.api.take_calls().iter().filter(|call| *call == "get configmaps default/paint").count();
+    assert!((10..=13).contains(&reads), "once in five seconds, not {reads} times in sixty");
+    cluster.update_pod("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
-    let _ = cluster.fake.take_calls();
-    cluster.pass(60).await;
-    let calls = cluster.fake.take_calls();
+    let _ = cluster.api.take_calls();
+    cluster.advance_seconds(60).await;
+    let calls = cluster.api.take_calls();
     assert!(!calls.iter().any(|call| call.contains("configmaps")), "{calls:?}");
     assert!(!cluster.config.data_dir.join("volumes").join(uid).exists());
     cluster.stop().await;
@@ -117,18 +117,18 @@ async fn projected_volume_has_all_sources_and_follows_the_pod() {
         {"path": "cpu", "mode": 0o600, "resourceFieldRef":
             {"containerName": "web", "resource": "limits.cpu", "divisor": "1m"}},
     ]);
-    let mut spec = with(json!({"projected": {"defaultMode": 0o444, "sources": [
+    let mut spec = spec_with_volume(json!({"projected": {"defaultMode": 0o444, "sources": [
         {"configMap": {"name": "paint", "items": [{"key": "color", "path": "paint"}]}},
         {"configMap": {"name": "nothing", "optional": true}},
         {"secret": {"name": "keys", "items": [{"key": "k", "path": "key", "mode": 0o400}]}},
         {"downwardAPI": {"items": downward}},
     ]}}));
     spec["containers"][0]["resources"] = json!({"limits": {"cpu": "1500m"}});
-    let uid = run(&cluster, spec).await;
+    let uid = run_pod(&cluster, spec).await;
     let folder = source(&cluster, &uid, "/v");
     assert_eq!(listing(&folder), ["cpu 600 1500", "key 400 v", "labels 444 ", "paint 444 red"]);
-    cluster.change("a", |pod| pod.set(&["metadata", "labels"], json!({"app": "web"})));
-    cluster.pass(1).await;
+    cluster.update_pod("a", |pod| pod.set(&["metadata", "labels"], json!({"app": "web"})));
+    cluster.advance_seconds(1).await;
     assert_eq!(listing(&folder)[2], "labels 444 app=\"web\"");
     cluster.stop().await;
 }
@@ -136,29 +136,29 @@ async fn projected_volume_has_all_sources_and_follows_the_pod() {
 #[tokio::test(start_paused = true)]
 async fn tokens_are_renewed_at_four_fifths_of_their_life() {
     let cluster = TestCluster::start().await;
-    let mut spec = with(json!({"projected": {"sources": [
+    let mut spec = spec_with_volume(json!({"projected": {"sources": [
         {"serviceAccountToken": {"path": "vault", "audience": "vault", "expirationSeconds": 600}},
     ]}}));
     spec["automountServiceAccountToken"] = true.into();
-    let uid = run(&cluster, spec).await;
-    let own = source(&cluster, &uid, TOKENS);
-    let read = |file: &str| fs::read_to_string(own.join(file)).expect("a file");
+    let uid = run_pod(&cluster, spec).await;
+    let default_folder = source(&cluster, &uid, TOKEN_PATH);
+    let read = |file: &str| fs::read_to_string(default_folder.join(file)).expect("a file");
     assert_eq!((read("ca.crt"), read("namespace")), ("the CA".to_owned(), "default".to_owned()));
     let vault = source(&cluster, &uid, "/v").join("vault");
-    let (first_own, first) = (read("token"), fs::read_to_string(&vault).expect("a token"));
-    assert!(first.starts_with("token-") && first_own != first, "{first} {first_own}");
-    cluster.pass(470).await;
+    let (first_default, first) = (read("token"), fs::read_to_string(&vault).expect("a token"));
+    assert!(first.starts_with("token-") && first_default != first, "{first} {first_default}");
+    cluster.advance_seconds(470).await;
     assert_eq!(fs::read_to_string(&vault).expect("a token"), first);
-    cluster.pass(20).await;
+    cluster.advance_seconds(20).await;
     assert_ne!(fs::read_to_string(&vault).expect("a token"), first, "480 of its 600 seconds are over");
-    assert_eq!(read("token"), first_own, "it has an hour");
+    assert_eq!(read("token"), first_default, "it has an hour");
     cluster.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn empty_dir_lives_as_long_as_its_pod() {
     let cluster = TestCluster::start().await;
-    let uid = run(&cluster, with(json!({"emptyDir": {}}))).await;
+    let uid = run_pod(&cluster, spec_with_volume(json!({"emptyDir": {}}))).await;
     let folder = source(&cluster, &uid, "/v");
     assert_eq!(fs::metadata(&folder).expect("a folder").permissions().mode() & 0o7777, 0o777);
     fs::write(folder.join("kept"), "x").expect("written");
@@ -167,8 +167,8 @@ async fn empty_dir_lives_as_long_as_its_pod() {
     cluster.runtime.lose_sandbox(&uid);
     cluster.until("all anew", |cluster| cluster.container("a")["restartCount"] == 2).await;
     assert_eq!(listing(&folder), ["kept 644 x"]);
-    let gone = cluster.fake.store.remove("pods", "default", "a");
-    assert!(gone.is_some());
+    let removed = cluster.api.store.remove("pods", "default", "a");
+    assert!(removed.is_some());
     cluster.until("gone", |_| !folder.exists()).await;
     cluster.stop().await;
 }
@@ -184,13 +184,13 @@ async fn variables_come_from_all_sources() {
         {"name": "MEMORY", "valueFrom": {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}},
         {"name": "SAID", "value": "$(P_color) on $(NAME)"},
     ]);
-    let mut spec = with(json!({"emptyDir": {}}));
+    let mut spec = spec_with_volume(json!({"emptyDir": {}}));
     let container = &mut spec["containers"][0];
     container["env"] = env;
     container["envFrom"] = json!([{"prefix": "P_", "configMapRef": {"name": "paint"}}]);
     container["resources"] = json!({"limits": {"memory": "100Mi"}});
     container["volumeMounts"][0]["subPathExpr"] = "$(NAME)/logs".into();
-    let uid = run(&cluster, spec).await;
+    let uid = run_pod(&cluster, spec).await;
     let env = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").env;
     let env: Vec<String> = env.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     assert_eq!(env, ["P_color=red", "NAME=a", "IP=10.42.0.2", "MEMORY=100", "SAID=red on a"]);
@@ -209,12 +209,12 @@ async fn fs_group_owns_the_files() {
     }
     let cluster = TestCluster::start().await;
     cluster.put(config_map(json!({"color": "red"})));
-    let mut spec = with(json!({"configMap": {"name": "paint", "defaultMode": 0o400}}));
+    let mut spec = spec_with_volume(json!({"configMap": {"name": "paint", "defaultMode": 0o400}}));
     spec["securityContext"] = json!({"fsGroup": 4242, "supplementalGroups": [7]});
     spec["volumes"].as_array_mut().expect("volumes").push(json!({"name": "cache", "emptyDir": {}}));
     let cache = json!({"name": "cache", "mountPath": "/cache"});
     spec["containers"][0]["volumeMounts"].as_array_mut().expect("mounts").push(cache);
-    let uid = run(&cluster, spec).await;
+    let uid = run_pod(&cluster, spec).await;
     let group_and_mode = |path: &Path| {
         let found = fs::metadata(path).expect("it is there");
         (found.gid(), found.permissions().mode() & 0o7777)
@@ -240,33 +240,33 @@ async fn service_account_can_disable_the_token_mount() {
         .put(json!({"apiVersion": "v1", "kind": "Pod", "spec": spec, "status": {"phase": "Pending"},
         "metadata": {"name": "a", "namespace": "default"}}));
     cluster.until_running("a").await;
-    assert!(mounts(&cluster, &uid).iter().all(|mount| mount.target != Path::new(TOKENS)));
+    assert!(mounts(&cluster, &uid).iter().all(|mount| mount.target != Path::new(TOKEN_PATH)));
     cluster.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_secret_lies_in_memory() {
+async fn secret_volumes_are_kept_in_memory() {
     let cluster = TestCluster::start().await;
     cluster.put(config_map(json!({"color": "red"})));
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys", "namespace": "default"},
         "data": {"k": "dg=="}});
     cluster.put(secret);
-    let mut spec = with(json!({"secret": {"secretName": "keys"}}));
+    let mut spec = spec_with_volume(json!({"secret": {"secretName": "keys"}}));
     let others = [
         json!({"name": "paint", "configMap": {"name": "paint"}}),
         json!({"name": "all", "projected": {"sources": [{"secret": {"name": "keys"}}]}}),
     ];
     spec["volumes"].as_array_mut().expect("volumes").extend(others);
     spec["automountServiceAccountToken"] = true.into();
-    let uid = run(&cluster, spec).await;
+    let uid = run_pod(&cluster, spec).await;
     let folder = cluster.config.data_dir.join("volumes").join(&uid);
     let memory = cluster.runtime.sandbox_spec(&uid).expect("it runs").memory_dirs;
     assert_eq!(memory, ["v", "all", ".kube-api-access"].map(|name| folder.join(name)));
     assert_eq!(listing(&folder.join("v")), ["k 644 v"]);
 
     // An older agent had it on the disk: it is removed there before memory is mounted over it.
-    let gone = cluster.fake.store.remove("secrets", "default", "keys");
-    assert!(gone.is_some());
+    let removed = cluster.api.store.remove("secrets", "default", "keys");
+    assert!(removed.is_some());
     cluster.runtime.lose_sandbox(&uid);
     cluster.until_state("a", "waiting", "ContainerCreating").await;
     assert_eq!(fs::read_dir(folder.join("v")).expect("a folder").count(), 0);

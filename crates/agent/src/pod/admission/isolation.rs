@@ -24,12 +24,12 @@ pub(crate) struct PodRejection {
 /// Finds a requested feature that this node does not have.
 pub(crate) fn find_rejection(pod: &Pod) -> Option<PodRejection> {
     let spec = pod.spec.as_ref()?;
-    let found = [
-        ("PodOSNotSupported", operating_system(spec)),
+    let checks = [
+        ("PodOSNotSupported", unsupported_os(spec)),
         ("SysctlForbidden", sysctls::forbidden_reason(spec)),
-        ("AppArmor", app_armor(pod, spec)),
+        ("AppArmor", unsupported_app_armor(pod, spec)),
     ];
-    found.into_iter().find_map(|(reason, message)| Some(PodRejection { reason, message: message? }))
+    checks.into_iter().find_map(|(reason, message)| Some(PodRejection { reason, message: message? }))
 }
 
 /// Whether to delay a rejection, so that a controller does not create failing pods in a tight loop.
@@ -49,22 +49,22 @@ pub(crate) fn check_user_namespace(pod: &Pod) -> Result<(), String> {
     Err("spec.hostUsers is false, and this node has no user namespaces for pods: leave the field out".into())
 }
 
-fn operating_system(spec: &PodSpec) -> Option<String> {
+fn unsupported_os(spec: &PodSpec) -> Option<String> {
     let name = &spec.os.as_ref()?.name;
     (name != "linux").then(|| format!("spec.os.name is {name:?}, and this node runs linux"))
 }
 
-fn app_armor(pod: &Pod, spec: &PodSpec) -> Option<String> {
+fn unsupported_app_armor(pod: &Pod, spec: &PodSpec) -> Option<String> {
     let containers = spec.init_containers.iter().flatten().chain(&spec.containers);
-    let own =
+    let container_profiles =
         containers.filter_map(|container| container.security_context.as_ref()?.app_armor_profile.as_ref());
-    let shared = spec.security_context.iter().filter_map(|context| context.app_armor_profile.as_ref());
-    let mut profiles = own.chain(shared);
+    let pod_profile = spec.security_context.iter().filter_map(|context| context.app_armor_profile.as_ref());
+    let mut profiles = container_profiles.chain(pod_profile);
     let mut annotations = pod.metadata.annotations.iter().flatten();
     let is_confined = profiles.any(|AppArmorProfile { type_, .. }| type_ != "Unconfined")
         || annotations.any(|(key, value)| key.starts_with(APP_ARMOR_ANNOTATION) && value != "unconfined");
-    let why = "Cannot enforce AppArmor: this node applies no profiles: leave appArmorProfile out, or make its type Unconfined";
-    is_confined.then(|| why.to_owned())
+    let message = "Cannot enforce AppArmor: this node applies no profiles: leave appArmorProfile out, or make its type Unconfined";
+    is_confined.then(|| message.to_owned())
 }
 
 #[cfg(test)]
@@ -116,21 +116,22 @@ mod tests {
 
     #[test]
     fn own_user_namespace_is_refused() {
-        let asks = |value: Value| check_user_namespace(&pod(json!({}), json!({"hostUsers": value}))).is_ok();
-        assert_eq!([json!(null), json!(true), json!(false)].map(asks), [true, true, false]);
+        let is_accepted =
+            |value: Value| check_user_namespace(&pod(json!({}), json!({"hostUsers": value}))).is_ok();
+        assert_eq!([json!(null), json!(true), json!(false)].map(is_accepted), [true, true, false]);
     }
 
     #[test]
     fn only_new_pods_of_controllers_are_delayed() {
         let now: Timestamp = "2026-01-01T00:00:10Z".parse().expect("a time");
-        let held_back = |created: &str, controller: bool| {
+        let is_delayed = |created: &str, controller: bool| {
             let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "uid": "1", "controller": controller});
             let metadata = json!({"creationTimestamp": created, "ownerReferences": [owner]});
             must_delay_rejection(&pod(metadata, json!({})), now)
         };
-        assert!(held_back("2026-01-01T00:00:01Z", true));
-        assert!(!held_back("2026-01-01T00:00:00Z", true));
-        assert!(!held_back("2026-01-01T00:00:01Z", false));
+        assert!(is_delayed("2026-01-01T00:00:01Z", true));
+        assert!(!is_delayed("2026-01-01T00:00:00Z", true));
+        assert!(!is_delayed("2026-01-01T00:00:01Z", false));
         assert!(!must_delay_rejection(&pod(json!({}), json!({})), now));
     }
 }

@@ -8,12 +8,12 @@ use crate::node::pressure::NodePressure;
 use crate::pod::priority::is_critical;
 
 /// Why the node rejects the pod, in the words of the kubelet.
-pub(crate) fn admission_refusal(pod: &Object, pressure: NodePressure) -> Option<String> {
+pub(crate) fn pressure_rejection(pod: &Object, pressure: NodePressure) -> Option<String> {
     if pressure == NodePressure::default() || is_critical(pod) {
         return None;
     }
     // Memory pressure affects only pods without requests. Other kinds affect all pods.
-    if pressure.is_of_memory_alone() && (qos_class(pod) != "BestEffort" || tolerates_memory_pressure(pod)) {
+    if pressure.is_memory_only() && (qos_class(pod) != "BestEffort" || tolerates_memory_pressure(pod)) {
         return None;
     }
     Some(format!("The node had condition: [{}]. ", pressure.names().join(" ")))
@@ -57,7 +57,7 @@ mod tests {
             &[PressureKind::Pids],
         ] {
             for (name, pod) in &pods {
-                let refusal = admission_refusal(pod, short.iter().copied().collect());
+                let refusal = pressure_rejection(pod, short.iter().copied().collect());
                 output.push_str(&format!("{short:?} {name}: {}\n", refusal.as_deref().unwrap_or("in")));
             }
         }

@@ -16,8 +16,8 @@ pub(crate) async fn check(client: &Client, pod: &Pod) -> Result<(), String> {
     if name.is_empty() {
         return Ok(());
     }
-    let row = resource_table::find("node.k8s.io", "runtimeclasses").expect("a built-in kind");
-    let found = client.find(row, "", name).await;
+    let resource = resource_table::find("node.k8s.io", "runtimeclasses").expect("a built-in kind");
+    let found = client.find(resource, "", name).await;
     let found = found.map_err(|error| format!("reading RuntimeClass {name:?}: {}", error.message))?;
     let class = found.ok_or_else(|| {
         format!("RuntimeClass {name:?} is not there: create it, or leave spec.runtimeClassName out")

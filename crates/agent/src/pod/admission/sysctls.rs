@@ -4,7 +4,7 @@
 use k8s_openapi::api::core::v1::{PodSpec, Sysctl};
 
 /// The supported kernels have all of them in each namespace.
-const SAFE: [&str; 12] = [
+const SAFE_SYSCTLS: [&str; 12] = [
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",
     "net.ipv4.tcp_syncookies",
@@ -22,28 +22,28 @@ const SAFE: [&str; 12] = [
 /// Why a pod may not set one of its sysctls.
 pub(super) fn forbidden_reason(spec: &PodSpec) -> Option<String> {
     requested_sysctls(spec).into_iter().find_map(|(name, _)| {
-        if !SAFE.contains(&name.as_str()) {
-            return Some(format!("forbidden sysctl {name:?}: a pod may set {}", SAFE.join(", ")));
+        if !SAFE_SYSCTLS.contains(&name.as_str()) {
+            return Some(format!("forbidden sysctl {name:?}: a pod may set {}", SAFE_SYSCTLS.join(", ")));
         }
         let (field, is_shared) = match name.starts_with("net.") {
             true => ("hostNetwork", spec.host_network),
             false => ("hostIPC", spec.host_ipc),
         };
-        let why =
+        let message =
             format!("forbidden sysctl {name:?}: with {field} it is the host's: leave out one of the two");
-        (is_shared == Some(true)).then_some(why)
+        (is_shared == Some(true)).then_some(message)
     })
 }
 
 /// The pod's sysctls: dotted names and values.
 pub(crate) fn requested_sysctls(spec: &PodSpec) -> Vec<(String, String)> {
     let requested = spec.security_context.iter().flat_map(|context| context.sysctls.iter().flatten());
-    requested.map(|Sysctl { name, value }| (with_dots(name), value.clone())).collect()
+    requested.map(|Sysctl { name, value }| (to_dotted_name(name), value.clone())).collect()
 }
 
 /// Converts a name with slashes: `net/ipv4/conf/eth0.1/x` is `net.ipv4.conf.eth0/1.x`. The first separator
 /// tells which form it is.
-fn with_dots(name: &str) -> String {
+fn to_dotted_name(name: &str) -> String {
     if name.find(['.', '/']).is_none_or(|at| name[at..].starts_with('.')) {
         return name.to_owned();
     }
@@ -62,16 +62,16 @@ mod tests {
 
     use super::*;
 
-    fn spec(names: &[&str], mut more: Value) -> PodSpec {
+    fn spec(names: &[&str], mut fields: Value) -> PodSpec {
         let sysctls: Vec<Value> = names.iter().map(|name| json!({"name": name, "value": "1"})).collect();
-        more["securityContext"] = json!({"sysctls": sysctls});
-        more["containers"] = json!([]);
-        serde_json::from_value(more).expect("a spec")
+        fields["securityContext"] = json!({"sysctls": sysctls});
+        fields["containers"] = json!([]);
+        serde_json::from_value(fields).expect("a spec")
     }
 
     #[test]
     fn only_safe_sysctls_are_allowed() {
-        assert_eq!(forbidden_reason(&spec(&SAFE, json!({}))), None);
+        assert_eq!(forbidden_reason(&spec(&SAFE_SYSCTLS, json!({}))), None);
         assert_eq!(forbidden_reason(&spec(&["net/ipv4/tcp_rmem"], json!({}))), None);
         let (net, ipc) = ("net.ipv4.tcp_rmem", "kernel.shm_rmid_forced");
         assert_eq!(forbidden_reason(&spec(&[net], json!({"hostIPC": true}))), None);
@@ -84,14 +84,14 @@ mod tests {
             spec(&["kernel/shm_rmid_forced"], json!({"hostIPC": true})),
         ];
         let refusals = cases.map(|spec| forbidden_reason(&spec).expect("it is forbidden"));
-        let shown = refusals.map(|text| text.replace(&SAFE.join(", "), "SAFE")).join("\n");
+        let output = refusals.map(|text| text.replace(&SAFE_SYSCTLS.join(", "), "SAFE")).join("\n");
         expect![[r#"
             forbidden sysctl "kernel.msgmax": a pod may set SAFE
             forbidden sysctl "vm.swappiness": a pod may set SAFE
             forbidden sysctl "net.ipv4.tcp_rmem.x": a pod may set SAFE
             forbidden sysctl "net.ipv4.tcp_rmem": with hostNetwork it is the host's: leave out one of the two
             forbidden sysctl "kernel.shm_rmid_forced": with hostIPC it is the host's: leave out one of the two"#]]
-        .assert_eq(&shown);
+        .assert_eq(&output);
     }
 
     #[test]
@@ -104,7 +104,7 @@ mod tests {
             ("plain", "plain"),
             ("", ""),
         ] {
-            assert_eq!(with_dots(name), expected, "{name}");
+            assert_eq!(to_dotted_name(name), expected, "{name}");
         }
     }
 }

@@ -10,7 +10,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(300);
 /// A run of this length resets the back-off.
 pub(super) const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
 /// The pause before a start is retried that lacked an input: an image, a ConfigMap, a volume.
-pub(super) const MISSING_INPUT_RETRY: Duration = Duration::from_secs(5);
+pub(super) const MISSING_INPUT_DELAY: Duration = Duration::from_secs(5);
 
 /// The `n`th pause in a row: 10 s, doubling up to 5 min.
 pub(crate) fn backoff(n: u32) -> Duration {
@@ -21,6 +21,6 @@ pub(crate) fn backoff(n: u32) -> Duration {
 }
 
 /// Adds a delay to a time. Returns the time unchanged on overflow.
-pub(super) fn after(time: Timestamp, pause: Duration) -> Timestamp {
+pub(super) fn time_after(time: Timestamp, pause: Duration) -> Timestamp {
     time.checked_add(pause).unwrap_or(time)
 }

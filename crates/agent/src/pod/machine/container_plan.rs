@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use xebec_runtime::{ContainerPhase, Sandbox};
 
-use super::backoff::{after, backoff};
+use super::backoff::{backoff, time_after};
 use super::history::{PendingStop, PodHistory};
 use super::lost_sandbox;
-use super::plan::{PodPlan, Step};
+use super::plan::{PodPlan, PodStep};
 use super::restart_policy::{effective_restart_policy, restarts_after};
 use crate::pod::api_status::container_statuses;
 use crate::pod::container_run::{exit_code, is_running, newest_run};
@@ -19,7 +19,7 @@ use crate::pod::container_run::{exit_code, is_running, newest_run};
 pub(super) struct ContainerContext<'a> {
     pub(super) pod: &'a Pod,
     pub(super) policy: &'a str,
-    pub(super) grace: i64,
+    pub(super) grace_seconds: i64,
     /// An earlier container still runs its `postStart` hook: this one must not start.
     pub(super) is_blocked: bool,
     pub(super) sandbox: &'a Sandbox,
@@ -28,46 +28,46 @@ pub(super) struct ContainerContext<'a> {
 }
 
 /// Plans the next step of one container.
-pub(super) fn plan_container(container: &Container, context: &ContainerContext<'_>, out: &mut PodPlan) {
+pub(super) fn plan_container(container: &Container, context: &ContainerContext<'_>, plan: &mut PodPlan) {
     let run = newest_run(Some(context.sandbox), &container.name);
     if context.is_blocked && !run.is_some_and(|(_, state)| is_running(state)) {
         return;
     }
-    let start = |attempt| Step::Start { container: container.name.clone(), attempt };
-    let repeated = |code: i32| restarts_after(container, context.policy, code);
+    let start = |attempt| PodStep::Start { container: container.name.clone(), attempt };
+    let restarts = |code: i32| restarts_after(container, context.policy, code);
     if let Some(failed) = context.history.unresolved_start_failure(Some(context.sandbox), &container.name) {
-        if failed.exit_code.is_none_or(repeated) {
+        if failed.exit_code.is_none_or(restarts) {
             let (at, attempt) = failed.next_attempt();
-            out.push_at(at, context.now, start(attempt));
+            plan.push_at(at, context.now, start(attempt));
         }
         return;
     }
     let Some((attempt, state)) = run else {
-        out.steps.push(start(first_attempt(context.pod, context.history, &container.name)));
+        plan.steps.push(start(first_attempt(context.pod, context.history, &container.name)));
         return;
     };
     let ContainerPhase::Exited { code, finished_at, .. } = &state.phase else {
         if let Some(pending_stop) = context.history.pending_stops.get(&state.id) {
-            stop_run(&state.id, pending_stop, context, out);
+            stop_run(&state.id, pending_stop, context, plan);
         }
         return;
     };
     if context.history.replaced.contains(&state.id) {
-        out.steps.push(start(attempt + 1));
-    } else if repeated(*code) {
+        plan.steps.push(start(attempt + 1));
+    } else if restarts(*code) {
         let pause = backoff(context.history.backoff_count(&container.name));
-        out.push_at(after(*finished_at, pause), context.now, start(attempt + 1));
+        plan.push_at(time_after(*finished_at, pause), context.now, start(attempt + 1));
     }
 }
 
 /// Stops a run that must end: SIGTERM, then SIGKILL after the grace period.
-fn stop_run(id: &str, pending_stop: &PendingStop, context: &ContainerContext<'_>, out: &mut PodPlan) {
-    let grace = pending_stop.grace_seconds.unwrap_or(context.grace).max(0);
-    let until = |since| after(since, Duration::from_secs(grace.unsigned_abs()));
+fn stop_run(id: &str, pending_stop: &PendingStop, context: &ContainerContext<'_>, plan: &mut PodPlan) {
+    let grace_seconds = pending_stop.grace_seconds.unwrap_or(context.grace_seconds).max(0);
+    let kill_at = |since| time_after(since, Duration::from_secs(grace_seconds.unsigned_abs()));
     match pending_stop.requested_at {
-        None if grace > 0 => out.steps.push(Step::Terminate { id: id.to_owned() }),
-        Some(since) if context.now < until(since) => out.wake_by(until(since)),
-        _ => out.push_kill(id, context.history, context.now),
+        None if grace_seconds > 0 => plan.steps.push(PodStep::Terminate { id: id.to_owned() }),
+        Some(since) if context.now < kill_at(since) => plan.wake_by(kill_at(since)),
+        _ => plan.push_kill(id, context.history, context.now),
     }
 }
 
@@ -76,14 +76,15 @@ fn stop_run(id: &str, pending_stop: &PendingStop, context: &ContainerContext<'_>
 pub(super) fn blocks_later_containers(
     container: &Container,
     context: &ContainerContext<'_>,
-    out: &PodPlan,
+    plan: &PodPlan,
 ) -> bool {
-    let is_it = |step: &Step| matches!(step, Step::Start { container: it, .. } if *it == container.name);
+    let starts_container =
+        |step: &PodStep| matches!(step, PodStep::Start { container: name, .. } if *name == container.name);
     let has_hook = container.lifecycle.as_ref().is_some_and(|lifecycle| lifecycle.post_start.is_some());
     let run = newest_run(Some(context.sandbox), &container.name).filter(|(_, state)| is_running(state));
     let is_post_start_done =
         run.is_none_or(|(_, state)| !context.history.post_start_pending.contains(&state.id));
-    !is_post_start_done || has_hook && out.steps.iter().any(is_it)
+    !is_post_start_done || has_hook && plan.steps.iter().any(starts_container)
 }
 
 /// Whether a main container has exited and does not restart.
@@ -113,8 +114,8 @@ fn reported_exit_code(pod: &Pod, container: &str) -> Option<i32> {
 /// The attempt for a container's first run in a sandbox. A new sandbox continues the count of the last one,
 /// so that `restartCount` never goes back.
 fn first_attempt(pod: &Pod, history: &PodHistory, container: &str) -> u32 {
-    let known =
+    let status =
         container_statuses(pod).find(|status| status.name == container && status.container_id.is_some());
-    let reported = known.map(|status| u32::try_from(status.restart_count).unwrap_or_default());
+    let reported = status.map(|status| u32::try_from(status.restart_count).unwrap_or_default());
     reported.max(history.newest_attempts.get(container).copied()).map_or(0, |last| last.saturating_add(1))
 }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use xebec_runtime::{ContainerPhase, Sandbox};
 
-use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_RETRY, after, backoff};
-use crate::pod::container_run::{newest_run, parse_run};
+use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
+use crate::pod::container_run::{newest_run, parse_run_id};
 
 /// What the worker remembers about its pod. Runs are keyed by their id.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +45,7 @@ pub(crate) struct PodHistory {
 pub(super) struct ShortRuns {
     /// The last attempt that was counted.
     attempt: u32,
-    in_a_row: u32,
+    count: u32,
 }
 
 impl PodHistory {
@@ -53,22 +53,22 @@ impl PodHistory {
     /// as the runtime knows them.
     pub(crate) fn count_exits(&mut self, sandbox: Option<&Sandbox>) {
         let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-        let mut runs: Vec<_> = runs.filter_map(|state| Some((parse_run(&state.id)?, state))).collect();
+        let mut runs: Vec<_> = runs.filter_map(|state| Some((parse_run_id(&state.id)?, state))).collect();
         runs.sort_by_key(|((_, attempt), _)| *attempt);
         for ((container, attempt), state) in runs {
             let ContainerPhase::Exited { finished_at, .. } = &state.phase else { continue };
-            let known = self.short_runs.get(container);
-            if known.is_some_and(|known| attempt <= known.attempt) {
+            let counted = self.short_runs.get(container);
+            if counted.is_some_and(|counted| attempt <= counted.attempt) {
                 continue;
             }
-            let ran = finished_at.duration_since(state.started_at).unsigned_abs();
-            let in_a_row = match known {
+            let duration = finished_at.duration_since(state.started_at).unsigned_abs();
+            let count = match counted {
                 // The container changed: the count starts again.
                 _ if self.replaced.contains(&state.id) => 0,
-                Some(known) if ran < BACKOFF_RESET_AFTER => known.in_a_row + 1,
+                Some(counted) if duration < BACKOFF_RESET_AFTER => counted.count + 1,
                 _ => 1,
             };
-            self.short_runs.insert(container.to_owned(), ShortRuns { attempt, in_a_row });
+            self.short_runs.insert(container.to_owned(), ShortRuns { attempt, count });
         }
     }
 
@@ -91,7 +91,7 @@ impl PodHistory {
 
     /// The number of back-off steps before the next run. The first restart has none.
     pub(crate) fn backoff_count(&self, container: &str) -> u32 {
-        self.short_runs.get(container).map_or(0, |runs| runs.in_a_row.saturating_sub(1))
+        self.short_runs.get(container).map_or(0, |runs| runs.count.saturating_sub(1))
     }
 }
 
@@ -135,15 +135,15 @@ pub(crate) struct FailedStart {
     /// missing: the same attempt is retried.
     pub(crate) exit_code: Option<i32>,
     /// Consecutive failures.
-    pub(crate) times: u32,
+    pub(crate) failure_count: u32,
 }
 
 impl FailedStart {
     /// The time and the attempt of the next start.
     pub(super) fn next_attempt(&self) -> (Timestamp, u32) {
         match self.exit_code {
-            Some(_) => (after(self.at, backoff(self.times)), self.attempt + 1),
-            None => (after(self.at, MISSING_INPUT_RETRY), self.attempt),
+            Some(_) => (time_after(self.at, backoff(self.failure_count)), self.attempt + 1),
+            None => (time_after(self.at, MISSING_INPUT_DELAY), self.attempt),
         }
     }
 }

@@ -31,8 +31,10 @@ pub(crate) fn last_run(pod: &Pod, lost: Option<&Sandbox>, container: &str) -> La
     if is_reported_running(reported) {
         return LastRun::Unknown;
     }
-    let ended =
-        [&reported.state, &reported.last_state].into_iter().flatten().find_map(|it| it.terminated.as_ref());
+    let ended = [&reported.state, &reported.last_state]
+        .into_iter()
+        .flatten()
+        .find_map(|state| state.terminated.as_ref());
     ended.map_or(LastRun::Unknown, |ended| LastRun::Exited(ended.exit_code))
 }
 
@@ -48,14 +50,14 @@ pub(crate) fn pod_continues(pod: &Pod, lost: Option<&Sandbox>) -> bool {
             LastRun::NeverStarted | LastRun::Unknown => policy != "Never",
         }
     };
-    let is_stuck = |container: &Container| {
-        let is_fine = matches!(last_run(container), LastRun::NeverStarted | LastRun::Exited(0));
-        !is_fine && effective_restart_policy(container, pod_restart_policy(pod), true) == "Never"
+    let has_failed_permanently = |container: &Container| {
+        let has_failed = !matches!(last_run(container), LastRun::NeverStarted | LastRun::Exited(0));
+        has_failed && effective_restart_policy(container, pod_restart_policy(pod), true) == "Never"
     };
     let mut init = spec.init_containers.iter().flatten().filter(|container| !is_sidecar(container));
     spec.containers.iter().any(runs_again)
         || spec.containers.iter().all(|container| last_run(container) == LastRun::NeverStarted)
-            && !init.any(is_stuck)
+            && !init.any(has_failed_permanently)
 }
 
 #[cfg(test)]

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::backoff::after;
+use super::backoff::time_after;
 use super::history::{PodHistory, PreStopState};
 
 /// The agent repeats SIGKILL after this time.
-pub(super) const KILL_RETRY: Duration = Duration::from_secs(1);
+pub(super) const KILL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time between SIGTERM and SIGKILL for a run whose `preStop` hook used up the grace period.
 const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
 
 /// One action for the worker. Log lines show it by its `Debug` form.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum PodStep {
     /// Create the sandbox.
     RunSandbox,
     /// Start this run of a container.
@@ -23,7 +23,7 @@ pub(crate) enum Step {
     /// Run the `preStop` hook of a run, then send SIGTERM.
     Terminate { id: String },
     /// Abort the `preStop` hook of a run, and send SIGTERM now.
-    Insist { id: String },
+    SkipPreStop { id: String },
     /// Send SIGKILL to a run.
     Kill { id: String },
     /// Release the resources of the sandbox. The states of its containers and their logs stay.
@@ -37,13 +37,13 @@ pub(crate) enum Step {
 /// The steps to execute now, and when to plan again even if nothing happens.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PodPlan {
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<PodStep>,
     pub(crate) wake_at: Option<Timestamp>,
 }
 
 impl PodPlan {
     /// Adds the step if it is due, otherwise the time to wake up for it.
-    pub(super) fn push_at(&mut self, at: Timestamp, now: Timestamp, step: Step) {
+    pub(super) fn push_at(&mut self, at: Timestamp, now: Timestamp, step: PodStep) {
         if now < at {
             self.wake_by(at);
         } else {
@@ -56,13 +56,13 @@ impl PodPlan {
     pub(super) fn push_kill(&mut self, id: &str, history: &PodHistory, now: Timestamp) {
         let id = id.to_owned();
         match history.pre_stops.get(&id) {
-            Some(PreStopState::Running) => self.steps.push(Step::Insist { id }),
-            Some(PreStopState::SigtermSent(sent_at)) if now < after(*sent_at, GRACE_AFTER_PRE_STOP) => {
-                self.wake_by(after(*sent_at, GRACE_AFTER_PRE_STOP));
+            Some(PreStopState::Running) => self.steps.push(PodStep::SkipPreStop { id }),
+            Some(PreStopState::SigtermSent(sent_at)) if now < time_after(*sent_at, GRACE_AFTER_PRE_STOP) => {
+                self.wake_by(time_after(*sent_at, GRACE_AFTER_PRE_STOP));
             }
             _ => {
-                self.steps.push(Step::Kill { id });
-                self.wake_by(after(now, KILL_RETRY));
+                self.steps.push(PodStep::Kill { id });
+                self.wake_by(time_after(now, KILL_RETRY_INTERVAL));
             }
         }
     }

@@ -36,8 +36,9 @@ fn rule_restarts(rule: &ContainerRestartRule, code: i32) -> bool {
 
 /// Whether a main container or sidecar restarts after a failure.
 pub(crate) fn restarts_on_failure(pod: &Pod, container: &str) -> bool {
-    let own = find_container(pod, container).and_then(|container| container.restart_policy.as_deref());
-    own.unwrap_or_else(|| pod_restart_policy(pod)) != "Never"
+    let container_policy =
+        find_container(pod, container).and_then(|container| container.restart_policy.as_deref());
+    container_policy.unwrap_or_else(|| pod_restart_policy(pod)) != "Never"
 }
 
 #[cfg(test)]
@@ -53,8 +54,9 @@ mod tests {
 
     #[test]
     fn container_policy_overrides_pod_policy() {
-        let policy =
-            |own, pod, init| effective_restart_policy(&container(own, json!([])), pod, init).to_owned();
+        let policy = |container_policy, pod, init| {
+            effective_restart_policy(&container(container_policy, json!([])), pod, init).to_owned()
+        };
         assert_eq!(policy(None, "Never", false), "Never");
         assert_eq!(policy(Some("Always"), "Never", false), "Always");
         assert_eq!(policy(Some("Never"), "Always", true), "Never");
@@ -64,14 +66,14 @@ mod tests {
     #[test]
     fn exit_code_rules_override_the_policy() {
         let rule = |operator: &str, values: &[i32]| json!([{"action": "Restart", "exitCodes": {"operator": operator, "values": values}}]);
-        let repeated = |rules: Value, policy: &str| {
+        let restarts = |rules: Value, policy: &str| {
             let container = container(Some(policy), rules);
             [0, 1, 42].map(|code| restarts_after(&container, policy, code))
         };
-        assert_eq!(repeated(json!([]), "Never"), [false, false, false]);
-        assert_eq!(repeated(json!([]), "OnFailure"), [false, true, true]);
-        assert_eq!(repeated(rule("In", &[42]), "Never"), [false, false, true]);
-        assert_eq!(repeated(rule("NotIn", &[0, 1]), "Never"), [false, false, true]);
-        assert_eq!(repeated(rule("In", &[0]), "OnFailure"), [true, true, true]);
+        assert_eq!(restarts(json!([]), "Never"), [false, false, false]);
+        assert_eq!(restarts(json!([]), "OnFailure"), [false, true, true]);
+        assert_eq!(restarts(rule("In", &[42]), "Never"), [false, false, true]);
+        assert_eq!(restarts(rule("NotIn", &[0, 1]), "Never"), [false, false, true]);
+        assert_eq!(restarts(rule("In", &[0]), "OnFailure"), [true, true, true]);
     }
 }

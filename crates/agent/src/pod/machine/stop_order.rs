@@ -8,60 +8,60 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use xebec_runtime::{ContainerState, Sandbox};
 
-use super::backoff::after;
+use super::backoff::time_after;
 use super::history::PodHistory;
-use super::plan::{KILL_RETRY, PodPlan, Step};
-use crate::pod::container_run::{is_running, parse_run};
+use super::plan::{KILL_RETRY_INTERVAL, PodPlan, PodStep};
+use crate::pod::container_run::{is_running, parse_run_id};
 use crate::pod::model::is_sidecar;
 
 /// Stops every running container: SIGTERM first, SIGKILL after the grace period.
 pub(super) fn stop_containers(
     pod: Option<&Pod>,
-    grace: i64,
+    grace_seconds: i64,
     sandbox: &Sandbox,
     history: &PodHistory,
     now: Timestamp,
 ) -> PodPlan {
     let running: Vec<&ContainerState> = sandbox.containers.iter().filter(|state| is_running(state)).collect();
-    let grace = Duration::from_secs(grace.max(0).unsigned_abs());
-    let end = after(history.terminating_since.unwrap_or(now), grace);
+    let grace = Duration::from_secs(grace_seconds.max(0).unsigned_abs());
+    let end = time_after(history.terminating_since.unwrap_or(now), grace);
     if now >= end {
-        let mut out = PodPlan::default();
+        let mut plan = PodPlan::default();
         for state in &running {
             let id = state.id.clone();
-            let was_asked = history.sigterm_requested.contains(&id) || history.pre_stops.contains_key(&id);
+            let is_stopping = history.sigterm_requested.contains(&id) || history.pre_stops.contains_key(&id);
             match pod {
                 // A forced deletion does not wait.
-                None => out.steps.push(Step::Kill { id }),
+                None => plan.steps.push(PodStep::Kill { id }),
                 // A sidecar that has not had its SIGTERM yet.
-                Some(_) if !was_asked && !grace.is_zero() => out.steps.push(Step::Insist { id }),
-                Some(_) => out.push_kill(&id, history, now),
+                Some(_) if !is_stopping && !grace.is_zero() => plan.steps.push(PodStep::SkipPreStop { id }),
+                Some(_) => plan.push_kill(&id, history, now),
             }
         }
-        out.wake_by(after(now, KILL_RETRY));
-        return out;
+        plan.wake_by(time_after(now, KILL_RETRY_INTERVAL));
+        return plan;
     }
     let next = next_to_stop(pod, &running);
-    let unasked = next.into_iter().filter(|state| !history.sigterm_requested.contains(&state.id));
+    let not_yet_stopping = next.into_iter().filter(|state| !history.sigterm_requested.contains(&state.id));
     PodPlan {
-        steps: unasked.map(|state| Step::Terminate { id: state.id.clone() }).collect(),
+        steps: not_yet_stopping.map(|state| PodStep::Terminate { id: state.id.clone() }).collect(),
         wake_at: Some(end),
     }
 }
 
 /// The runs to stop next: all main and init containers, or else the last sidecar.
 fn next_to_stop<'a>(pod: Option<&Pod>, running: &[&'a ContainerState]) -> Vec<&'a ContainerState> {
-    let place = |state: &ContainerState| sidecar_place(pod?, parse_run(&state.id)?.0);
+    let index = |state: &ContainerState| sidecar_index(pod?, parse_run_id(&state.id)?.0);
     let others: Vec<&ContainerState> =
-        running.iter().filter(|state| place(state).is_none()).copied().collect();
+        running.iter().filter(|state| index(state).is_none()).copied().collect();
     if !others.is_empty() {
         return others;
     }
-    running.iter().max_by_key(|state| place(state)).copied().into_iter().collect()
+    running.iter().max_by_key(|state| index(state)).copied().into_iter().collect()
 }
 
 /// The index of a sidecar among the init containers; `None` for any other container.
-fn sidecar_place(pod: &Pod, name: &str) -> Option<usize> {
+fn sidecar_index(pod: &Pod, name: &str) -> Option<usize> {
     let init = pod.spec.as_ref()?.init_containers.as_ref()?;
     init.iter().position(|container| container.name == name && is_sidecar(container))
 }

@@ -47,14 +47,14 @@ fn exited(code: i32, second: i64) -> ContainerPhase {
     ContainerPhase::Exited { code, signal: None, finished_at: at(second), oom_killed: false }
 }
 
-fn start(attempt: u32) -> Vec<Step> {
-    vec![Step::Start { container: "web".into(), attempt }]
+fn start(attempt: u32) -> Vec<PodStep> {
+    vec![PodStep::Start { container: "web".into(), attempt }]
 }
 
 #[test]
 fn pod_starts_sandbox_then_container() {
     let history = PodHistory::default();
-    assert_eq!(plan_pod(Some(&pod("Always")), None, &history, at(0)).steps, [Step::RunSandbox]);
+    assert_eq!(plan_pod(Some(&pod("Always")), None, &history, at(0)).steps, [PodStep::RunSandbox]);
     assert_eq!(plan_pod(Some(&pod("Always")), Some(&sandbox(&[])), &history, at(0)).steps, start(0));
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     assert_eq!(plan_pod(Some(&pod("Always")), Some(&up), &history, at(0)), PodPlan::default());
@@ -75,7 +75,7 @@ fn later_containers_wait_for_post_start() {
     history.post_start_pending.insert(run_id("web", 0));
     assert_eq!(steps(&up, &history), []);
     history.post_start_pending.clear();
-    assert_eq!(steps(&up, &history), [Step::Start { container: "next".into(), attempt: 0 }]);
+    assert_eq!(steps(&up, &history), [PodStep::Start { container: "next".into(), attempt: 0 }]);
 }
 
 #[test]
@@ -92,8 +92,8 @@ fn restarts_follow_the_policy_and_the_backoff() {
     let early = steps("Always", &two, 115);
     assert_eq!(early, PodPlan { steps: vec![], wake_at: Some(at(120)) });
     assert_eq!(steps("Always", &two, 120).steps, start(2));
-    let forgiven = [(2, exited(1, 110)), (3, exited(1, 800))];
-    assert_eq!(steps("Always", &forgiven, 800).steps, start(4), "it ran for ten minutes");
+    let long_run = [(2, exited(1, 110)), (3, exited(1, 800))];
+    assert_eq!(steps("Always", &long_run, 800).steps, start(4), "it ran for ten minutes");
     assert_eq!((backoff(2).as_secs(), backoff(5).as_secs(), backoff(50).as_secs()), (20, 160, 300));
 }
 
@@ -114,14 +114,14 @@ fn exit_code_rules_restart_a_container() {
 #[test]
 fn long_run_resets_the_backoff() {
     let mut history = PodHistory::default();
-    let mut after = |attempt, end| {
+    let mut backoff_after = |attempt, end| {
         history.count_exits(Some(&sandbox(&[(attempt, exited(1, end))])));
         history.count_exits(Some(&sandbox(&[(attempt, exited(1, end))])));
         history.backoff_count("web")
     };
     // Each run starts at second 100: the fourth one lasts ten minutes.
     let ends = [110, 110, 110, 700, 110, 110, 110];
-    let pauses: Vec<u32> = (0..).zip(ends).map(|(attempt, end)| after(attempt, end)).collect();
+    let pauses: Vec<u32> = (0..).zip(ends).map(|(attempt, end)| backoff_after(attempt, end)).collect();
     assert_eq!(pauses, [0, 1, 2, 0, 1, 2, 3], "the long run is followed at once, as a first one is");
     assert_eq!(history.backoff_count("other"), 0);
     history.replaced.insert(run_id("web", 7));
@@ -151,34 +151,34 @@ fn run_with_another_image_is_outdated() {
 
 #[test]
 fn deletion_sends_sigterm_first() {
-    let mut leaving = pod("Always");
-    leaving.metadata.deletion_timestamp =
+    let mut deleted = pod("Always");
+    deleted.metadata.deletion_timestamp =
         serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    leaving.metadata.deletion_grace_period_seconds = Some(20);
+    deleted.metadata.deletion_grace_period_seconds = Some(20);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let mut history = PodHistory::default();
     let id = run_id("web", 0);
-    let first = plan_pod(Some(&leaving), Some(&up), &history, at(200));
-    assert_eq!(first, PodPlan { steps: vec![Step::Terminate { id: id.clone() }], wake_at: Some(at(220)) });
+    let first = plan_pod(Some(&deleted), Some(&up), &history, at(200));
+    assert_eq!(first, PodPlan { steps: vec![PodStep::Terminate { id: id.clone() }], wake_at: Some(at(220)) });
     history.terminating_since = Some(at(200));
     history.sigterm_requested.insert(id.clone());
-    assert_eq!(plan_pod(Some(&leaving), Some(&up), &history, at(210)).steps, []);
-    assert_eq!(plan_pod(Some(&leaving), Some(&up), &history, at(220)).steps, [Step::Kill { id }]);
+    assert_eq!(plan_pod(Some(&deleted), Some(&up), &history, at(210)).steps, []);
+    assert_eq!(plan_pod(Some(&deleted), Some(&up), &history, at(220)).steps, [PodStep::Kill { id }]);
     let down = sandbox(&[(0, exited(0, 205))]);
     assert_eq!(
-        plan_pod(Some(&leaving), Some(&down), &history, at(206)).steps,
-        [Step::RemoveSandbox, Step::Forget]
+        plan_pod(Some(&deleted), Some(&down), &history, at(206)).steps,
+        [PodStep::RemoveSandbox, PodStep::Forget]
     );
-    assert_eq!(plan_pod(None, None, &history, at(0)).steps, [Step::Forget]);
+    assert_eq!(plan_pod(None, None, &history, at(0)).steps, [PodStep::Forget]);
 }
 
 #[test]
 fn run_gets_sigterm_after_pre_stop_used_up_the_grace_period() {
     let id = run_id("web", 0);
-    let mut leaving = pod("Always");
-    leaving.metadata.deletion_timestamp =
+    let mut deleted = pod("Always");
+    deleted.metadata.deletion_timestamp =
         serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    leaving.metadata.deletion_grace_period_seconds = Some(20);
+    deleted.metadata.deletion_grace_period_seconds = Some(20);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let steps = |pod: Option<&Pod>, pre_stop, now| {
         let pre_stops = BTreeMap::from([(id.clone(), pre_stop)]);
@@ -190,20 +190,21 @@ fn run_gets_sigterm_after_pre_stop_used_up_the_grace_period() {
         };
         plan_pod(pod, Some(&up), &history, at(now)).steps
     };
-    let (insist, kill) = (Step::Insist { id: id.clone() }, Step::Kill { id: id.clone() });
-    assert_eq!(steps(Some(&leaving), PreStopState::Running, 219), []);
-    assert_eq!(steps(Some(&leaving), PreStopState::Running, 220), [insist]);
-    assert_eq!(steps(Some(&leaving), PreStopState::SigtermSent(at(220)), 221), []);
-    assert_eq!(steps(Some(&leaving), PreStopState::SigtermSent(at(220)), 222), std::slice::from_ref(&kill));
-    assert_eq!(steps(Some(&leaving), PreStopState::SigtermSent(at(210)), 220), std::slice::from_ref(&kill));
+    let (skip_pre_stop, kill) = (PodStep::SkipPreStop { id: id.clone() }, PodStep::Kill { id: id.clone() });
+    assert_eq!(steps(Some(&deleted), PreStopState::Running, 219), []);
+    assert_eq!(steps(Some(&deleted), PreStopState::Running, 220), [skip_pre_stop]);
+    assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(220)), 221), []);
+    assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(220)), 222), std::slice::from_ref(&kill));
+    assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(210)), 220), std::slice::from_ref(&kill));
     assert_eq!(steps(None, PreStopState::Running, 220), [kill], "by force");
 }
 
 #[test]
 fn failed_start_is_retried_after_a_pause() {
-    let failed = |exit_code, times| {
+    let failed = |exit_code, failure_count| {
         let message = String::new();
-        let start = FailedStart { attempt: 0, at: at(100), reason: "Error", message, exit_code, times };
+        let start =
+            FailedStart { attempt: 0, at: at(100), reason: "Error", message, exit_code, failure_count };
         PodHistory { failed_starts: BTreeMap::from([("web".into(), start)]), ..PodHistory::default() }
     };
     let steps = |policy, history: &PodHistory, now| {
@@ -223,18 +224,18 @@ fn failed_start_is_retried_after_a_pause() {
 fn failed_run_gets_sigterm_first() {
     let id = run_id("web", 0);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
-    let steps = |grace_seconds, asked: Option<i64>, now| {
-        let pending_stop = PendingStop { grace_seconds, requested_at: asked.map(at) };
+    let steps = |grace_seconds, stop_request: Option<i64>, now| {
+        let pending_stop = PendingStop { grace_seconds, requested_at: stop_request.map(at) };
         let history = PodHistory {
             pending_stops: BTreeMap::from([(id.clone(), pending_stop)]),
             ..PodHistory::default()
         };
         plan_pod(Some(&pod("Always")), Some(&up), &history, at(now))
     };
-    assert_eq!(steps(None, None, 200).steps, [Step::Terminate { id: id.clone() }]);
+    assert_eq!(steps(None, None, 200).steps, [PodStep::Terminate { id: id.clone() }]);
     assert_eq!(steps(None, Some(200), 229).wake_at, Some(at(230)), "the pod's own grace");
-    assert_eq!(steps(Some(5), Some(200), 205).steps, [Step::Kill { id: id.clone() }]);
-    assert_eq!(steps(Some(0), None, 200).steps, [Step::Kill { id: id.clone() }]);
+    assert_eq!(steps(Some(5), Some(200), 205).steps, [PodStep::Kill { id: id.clone() }]);
+    assert_eq!(steps(Some(0), None, 200).steps, [PodStep::Kill { id: id.clone() }]);
 }
 
 #[test]
@@ -245,14 +246,14 @@ fn nothing_starts_in_a_final_phase() {
     let id = run_id("web", 0);
     let history = PodHistory::default();
     assert_eq!(plan_pod(Some(&done), None, &history, at(0)), PodPlan::default());
-    assert_eq!(plan_pod(Some(&done), Some(&up), &history, at(0)).steps, [Step::Terminate { id }]);
+    assert_eq!(plan_pod(Some(&done), Some(&up), &history, at(0)).steps, [PodStep::Terminate { id }]);
 }
 
 #[test]
 fn sandbox_stops_after_the_final_status_is_stored() {
     let steps =
         |pod: &Pod, sandbox: &Sandbox| plan_pod(Some(pod), Some(sandbox), &PodHistory::default(), at(9));
-    let stop = PodPlan { steps: vec![Step::StopSandbox], wake_at: None };
+    let stop = PodPlan { steps: vec![PodStep::StopSandbox], wake_at: None };
     let mut down = sandbox(&[(0, exited(1, 5))]);
     let mut done = pod("Never");
     assert_eq!(
@@ -260,24 +261,24 @@ fn sandbox_stops_after_the_final_status_is_stored() {
         PodPlan::default(),
         "nobody knows yet: after a restart it would run again"
     );
-    let mut said = |status: serde_json::Value| {
+    let mut with_status = |status: serde_json::Value| {
         let status = json!({"phase": "Failed", "containerStatuses": [status]});
         done.status = serde_json::from_value(status).expect("a status");
         done.clone()
     };
-    let known = |state| json!({"name": "web", "restartCount": 0, "image": "x", "imageID": "", "ready": false, "state": state});
-    let running = said(known(json!({"running": {"startedAt": "1970-01-01T00:01:40Z"}})));
+    let reported = |state| json!({"name": "web", "restartCount": 0, "image": "x", "imageID": "", "ready": false, "state": state});
+    let running = with_status(reported(json!({"running": {"startedAt": "1970-01-01T00:01:40Z"}})));
     assert_eq!(steps(&running, &down), PodPlan::default(), "how it ended is not known yet");
-    let ended = said(known(json!({"terminated": {"exitCode": 1}})));
+    let ended = with_status(reported(json!({"terminated": {"exitCode": 1}})));
     assert_eq!(steps(&ended, &down), stop);
     down.alive = false;
     assert_eq!(steps(&ended, &down), stop, "also where its shim died");
     down.stopped = true;
     assert_eq!(steps(&ended, &down), PodPlan::default());
-    let mut leaving = ended;
-    leaving.metadata.deletion_timestamp =
+    let mut deleted = ended;
+    deleted.metadata.deletion_timestamp =
         serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    assert_eq!(steps(&leaving, &down).steps, [Step::RemoveSandbox, Step::Forget]);
+    assert_eq!(steps(&deleted, &down).steps, [PodStep::RemoveSandbox, PodStep::Forget]);
 }
 
 #[test]
@@ -285,11 +286,14 @@ fn pod_that_the_node_failed_only_stops() {
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let mut history = PodHistory { failure: Some(evicted()), ..PodHistory::default() };
     let id = run_id("web", 0);
-    let asked = plan_pod(Some(&pod("Always")), Some(&up), &history, at(100));
-    assert_eq!(asked, PodPlan { steps: vec![Step::Terminate { id: id.clone() }], wake_at: Some(at(101)) });
+    let stop_request = plan_pod(Some(&pod("Always")), Some(&up), &history, at(100));
+    assert_eq!(
+        stop_request,
+        PodPlan { steps: vec![PodStep::Terminate { id: id.clone() }], wake_at: Some(at(101)) }
+    );
     history.terminating_since = Some(at(100));
     history.sigterm_requested.insert(id.clone());
-    assert_eq!(plan_pod(Some(&pod("Always")), Some(&up), &history, at(101)).steps, [Step::Kill { id }]);
+    assert_eq!(plan_pod(Some(&pod("Always")), Some(&up), &history, at(101)).steps, [PodStep::Kill { id }]);
     let down = sandbox(&[(0, exited(143, 101))]);
     assert_eq!(plan_pod(Some(&pod("Always")), Some(&down), &history, at(101)), PodPlan::default());
     assert_eq!(
@@ -305,10 +309,10 @@ fn evicted() -> PodFailure {
 
 #[test]
 fn eviction_shortens_the_grace_period_of_a_deletion() {
-    let mut leaving = pod("Always");
-    leaving.metadata.deletion_timestamp =
+    let mut deleted = pod("Always");
+    deleted.metadata.deletion_timestamp =
         serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    leaving.metadata.deletion_grace_period_seconds = Some(300);
+    deleted.metadata.deletion_grace_period_seconds = Some(300);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let id = run_id("web", 0);
     let mut history = PodHistory {
@@ -316,15 +320,18 @@ fn eviction_shortens_the_grace_period_of_a_deletion() {
         sigterm_requested: [id.clone()].into(),
         ..PodHistory::default()
     };
-    let waits = plan_pod(Some(&leaving), Some(&up), &history, at(210));
+    let waits = plan_pod(Some(&deleted), Some(&up), &history, at(210));
     assert_eq!(waits, PodPlan { steps: vec![], wake_at: Some(at(500)) });
     history.failure = Some(evicted());
-    assert_eq!(plan_pod(Some(&leaving), Some(&up), &history, at(210)).steps, [Step::Kill { id: id.clone() }]);
-    leaving.metadata.deletion_grace_period_seconds = Some(0);
+    assert_eq!(
+        plan_pod(Some(&deleted), Some(&up), &history, at(210)).steps,
+        [PodStep::Kill { id: id.clone() }]
+    );
+    deleted.metadata.deletion_grace_period_seconds = Some(0);
     history = PodHistory { failure: Some(evicted()), ..PodHistory::default() };
     assert_eq!(
-        plan_pod(Some(&leaving), Some(&up), &history, at(210)).steps,
-        [Step::Kill { id }],
+        plan_pod(Some(&deleted), Some(&up), &history, at(210)).steps,
+        [PodStep::Kill { id }],
         "it had none"
     );
 }
@@ -336,14 +343,14 @@ fn plan_wakes_up_at_the_active_deadline() {
     limited.status = serde_json::from_value(json!({"startTime": "1970-01-01T00:01:40Z"})).expect("a status");
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     assert_eq!(plan_pod(Some(&limited), Some(&up), &PodHistory::default(), at(110)).wake_at, Some(at(160)));
-    assert_eq!(deadline(&limited), Some(at(160)));
+    assert_eq!(active_deadline(&limited), Some(at(160)));
 }
 
 #[test]
 fn new_sandbox_continues_the_restart_count() {
-    let mut known = pod("Always");
+    let mut reported = pod("Always");
     let status = json!({"containerStatuses": [{"name": "web", "restartCount": 4, "containerID": "xebec://u/web.4",
         "image": "x", "imageID": "", "ready": true}]});
-    known.status = serde_json::from_value(status).expect("a status");
-    assert_eq!(plan_pod(Some(&known), Some(&sandbox(&[])), &PodHistory::default(), at(0)).steps, start(5));
+    reported.status = serde_json::from_value(status).expect("a status");
+    assert_eq!(plan_pod(Some(&reported), Some(&sandbox(&[])), &PodHistory::default(), at(0)).steps, start(5));
 }

@@ -33,22 +33,23 @@ pub(super) async fn try_once(
     if let Some(action) = &probe.exec {
         return exec(target, action, timeout).await;
     }
-    let outcome = tokio::time::timeout(timeout, over_network(target, container, probe)).await;
+    let outcome = tokio::time::timeout(timeout, probe_network(target, container, probe)).await;
     outcome.map_err(|_| format!("no answer within {timeout:?}"))?
 }
 
-async fn over_network(target: &ProbeTarget, container: &Container, probe: &Probe) -> Result<(), String> {
+async fn probe_network(target: &ProbeTarget, container: &Container, probe: &Probe) -> Result<(), String> {
     if let Some(action) = &probe.http_get {
         return http_get(action, container, target.ip).await;
     }
     if let Some(action) = &probe.tcp_socket {
-        let address = (host(action.host.as_deref(), target.ip)?, port(container, &action.port)?);
+        let address =
+            (resolve_host(action.host.as_deref(), target.ip)?, resolve_port(container, &action.port)?);
         return TcpStream::connect(address).await.map(drop).map_err(|error| error.to_string());
     }
     if let Some(action) = &probe.grpc {
-        let port = port(container, &IntOrString::Int(action.port))?;
+        let port = resolve_port(container, &IntOrString::Int(action.port))?;
         return grpc::probe_grpc(
-            &host(None, target.ip)?,
+            &resolve_host(None, target.ip)?,
             port,
             action.service.as_deref().unwrap_or_default(),
         )
@@ -67,10 +68,15 @@ pub(crate) async fn http_get(
     container: &Container,
     ip: Option<IpAddr>,
 ) -> Result<(), String> {
-    http::probe_http(action, &host(action.host.as_deref(), ip)?, port(container, &action.port)?).await
+    http::probe_http(
+        action,
+        &resolve_host(action.host.as_deref(), ip)?,
+        resolve_port(container, &action.port)?,
+    )
+    .await
 }
 
-fn host(named: Option<&str>, ip: Option<IpAddr>) -> Result<String, String> {
+fn resolve_host(named: Option<&str>, ip: Option<IpAddr>) -> Result<String, String> {
     let named = named.filter(|named| !named.is_empty()).map(str::to_owned);
     named.or_else(|| ip.map(|ip| ip.to_string())).ok_or_else(|| "the pod has no address".to_owned())
 }
@@ -87,7 +93,7 @@ async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> R
     }
 }
 
-fn port(container: &Container, port: &IntOrString) -> Result<u16, String> {
+fn resolve_port(container: &Container, port: &IntOrString) -> Result<u16, String> {
     let number = match port {
         IntOrString::Int(number) => Some(*number),
         IntOrString::String(name) => {

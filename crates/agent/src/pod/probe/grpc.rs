@@ -12,9 +12,9 @@ pub(super) async fn probe_grpc(host: &str, port: u16, service: &str) -> Result<(
     let channel = endpoint.connect().await;
     let channel = channel.map_err(|error| format!("cannot connect to {host}:{port}: {error}"))?;
     let request = HealthCheckRequest { service: service.to_owned() };
-    let answer = HealthClient::new(channel).check(request).await;
-    let answer = answer.map_err(|status| format!("health check: {}", status.message()))?.into_inner();
-    match answer.status() {
+    let response = HealthClient::new(channel).check(request).await;
+    let response = response.map_err(|status| format!("health check: {}", status.message()))?.into_inner();
+    match response.status() {
         ServingStatus::Serving => Ok(()),
         status => Err(format!("service unhealthy (responded with {:?})", status.as_str_name())),
     }

@@ -43,14 +43,15 @@ fn build_request(
     headers.insert(USER_AGENT, HeaderValue::from_static("kube-probe/1.35"));
     headers.insert(ACCEPT, HeaderValue::from_static("*/*"));
     // The probe's headers replace the defaults. One name may occur several times.
-    let mut own = HeaderMap::new();
+    let mut custom = HeaderMap::new();
     for header in action.http_headers.iter().flatten() {
-        let wrong = |why: String| format!("httpHeaders {:?}: {why}", header.name);
-        let name: HeaderName = header.name.parse().map_err(|error| wrong(format!("{error}")))?;
-        let value = HeaderValue::from_str(&header.value).map_err(|error| wrong(error.to_string()))?;
-        own.append(name, value);
+        let invalid_header = |cause: String| format!("httpHeaders {:?}: {cause}", header.name);
+        let name: HeaderName = header.name.parse().map_err(|error| invalid_header(format!("{error}")))?;
+        let value =
+            HeaderValue::from_str(&header.value).map_err(|error| invalid_header(error.to_string()))?;
+        custom.append(name, value);
     }
-    headers.extend(own);
+    headers.extend(custom);
     Ok(request)
 }
 
@@ -66,11 +67,11 @@ async fn send_request(
         let _ = connection.await;
         std::future::pending::<()>().await;
     };
-    let answer = tokio::select! {
-        answer = sender.send_request(request) => answer,
+    let response = tokio::select! {
+        response = sender.send_request(request) => response,
         () = connection => unreachable!("it is pending for ever"),
     };
-    let code = answer.map_err(|error| error.to_string())?.status().as_u16();
+    let code = response.map_err(|error| error.to_string())?.status().as_u16();
     if (200..400).contains(&code) {
         Ok(())
     } else {

@@ -29,13 +29,13 @@ pub(crate) struct InitialProbeState {
 pub(super) async fn run_probes(
     target: ProbeTarget,
     container: Container,
-    known: InitialProbeState,
+    initial: InitialProbeState,
     messages: mpsc::Sender<WorkerMessage>,
 ) {
-    let prober = ContainerProber { target, container, known, since: Instant::now(), messages };
-    if let Some(probe) = prober.container.startup_probe.as_ref().filter(|_| !known.started) {
+    let prober = ContainerProber { target, container, initial, since: Instant::now(), messages };
+    if let Some(probe) = prober.container.startup_probe.as_ref().filter(|_| !initial.started) {
         if !prober.probe_until("Startup", probe, ProbeGoal::Success).await {
-            prober.report_failure("startup probe", probe).await;
+            prober.report_run_failure("startup probe", probe).await;
             return;
         }
         prober.send(WorkerMessage::StartupSucceeded { run: prober.target.run.clone() }).await;
@@ -52,7 +52,7 @@ pub(super) async fn run_probes(
     let liveness = async {
         if let Some(probe) = &prober.container.liveness_probe {
             prober.probe_until("Liveness", probe, ProbeGoal::TooManyFailures).await;
-            prober.report_failure("liveness probe", probe).await;
+            prober.report_run_failure("liveness probe", probe).await;
         }
     };
     tokio::join!(readiness, liveness);
@@ -67,7 +67,7 @@ enum ProbeGoal {
 struct ContainerProber {
     target: ProbeTarget,
     container: Container,
-    known: InitialProbeState,
+    initial: InitialProbeState,
     /// When the probes started.
     since: Instant,
     messages: mpsc::Sender<WorkerMessage>,
@@ -76,7 +76,7 @@ struct ContainerProber {
 impl ContainerProber {
     /// How long the container has been running.
     fn age(&self) -> Duration {
-        self.known.age + self.since.elapsed()
+        self.initial.age + self.since.elapsed()
     }
 
     async fn initial_delay(&self, probe: &Probe) {
@@ -92,9 +92,9 @@ impl ContainerProber {
             match try_once(&self.target, &self.container, probe).await {
                 Ok(()) if goal == ProbeGoal::Success => return true,
                 Ok(()) => failures = 0,
-                Err(why) => {
+                Err(message) => {
                     failures += 1;
-                    self.report_probe_failure(kind, &why).await;
+                    self.report_probe_failure(kind, &message).await;
                     if failures >= probe.failure_threshold.unwrap_or(3) {
                         return false;
                     }
@@ -112,45 +112,45 @@ impl ContainerProber {
 
     async fn run_readiness(&self, probe: &Probe) {
         self.initial_delay(probe).await;
-        let (mut is_ready, mut was_ready, mut in_a_row) = (self.known.ready, self.known.ready, 0);
+        let (mut is_ready, mut was_ready, mut streak) = (self.initial.ready, self.initial.ready, 0);
         // Failures while the container starts are not reported before the first period is over.
         let mut last_reported = Instant::now();
         loop {
             let started_at = Instant::now();
             let outcome = try_once(&self.target, &self.container, probe).await;
-            in_a_row = if outcome.is_ok() == is_ready { 0 } else { in_a_row + 1 };
-            if let Err(why) = outcome
+            streak = if outcome.is_ok() == is_ready { 0 } else { streak + 1 };
+            if let Err(message) = outcome
                 && (was_ready || last_reported.elapsed() >= period(probe))
             {
                 last_reported = Instant::now();
-                self.report_probe_failure("Readiness", &why).await;
+                self.report_probe_failure("Readiness", &message).await;
             }
-            if in_a_row >= threshold(probe, is_ready) {
-                (is_ready, in_a_row) = (!is_ready, 0);
+            if streak >= threshold(probe, is_ready) {
+                (is_ready, streak) = (!is_ready, 0);
                 was_ready |= is_ready;
                 self.report_readiness(is_ready).await;
             }
             // Successes that count towards the threshold are one period apart, as failures are.
-            match startup_pause(probe, self.age()).filter(|_| !was_ready && in_a_row == 0) {
+            match startup_pause(probe, self.age()).filter(|_| !was_ready && streak == 0) {
                 Some(pause) => sleep(pause).await,
                 None => self.sleep_until_next_try(probe, started_at).await,
             }
         }
     }
 
-    async fn report_failure(&self, failed: &'static str, probe: &Probe) {
+    async fn report_run_failure(&self, check: &'static str, probe: &Probe) {
         let run = self.target.run.clone();
         let grace_seconds = probe.termination_grace_period_seconds;
-        self.send(WorkerMessage::RunFailed { run, failed, grace_seconds }).await;
+        self.send(WorkerMessage::RunFailed { run, check, grace_seconds }).await;
     }
 
     async fn report_readiness(&self, ready: bool) {
         self.send(WorkerMessage::ReadinessChanged { run: self.target.run.clone(), ready }).await;
     }
 
-    async fn report_probe_failure(&self, kind: &str, why: &str) {
-        let why = format!("{kind} probe failed: {why}");
-        self.send(WorkerMessage::ProbeFailed { run: self.target.run.clone(), why }).await;
+    async fn report_probe_failure(&self, kind: &str, message: &str) {
+        let message = format!("{kind} probe failed: {message}");
+        self.send(WorkerMessage::ProbeFailed { run: self.target.run.clone(), message }).await;
     }
 
     async fn send(&self, message: WorkerMessage) {
@@ -228,8 +228,8 @@ mod tests {
                 tokio::spawn(run_probes(target, container(kind), InitialProbeState::default(), messages));
             loop {
                 match inbox.recv().await.expect("a verdict") {
-                    WorkerMessage::RunFailed { failed, .. } => {
-                        assert_eq!(failed, expected);
+                    WorkerMessage::RunFailed { check, .. } => {
+                        assert_eq!(check, expected);
                         break;
                     }
                     WorkerMessage::ProbeFailed { .. } => {}
@@ -237,10 +237,10 @@ mod tests {
                 }
             }
             // The attempts are at 0, 10 and 20 seconds.
-            let passed = started_at.elapsed();
+            let elapsed = started_at.elapsed();
             assert!(
-                (Duration::from_secs(28)..Duration::from_secs(30)).contains(&passed),
-                "{kind}: {passed:?}"
+                (Duration::from_secs(28)..Duration::from_secs(30)).contains(&elapsed),
+                "{kind}: {elapsed:?}"
             );
             task.abort();
         }

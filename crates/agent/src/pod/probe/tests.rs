@@ -31,15 +31,15 @@ async fn http_server(tls: Option<tokio_rustls::TlsAcceptor>) -> (u16, JoinHandle
     let task = tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             match &tls {
-                Some(tls) => answer(tls.accept(stream).await.expect("a handshake")).await,
-                None => answer(stream).await,
+                Some(tls) => respond(tls.accept(stream).await.expect("a handshake")).await,
+                None => respond(stream).await,
             }
         }
     });
     (port, task)
 }
 
-async fn answer(mut stream: impl AsyncReadExt + AsyncWriteExt + Unpin) {
+async fn respond(mut stream: impl AsyncReadExt + AsyncWriteExt + Unpin) {
     let mut bytes = vec![0; 4096];
     let read = stream.read(&mut bytes).await.expect("a request");
     let request = String::from_utf8_lossy(&bytes[..read]).to_lowercase();
@@ -75,14 +75,15 @@ async fn http_probe_sends_headers_and_checks_the_status() {
 
 #[tokio::test]
 async fn https_probe_accepts_any_certificate() {
-    let made = rcgen::generate_simple_self_signed(["nobody".to_owned()]).expect("a certificate");
-    let key = rustls::pki_types::PrivateKeyDer::try_from(made.signing_key.serialize_der()).expect("a key");
+    let generated = rcgen::generate_simple_self_signed(["nobody".to_owned()]).expect("a certificate");
+    let key =
+        rustls::pki_types::PrivateKeyDer::try_from(generated.signing_key.serialize_der()).expect("a key");
     let config =
         rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key)
+            .with_single_cert(vec![generated.cert.der().clone()], key)
             .expect("a certificate");
     let (port, server) = http_server(Some(Arc::new(config).into())).await;
     assert_eq!(probe(json!({"httpGet": {"port": port, "path": "/ok?x=1", "scheme": "HTTPS"}})).await, Ok(()));

@@ -12,11 +12,11 @@ use xebec_api::resource_table;
 use xebec_client::Client;
 
 /// The entries of a ConfigMap or a Secret.
-pub(crate) type Entries = BTreeMap<String, Vec<u8>>;
+pub(crate) type SourceEntries = BTreeMap<String, Vec<u8>>;
 
 /// How recent the data must be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Freshness {
+pub(crate) enum SourceFreshness {
     /// Read from the API now, for a container that starts.
     Fresh,
     /// May come from the cache, for a container that runs.
@@ -35,12 +35,12 @@ pub(crate) struct SourceRef<'a> {
     pub(crate) optional: bool,
 }
 
-type Key = (&'static str, String, String);
+type SourceKey = (&'static str, String, String);
 
 /// Reads ConfigMaps and Secrets, and caches them briefly.
 pub(crate) struct SourceCache {
     client: Client,
-    cached: Mutex<BTreeMap<Key, (Instant, Option<Entries>)>>,
+    cached: Mutex<BTreeMap<SourceKey, (Instant, Option<SourceEntries>)>>,
 }
 
 impl SourceCache {
@@ -55,42 +55,43 @@ impl SourceCache {
     pub(crate) async fn entries(
         &self,
         reference: SourceRef<'_>,
-        freshness: Freshness,
-    ) -> Result<Entries, String> {
+        freshness: SourceFreshness,
+    ) -> Result<SourceEntries, String> {
         let SourceRef { plural, namespace, name, optional } = reference;
         let key = (plural, namespace.to_owned(), name.to_owned());
-        let known = if freshness == Freshness::Recent { self.recent(&key) } else { None };
-        let found = match known {
+        let cached = if freshness == SourceFreshness::Recent { self.get_recent(&key) } else { None };
+        let found = match cached {
             Some(found) => found,
             None => {
-                let row = resource_table::find("", plural).expect("a built-in kind");
-                let found = self.client.find(row, namespace, name).await.map_err(|error| error.message)?;
+                let resource = resource_table::find("", plural).expect("a built-in kind");
+                let found =
+                    self.client.find(resource, namespace, name).await.map_err(|error| error.message)?;
                 let found = found.map(|object| parse_entries(&object)).transpose()?;
-                self.remember(key, found.clone());
+                self.insert(key, found.clone());
                 found
             }
         };
         match found {
             Some(found) => Ok(found),
-            None if optional => Ok(Entries::new()),
+            None if optional => Ok(SourceEntries::new()),
             None => Err(format!("{} {name:?} not found", plural.trim_end_matches('s'))),
         }
     }
 
-    fn recent(&self, key: &Key) -> Option<Option<Entries>> {
-        let known = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        known.get(key).filter(|(at, _)| at.elapsed() < MAX_CACHE_AGE).map(|(_, entries)| entries.clone())
+    fn get_recent(&self, key: &SourceKey) -> Option<Option<SourceEntries>> {
+        let cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        cached.get(key).filter(|(at, _)| at.elapsed() < MAX_CACHE_AGE).map(|(_, entries)| entries.clone())
     }
 
-    fn remember(&self, key: Key, entries: Option<Entries>) {
-        let mut known = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+    fn insert(&self, key: SourceKey, entries: Option<SourceEntries>) {
+        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         // Expired entries are dropped, which bounds the cache.
-        known.retain(|_, (at, _)| at.elapsed() < MAX_CACHE_AGE);
-        known.insert(key, (Instant::now(), entries));
+        cached.retain(|_, (at, _)| at.elapsed() < MAX_CACHE_AGE);
+        cached.insert(key, (Instant::now(), entries));
     }
 }
 
-fn parse_entries(object: &Object) -> Result<Entries, String> {
+fn parse_entries(object: &Object) -> Result<SourceEntries, String> {
     let unreadable = |error| format!("{} {:?}: {error}", object.kind(), object.name());
     if object.kind() == "Secret" {
         let secret: Secret = object.typed().map_err(unreadable)?;

@@ -1,15 +1,15 @@
 //! The downward API: fields of a pod and resources of its containers, as values for variables and files.
 
 use k8s_openapi::api::core::v1::{Pod, ResourceFieldSelector};
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
-use crate::node::capacity::NodeCapacity;
+use crate::node::capacity::DefaultLimits;
 use crate::pod::model::find_container;
 
 /// A metadata field, which may change while the pod runs. `None` for any other path.
-pub(crate) fn metadata(object: &Object, path: &str) -> Option<String> {
+pub(crate) fn metadata_field(object: &Object, path: &str) -> Option<String> {
     let by_key = |prefix: &str| path.strip_prefix(prefix).and_then(|rest| rest.strip_suffix("']"));
     if let Some(key) = by_key("metadata.labels['") {
         return Some(object.text(&["metadata", "labels", key]).to_owned());
@@ -38,45 +38,47 @@ fn lines<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
 ///
 /// # Errors
 /// The container, the resource or the divisor is invalid.
-pub(crate) fn resource(
+pub(crate) fn resource_field(
     pod: &Pod,
     container: &str,
     field: &ResourceFieldSelector,
-    capacity: NodeCapacity,
+    capacity: DefaultLimits,
 ) -> Result<String, String> {
     let name = field.container_name.as_deref().filter(|name| !name.is_empty()).unwrap_or(container);
     let found =
         find_container(pod, name).ok_or_else(|| format!("resourceFieldRef: no container {name:?}"))?;
     let resources = found.resources.clone().unwrap_or_default();
-    let wrong = || format!("resourceFieldRef: {:?} is none that a container can have", field.resource);
-    let (kind, resource) = field.resource.split_once('.').ok_or_else(wrong)?;
-    let own = match kind {
+    let unsupported = || format!("resourceFieldRef: {:?} is none that a container can have", field.resource);
+    let (kind, resource) = field.resource.split_once('.').ok_or_else(unsupported)?;
+    let amount = match kind {
         "limits" => resources.limits,
         "requests" => resources.requests,
-        _ => return Err(wrong()),
+        _ => return Err(unsupported()),
     };
-    let own = own.and_then(|own| own.get(resource).cloned());
-    let own = own.map(|Text(text)| Quantity::parse(&text).map_err(|error| error.to_string())).transpose()?;
-    let without = |of_node| if kind == "limits" { of_node } else { Quantity::from_value(0) };
-    let own = own.unwrap_or_else(|| match resource {
-        "cpu" => without(Quantity::from_millis(capacity.cpu_millis)),
-        "memory" => without(Quantity::from_bytes(capacity.memory_bytes)),
+    let amount = amount.and_then(|amount| amount.get(resource).cloned());
+    let amount = amount
+        .map(|QuantityText(text)| Quantity::parse(&text).map_err(|error| error.to_string()))
+        .transpose()?;
+    let fallback = |node_limit| if kind == "limits" { node_limit } else { Quantity::from_value(0) };
+    let amount = amount.unwrap_or_else(|| match resource {
+        "cpu" => fallback(Quantity::from_millis(capacity.cpu_millis)),
+        "memory" => fallback(Quantity::from_bytes(capacity.memory_bytes)),
         _ => Quantity::from_value(0),
     });
-    let divisor = match field.divisor.as_ref().map(|Text(text)| text.as_str()) {
+    let divisor = match field.divisor.as_ref().map(|QuantityText(text)| text.as_str()) {
         None | Some("" | "0") => Quantity::from_value(1),
         Some(text) => Quantity::parse(text).map_err(|error| error.to_string())?,
     };
-    let (own, divisor) = match resource {
-        "cpu" => (own.millis(), divisor.millis()),
-        "memory" | "ephemeral-storage" => (own.value(), divisor.value()),
-        _ if resource.starts_with("hugepages-") => (own.value(), divisor.value()),
-        _ => return Err(wrong()),
+    let (amount, divisor) = match resource {
+        "cpu" => (amount.millis(), divisor.millis()),
+        "memory" | "ephemeral-storage" => (amount.value(), divisor.value()),
+        _ if resource.starts_with("hugepages-") => (amount.value(), divisor.value()),
+        _ => return Err(unsupported()),
     };
     if divisor <= 0 {
         return Err(format!("resourceFieldRef: the divisor of {:?} must be above zero", field.resource));
     }
-    Ok((own.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
+    Ok((amount.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
 }
 
 #[cfg(test)]
@@ -89,11 +91,11 @@ mod tests {
         let pod = json!({"metadata": {"name": "a", "labels": {"tier": "web", "app": "say \"hi\""}}});
         let pod = Object::from_json(pod.to_string().as_bytes()).expect("an object");
         assert_eq!(
-            metadata(&pod, "metadata.labels").as_deref(),
+            metadata_field(&pod, "metadata.labels").as_deref(),
             Some("app=\"say \\\"hi\\\"\"\ntier=\"web\"")
         );
-        assert_eq!(metadata(&pod, "metadata.labels['tier']").as_deref(), Some("web"));
-        assert_eq!(metadata(&pod, "status.podIP"), None);
+        assert_eq!(metadata_field(&pod, "metadata.labels['tier']").as_deref(), Some("web"));
+        assert_eq!(metadata_field(&pod, "status.podIP"), None);
     }
 
     #[test]
@@ -103,7 +105,7 @@ mod tests {
             {"name": "free"},
         ]}}))
         .expect("a pod");
-        let capacity = NodeCapacity { cpu_millis: 4000, memory_bytes: 1 << 30 };
+        let capacity = DefaultLimits { cpu_millis: 4000, memory_bytes: 1 << 30 };
         for (container, field, divisor, expected) in [
             ("web", "limits.cpu", "", Ok("2")),
             ("web", "limits.cpu", "1m", Ok("1500")),
@@ -123,7 +125,7 @@ mod tests {
         ] {
             let selector = json!({"resource": field, "divisor": divisor});
             let selector = serde_json::from_value(selector).expect("a selector");
-            let found = resource(&pod, container, &selector, capacity);
+            let found = resource_field(&pod, container, &selector, capacity);
             assert_eq!(
                 found,
                 expected.map(str::to_owned).map_err(str::to_owned),

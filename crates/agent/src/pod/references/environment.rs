@@ -10,7 +10,7 @@ use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_client::Cache;
 
-use super::config_sources::{Freshness, SourceCache, SourceRef};
+use super::config_sources::{SourceCache, SourceFreshness, SourceRef};
 use super::downward_api;
 use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
@@ -73,8 +73,8 @@ impl EnvResolver {
         let prefix = source.prefix.as_deref().unwrap_or_default();
         let optional = optional.unwrap_or(false);
         let reference = SourceRef { plural, namespace: object.namespace(), name, optional };
-        let entries = self.sources.entries(reference, Freshness::Fresh).await?;
-        Ok(entries.into_iter().map(|(key, value)| (format!("{prefix}{key}"), text(&value))).collect())
+        let entries = self.sources.entries(reference, SourceFreshness::Fresh).await?;
+        Ok(entries.into_iter().map(|(key, value)| (format!("{prefix}{key}"), lossy_text(&value))).collect())
     }
 
     async fn value_from(
@@ -92,7 +92,7 @@ impl EnvResolver {
         } else if let Some(field) = &source.field_ref {
             return self.field_value(&bound.object, &field.field_path, pod_ip).map(Some);
         } else if let Some(field) = &source.resource_field_ref {
-            return downward_api::resource(
+            return downward_api::resource_field(
                 &bound.pod,
                 &container.name,
                 field,
@@ -104,9 +104,9 @@ impl EnvResolver {
         };
         let optional = optional.unwrap_or(false);
         let reference = SourceRef { plural, namespace, name, optional };
-        let found = self.sources.entries(reference, Freshness::Fresh).await?;
+        let found = self.sources.entries(reference, SourceFreshness::Fresh).await?;
         match found.get(key) {
-            Some(value) => Ok(Some(text(value))),
+            Some(value) => Ok(Some(lossy_text(value))),
             None if optional => Ok(None),
             None => {
                 let kind = resource_table::find("", plural).expect("a built-in kind").kind;
@@ -123,8 +123,8 @@ impl EnvResolver {
             "status.hostIP" | "status.hostIPs" => Ok(self.node_address.to_string()),
             "status.podIP" | "status.podIPs" => Ok(address()),
             // These maps are only available in volumes.
-            "metadata.labels" | "metadata.annotations" => Err(unknown(path)),
-            _ => downward_api::metadata(object, path).ok_or_else(|| unknown(path)),
+            "metadata.labels" | "metadata.annotations" => Err(unsupported_field(path)),
+            _ => downward_api::metadata_field(object, path).ok_or_else(|| unsupported_field(path)),
         }
     }
 }
@@ -134,11 +134,11 @@ pub(crate) fn find_variable(env: &[(String, String)], name: &str) -> Option<Stri
     env.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.clone())
 }
 
-fn text(bytes: &[u8]) -> String {
+fn lossy_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn unknown(path: &str) -> String {
+fn unsupported_field(path: &str) -> String {
     format!("fieldRef {path:?} is none that a container can have")
 }
 
@@ -151,10 +151,10 @@ fn service_variables<'a>(
 ) -> Vec<(String, String)> {
     let mut env = Vec::new();
     for service in services {
-        let own = links && service.namespace() == namespace;
+        let is_linked = links && service.namespace() == namespace;
         let api = service.namespace() == "default" && service.name() == "kubernetes";
         let address = service.text(&["spec", "clusterIP"]);
-        if !(own || api) || matches!(address, "" | "None") {
+        if !(is_linked || api) || matches!(address, "" | "None") {
             continue;
         }
         let name = service.name().to_uppercase().replace('-', "_");
@@ -184,23 +184,23 @@ fn service_variables<'a>(
 
 /// Replaces `$(NAME)`. Unknown names stay as they are, and `$$` becomes `$`.
 pub(crate) fn expand(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> String {
-    let mut out = String::new();
+    let mut expanded = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
-        out.push_str(before);
+        expanded.push_str(before);
         if let Some(tail) = after.strip_prefix('$') {
-            out.push('$');
+            expanded.push('$');
             rest = tail;
         } else if let Some((name, tail)) = after.strip_prefix('(').and_then(|inner| inner.split_once(')')) {
-            out.push_str(&lookup(name).unwrap_or_else(|| format!("$({name})")));
+            expanded.push_str(&lookup(name).unwrap_or_else(|| format!("$({name})")));
             rest = tail;
         } else {
-            out.push('$');
+            expanded.push('$');
             rest = after;
         }
     }
-    out.push_str(rest);
-    out
+    expanded.push_str(rest);
+    expanded
 }
 
 #[cfg(test)]

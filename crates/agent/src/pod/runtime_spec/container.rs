@@ -50,13 +50,13 @@ impl ContainerSpecBuilder {
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
-        let words =
+        let expand_all =
             |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
         Ok(ContainerSpec {
             id: run_id(name, attempt),
             image: container.image.clone().unwrap_or_default(),
-            command: words(&container.command),
-            args: words(&container.args),
+            command: expand_all(&container.command),
+            args: expand_all(&container.args),
             working_dir: container.working_dir.clone(),
             mounts,
             resources: limits_with_oom_score(bound, container),

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use k8s_openapi::api::core::v1::{PodDNSConfig, PodSpec};
 
 /// The domain of the cluster.
-const DOMAIN: &str = "cluster.local";
+const CLUSTER_DOMAIN: &str = "cluster.local";
 /// The limits of common resolvers; further entries are dropped.
 const MAX_NAMESERVERS: usize = 3;
 const MAX_SEARCHES: usize = 32;
@@ -46,7 +46,11 @@ pub(super) fn resolv_conf(
 }
 
 fn cluster_resolv_conf(namespace: &str, server: &str, host: &ResolvConf) -> ResolvConf {
-    let mut searches = vec![format!("{namespace}.svc.{DOMAIN}"), format!("svc.{DOMAIN}"), DOMAIN.to_owned()];
+    let mut searches = vec![
+        format!("{namespace}.svc.{CLUSTER_DOMAIN}"),
+        format!("svc.{CLUSTER_DOMAIN}"),
+        CLUSTER_DOMAIN.to_owned(),
+    ];
     searches.extend(host.searches.iter().cloned());
     ResolvConf { nameservers: vec![server.to_owned()], searches, options: vec!["ndots:5".to_owned()] }
 }
@@ -67,18 +71,18 @@ fn parse(text: &str) -> ResolvConf {
 
 /// Adds the pod's own settings. Its options replace options of the same name.
 fn apply_dns_config(resolver: &mut ResolvConf, config: &PodDNSConfig) {
-    let unite = |list: &mut Vec<String>, more: &Option<Vec<String>>| {
-        for item in more.iter().flatten() {
+    let append_missing = |list: &mut Vec<String>, extra: &Option<Vec<String>>| {
+        for item in extra.iter().flatten() {
             if !list.contains(item) {
                 list.push(item.clone());
             }
         }
     };
-    unite(&mut resolver.nameservers, &config.nameservers);
-    unite(&mut resolver.searches, &config.searches);
+    append_missing(&mut resolver.nameservers, &config.nameservers);
+    append_missing(&mut resolver.searches, &config.searches);
     for option in config.options.iter().flatten() {
         let Some(name) = &option.name else { continue };
-        resolver.options.retain(|known| known.split(':').next() != Some(name));
+        resolver.options.retain(|existing| existing.split(':').next() != Some(name));
         let value = option.value.as_deref().filter(|value| !value.is_empty());
         resolver.options.push(value.map_or_else(|| name.clone(), |value| format!("{name}:{value}")));
     }
@@ -86,7 +90,7 @@ fn apply_dns_config(resolver: &mut ResolvConf, config: &PodDNSConfig) {
 
 fn format_resolv_conf(resolver: &ResolvConf) -> String {
     let mut text = String::new();
-    let list = |items: &[String], most: usize| items[..items.len().min(most)].join(" ");
+    let list = |items: &[String], limit: usize| items[..items.len().min(limit)].join(" ");
     if !resolver.searches.is_empty() {
         // Writing to a `String` cannot fail, here and below.
         let _ = writeln!(text, "search {}", list(&resolver.searches, MAX_SEARCHES));
@@ -131,8 +135,8 @@ mod tests {
         let config = json!({"nameservers": ["192.0.2.1"], "searches": ["a.test", "example.org"],
             "options": [{"name": "ndots", "value": "2"}, {"name": "rotate"}]});
         let spec = |policy: &str| json!({"dnsPolicy": policy, "dnsConfig": config});
-        let own = "search a.test example.org\nnameserver 192.0.2.1\noptions ndots:2 rotate\n";
-        assert_eq!(text(spec("None"), None).as_deref(), Some(own));
+        let pod_only = "search a.test example.org\nnameserver 192.0.2.1\noptions ndots:2 rotate\n";
+        assert_eq!(text(spec("None"), None).as_deref(), Some(pod_only));
         let both = "search example.org a.test\nnameserver 192.0.2.53\nnameserver 192.0.2.1\n\
             options edns0 ndots:2 rotate\n";
         assert_eq!(text(spec("Default"), None).as_deref(), Some(both));

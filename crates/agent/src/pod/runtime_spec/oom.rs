@@ -9,18 +9,18 @@ use xebec_api::quantity::Quantity;
 use crate::pod::model::is_sidecar;
 
 /// For `Guaranteed` pods and node-critical pods.
-const GUARANTEED: i64 = -997;
+const GUARANTEED_SCORE: i64 = -997;
 /// For `BestEffort` pods.
-const BEST_EFFORT: i64 = 1000;
+const BEST_EFFORT_SCORE: i64 = 1000;
 
 /// The `oom_score_adj` of a container on a host with `memory_bytes`.
 pub(super) fn oom_score_adj(object: &Object, pod: &Pod, container: &Container, memory_bytes: u64) -> i64 {
     if object.text(&["spec", "priorityClassName"]) == "system-node-critical" {
-        return GUARANTEED;
+        return GUARANTEED_SCORE;
     }
     match qos_class(object) {
-        "Guaranteed" => GUARANTEED,
-        "BestEffort" => BEST_EFFORT,
+        "Guaranteed" => GUARANTEED_SCORE,
+        "BestEffort" => BEST_EFFORT_SCORE,
         _ => burstable_score(pod, container, memory_bytes),
     }
 }
@@ -28,17 +28,17 @@ pub(super) fn oom_score_adj(object: &Object, pod: &Pod, container: &Container, m
 /// The more memory a container requests, the lower its score, always between the two other classes. A
 /// sidecar's score is not above that of the main containers.
 fn burstable_score(pod: &Pod, container: &Container, memory_bytes: u64) -> i64 {
-    let share = |container: &Container| {
-        let requested =
-            i128::from(memory_request(container)) * i128::from(BEST_EFFORT) / i128::from(memory_bytes.max(1));
-        BEST_EFFORT - i64::try_from(requested).unwrap_or(BEST_EFFORT)
+    let score_for = |container: &Container| {
+        let requested = i128::from(memory_request(container)) * i128::from(BEST_EFFORT_SCORE)
+            / i128::from(memory_bytes.max(1));
+        BEST_EFFORT_SCORE - i64::try_from(requested).unwrap_or(BEST_EFFORT_SCORE)
     };
-    let served = pod.spec.iter().flat_map(|spec| &spec.containers).map(share).max();
-    let score = match served.filter(|_| is_sidecar(container)) {
-        Some(served) => served.min(share(container)),
-        None => share(container),
+    let main_score = pod.spec.iter().flat_map(|spec| &spec.containers).map(score_for).max();
+    let score = match main_score.filter(|_| is_sidecar(container)) {
+        Some(main_score) => main_score.min(score_for(container)),
+        None => score_for(container),
     };
-    score.clamp(BEST_EFFORT + GUARANTEED, BEST_EFFORT - 1)
+    score.clamp(BEST_EFFORT_SCORE + GUARANTEED_SCORE, BEST_EFFORT_SCORE - 1)
 }
 
 fn memory_request(container: &Container) -> i64 {
@@ -72,12 +72,12 @@ mod tests {
     fn score_follows_the_qos_class() {
         let full = json!({"cpu": "1", "memory": "64Mi"});
         let guaranteed = json!({"name": "a", "image": "x", "resources": {"limits": full, "requests": full}});
-        let nothing = container("a", json!({}));
-        assert_eq!(scores(json!({"containers": [nothing]})), [1000]);
+        let no_requests = container("a", json!({}));
+        assert_eq!(scores(json!({"containers": [no_requests]})), [1000]);
         assert_eq!(scores(json!({"containers": [guaranteed]})), [-997]);
-        let proxy = json!({"priorityClassName": "system-node-critical", "containers": [nothing]});
+        let proxy = json!({"priorityClassName": "system-node-critical", "containers": [no_requests]});
         assert_eq!(scores(proxy), [-997]);
-        let dns = json!({"priorityClassName": "system-cluster-critical", "containers": [nothing]});
+        let dns = json!({"priorityClassName": "system-cluster-critical", "containers": [no_requests]});
         assert_eq!(scores(dns), [1000], "a node goes on without it");
         let requests = ["1", "100Mi", "400Mi", "999Mi", "2000Mi"]
             .map(|memory| container("a", json!({"memory": memory})));

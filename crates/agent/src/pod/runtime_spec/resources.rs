@@ -4,21 +4,21 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Container;
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
 use xebec_api::pod;
 use xebec_api::quantity::Quantity;
 use xebec_runtime::Resources;
 
 /// No process starts with less memory. The runtime detects limits that are only slightly too low.
-const LEAST_MEMORY_BYTES: i128 = 64 << 10;
+const MIN_MEMORY_BYTES: i128 = 64 << 10;
 /// Above this number, the user hardly meant mebibytes.
-const LARGEST_GUESS_MEBIBYTES: u32 = 32 << 10;
+const MAX_SUGGESTED_MEBIBYTES: u32 = 32 << 10;
 
 /// The resources of one container. The CPU request defaults to the CPU limit.
 pub(crate) fn container_resources(container: &Container) -> Resources {
     let quantity =
-        |list: Option<&BTreeMap<String, Text>>, key: &str| Quantity::parse(&list?.get(key)?.0).ok();
+        |list: Option<&BTreeMap<String, QuantityText>>, key: &str| Quantity::parse(&list?.get(key)?.0).ok();
     let resources = container.resources.as_ref();
     let requests = resources.and_then(|resources| resources.requests.as_ref());
     let limits = resources.and_then(|resources| resources.limits.as_ref());
@@ -56,32 +56,32 @@ fn limit(amount: i128) -> Option<u64> {
 /// Which field is too low, and the likely intention.
 pub(crate) fn check_memory_limits(object: &Object, container: &Container) -> Result<(), String> {
     let limits = container.resources.as_ref().and_then(|resources| resources.limits.as_ref());
-    let own = limits.and_then(|limits| limits.get("memory")).map_or("", |text| &text.0);
-    let shared = object.text(&["spec", "resources", "limits", "memory"]);
-    check_memory("resources.limits.memory", own)?;
-    check_memory("spec.resources.limits.memory", shared)
+    let container_limit = limits.and_then(|limits| limits.get("memory")).map_or("", |text| &text.0);
+    let pod_limit = object.text(&["spec", "resources", "limits", "memory"]);
+    check_memory("resources.limits.memory", container_limit)?;
+    check_memory("spec.resources.limits.memory", pod_limit)
 }
 
 fn check_memory(field: &str, text: &str) -> Result<(), String> {
     let Ok(memory) = Quantity::parse(text) else { return Ok(()) };
-    if memory.is_zero() || memory.value() >= LEAST_MEMORY_BYTES {
+    if memory.is_zero() || memory.value() >= MIN_MEMORY_BYTES {
         return Ok(());
     }
     let (whole, fraction) = (memory.millis() / 1000, memory.millis() % 1000);
     let fraction = format!(".{fraction:03}");
     let bytes = format!("{whole}{}", fraction.trim_end_matches('0').trim_end_matches('.'));
-    let least = LEAST_MEMORY_BYTES >> 10;
+    let min_kib = MIN_MEMORY_BYTES >> 10;
     Err(format!(
-        "{field} {text:?} is {bytes} bytes, and no container starts with less than {least}Ki: {}",
-        fix(text)
+        "{field} {text:?} is {bytes} bytes, and no container starts with less than {min_kib}Ki: {}",
+        suggestion(text)
     ))
 }
 
 /// A common mistake is to leave out the `i` of `Mi`, or the whole suffix.
-fn fix(text: &str) -> String {
+fn suggestion(text: &str) -> String {
     let digits = text.find(|letter: char| !letter.is_ascii_digit()).map_or(text, |end| &text[..end]);
     match digits.parse::<u32>() {
-        Ok(mebibytes @ 1..=LARGEST_GUESS_MEBIBYTES) => format!("did you mean \"{mebibytes}Mi\"?"),
+        Ok(mebibytes @ 1..=MAX_SUGGESTED_MEBIBYTES) => format!("did you mean \"{mebibytes}Mi\"?"),
         _ => "write it as in \"128Mi\"".to_owned(),
     }
 }
@@ -120,7 +120,7 @@ mod tests {
             assert_eq!(check(memory), Ok(()), "{memory}");
         }
         let refused = ["128m", "500m", "1500m", "64", "0.5", "50k", "65535"];
-        let shown = refused.map(|memory| check(memory).expect_err(memory)).join("\n");
+        let output = refused.map(|memory| check(memory).expect_err(memory)).join("\n");
         expect![[r#"
             resources.limits.memory "128m" is 0.128 bytes, and no container starts with less than 64Ki: did you mean "128Mi"?
             resources.limits.memory "500m" is 0.5 bytes, and no container starts with less than 64Ki: did you mean "500Mi"?
@@ -128,12 +128,12 @@ mod tests {
             resources.limits.memory "64" is 64 bytes, and no container starts with less than 64Ki: did you mean "64Mi"?
             resources.limits.memory "0.5" is 0.5 bytes, and no container starts with less than 64Ki: write it as in "128Mi"
             resources.limits.memory "50k" is 50000 bytes, and no container starts with less than 64Ki: did you mean "50Mi"?
-            resources.limits.memory "65535" is 65535 bytes, and no container starts with less than 64Ki: write it as in "128Mi""#]].assert_eq(&shown);
+            resources.limits.memory "65535" is 65535 bytes, and no container starts with less than 64Ki: write it as in "128Mi""#]].assert_eq(&output);
         let mut pod = Object::default();
         pod.set(&["spec"], json!({"resources": {"limits": {"memory": "256m"}}}));
         let plain = serde_json::from_value(container(json!({}), json!({}))).expect("a container");
-        let why = super::check_memory_limits(&pod, &plain).expect_err("the whole pod has too little");
-        assert!(why.starts_with("spec.resources.limits.memory \"256m\" is 0.256 bytes"), "{why}");
+        let error = super::check_memory_limits(&pod, &plain).expect_err("the whole pod has too little");
+        assert!(error.starts_with("spec.resources.limits.memory \"256m\" is 0.256 bytes"), "{error}");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::pod::model::BoundPod;
 use crate::pod::volumes;
 
 /// The kernel's limit for a host name.
-const HOSTNAME_BYTES: usize = 63;
+const MAX_HOSTNAME_BYTES: usize = 63;
 
 /// Builds the specs of sandboxes on this node.
 pub(crate) struct SandboxSpecBuilder {
@@ -59,7 +59,7 @@ impl SandboxSpecBuilder {
 
 /// Cuts a long name at a place where a host name may end, as Kubernetes does.
 fn hostname(name: &str) -> String {
-    let mut end = name.len().min(HOSTNAME_BYTES);
+    let mut end = name.len().min(MAX_HOSTNAME_BYTES);
     while !name.is_char_boundary(end) {
         end -= 1;
     }
@@ -69,7 +69,7 @@ fn hostname(name: &str) -> String {
 fn host_aliases(spec: &PodSpec) -> Vec<HostAlias> {
     let aliases = spec.host_aliases.iter().flatten();
     aliases
-        .map(|it| HostAlias { ip: it.ip.clone(), names: it.hostnames.clone().unwrap_or_default() })
+        .map(|alias| HostAlias { ip: alias.ip.clone(), names: alias.hostnames.clone().unwrap_or_default() })
         .collect()
 }
 

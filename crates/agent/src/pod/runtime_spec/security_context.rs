@@ -22,30 +22,30 @@ pub(super) fn resolve(
     pod: &Pod,
     container: &Container,
 ) -> Result<ContainerSecurity, String> {
-    let shared = pod.spec.as_ref().and_then(|spec| spec.security_context.clone()).unwrap_or_default();
-    let own = container.security_context.clone().unwrap_or_default();
+    let pod_context = pod.spec.as_ref().and_then(|spec| spec.security_context.clone()).unwrap_or_default();
+    let context = container.security_context.clone().unwrap_or_default();
     let id = |id: Option<i64>| id.and_then(|id| u32::try_from(id).ok());
-    let capabilities = own.capabilities.unwrap_or_default();
-    let groups = shared.supplemental_groups.into_iter().flatten().chain(shared.fs_group);
-    let privileged = own.privileged.unwrap_or(false);
-    let label = own.se_linux_options.or(shared.se_linux_options);
+    let capabilities = context.capabilities.unwrap_or_default();
+    let groups = pod_context.supplemental_groups.into_iter().flatten().chain(pod_context.fs_group);
+    let privileged = context.privileged.unwrap_or(false);
+    let label = context.se_linux_options.or(pod_context.se_linux_options);
     if !privileged && label.is_some_and(|label| has_selinux_label(&label)) {
         return Err(
             "securityContext.seLinuxOptions: this node gives no SELinux labels: leave the field out".into()
         );
     }
-    let seccomp = seccomp_mode(node_name, data_dir, own.seccomp_profile.or(shared.seccomp_profile))?;
+    let seccomp = seccomp_mode(node_name, data_dir, context.seccomp_profile.or(pod_context.seccomp_profile))?;
     Ok(ContainerSecurity {
         privileged,
-        run_as_user: id(own.run_as_user.or(shared.run_as_user)),
-        run_as_group: id(own.run_as_group.or(shared.run_as_group)),
-        run_as_non_root: own.run_as_non_root.or(shared.run_as_non_root).unwrap_or(false),
+        run_as_user: id(context.run_as_user.or(pod_context.run_as_user)),
+        run_as_group: id(context.run_as_group.or(pod_context.run_as_group)),
+        run_as_non_root: context.run_as_non_root.or(pod_context.run_as_non_root).unwrap_or(false),
         supplemental_groups: groups.filter_map(|group| id(Some(group))).collect(),
-        only_given_groups: only_given_groups(shared.supplemental_groups_policy.as_deref())?,
-        read_only_root: own.read_only_root_filesystem.unwrap_or(false),
+        only_given_groups: only_given_groups(pod_context.supplemental_groups_policy.as_deref())?,
+        read_only_root: context.read_only_root_filesystem.unwrap_or(false),
         add_capabilities: capabilities.add.unwrap_or_default(),
         drop_capabilities: capabilities.drop.unwrap_or_default(),
-        no_new_privileges: own.allow_privilege_escalation == Some(false),
+        no_new_privileges: context.allow_privilege_escalation == Some(false),
         seccomp_unconfined: seccomp == SeccompMode::Unconfined,
         seccomp_profile: if let SeccompMode::Profile(profile) = seccomp { Some(profile) } else { None },
     })
@@ -100,7 +100,7 @@ fn seccomp_mode(
         return Err(format!("{field}.localhostProfile {name:?} must be a path below {}", folder.display()));
     }
     let path = folder.join(&name);
-    read_seccomp_profile(&path).map(SeccompMode::Profile).map_err(|why| {
-        format!("{field}.localhostProfile {name:?}: {} on node {node_name:?}: {why}", path.display())
+    read_seccomp_profile(&path).map(SeccompMode::Profile).map_err(|cause| {
+        format!("{field}.localhostProfile {name:?}: {} on node {node_name:?}: {cause}", path.display())
     })
 }

@@ -82,12 +82,12 @@ impl StartError {
         if self.is_volume_missing {
             return vec![("FailedMount", self.message.clone())];
         }
-        let short = ("Failed", format!("Error: {}", self.reason));
+        let summary = ("Failed", format!("Error: {}", self.reason));
         match (self.reason, &self.image) {
             ("ErrImagePull", Some(image)) => {
-                vec![("Failed", format!("Failed to pull image {image:?}: {}", self.message)), short]
+                vec![("Failed", format!("Failed to pull image {image:?}: {}", self.message)), summary]
             }
-            ("ErrImageNeverPull", _) => vec![("ErrImageNeverPull", self.message.clone()), short],
+            ("ErrImageNeverPull", _) => vec![("ErrImageNeverPull", self.message.clone()), summary],
             _ => vec![("Failed", format!("Error: {}", self.message))],
         }
     }

@@ -30,19 +30,19 @@ pub(super) fn pod_conditions(
 /// The condition of a pod that was evicted because its node was under pressure.
 fn disruption(input: &StatusInput<'_>) -> Option<Value> {
     let failure = input.history.failure.as_ref().filter(|failure| failure.is_disruption)?;
-    let why = ("TerminationByKubelet", failure.message.clone());
-    Some(condition("DisruptionTarget", true, Some(why)))
+    let cause = ("TerminationByKubelet", failure.message.clone());
+    Some(condition("DisruptionTarget", true, Some(cause)))
 }
 
 type ConditionReason = (&'static str, String);
 
-fn condition_from_result(kind: &str, holds: Result<(), ConditionReason>) -> Value {
-    condition(kind, holds.is_ok(), holds.err())
+fn condition_from_result(kind: &str, result: Result<(), ConditionReason>) -> Value {
+    condition(kind, result.is_ok(), result.err())
 }
 
-fn condition(kind: &str, holds: bool, why: Option<ConditionReason>) -> Value {
-    let mut condition = json!({"type": kind, "status": if holds { "True" } else { "False" }});
-    if let Some((reason, message)) = why {
+fn condition(kind: &str, is_true: bool, cause: Option<ConditionReason>) -> Value {
+    let mut condition = json!({"type": kind, "status": if is_true { "True" } else { "False" }});
+    if let Some((reason, message)) = cause {
         condition["reason"] = reason.into();
         if !message.is_empty() {
             condition["message"] = message.into();
@@ -92,14 +92,14 @@ fn check_readiness_gates(input: &StatusInput<'_>) -> Result<(), ConditionReason>
     for gate in spec.flat_map(|spec| spec.readiness_gates.iter().flatten()) {
         let kind = &gate.condition_type;
         let found = reported.into_iter().flatten().find(|condition| condition.type_ == *kind);
-        let why = match found.map(|condition| condition.status.as_str()) {
+        let cause = match found.map(|condition| condition.status.as_str()) {
             Some("True") => continue,
             Some(status) => {
                 format!("the status of pod readiness gate {kind:?} is not \"True\", but {status}")
             }
             None => format!("corresponding condition of pod readiness gate {kind:?} does not exist."),
         };
-        return Err(("ReadinessGatesNotReady", why));
+        return Err(("ReadinessGatesNotReady", cause));
     }
     Ok(())
 }

@@ -84,7 +84,7 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
         (None, Some((attempt, _))) => i64::from(attempt),
         (None, None) => earlier.map_or(0, |status| i64::from(status.restart_count)),
     };
-    let up =
+    let is_started =
         |state: &ContainerState| is_running(state) && (init || input.history.started.contains(&state.id));
     // The latest run may use an older image than the container has now.
     let image = run.filter(|_| failed.is_none()).map(|(_, state)| state.image.clone());
@@ -94,12 +94,12 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
         "image": image,
         "imageID": run.map(|(_, state)| state.image_digest.clone()).unwrap_or_default(),
         "restartCount": restarts,
-        "started": run.is_some_and(|(_, state)| up(state)) && failed.is_none(),
+        "started": run.is_some_and(|(_, state)| is_started(state)) && failed.is_none(),
         "ready": is_ready(input, run, init),
         "state": container_state(input, container, run, failed, init),
     });
-    let is_over = status["state"].get("terminated").is_some();
-    if let Some(earlier) = earlier.filter(|_| is_over) {
+    let has_ended = status["state"].get("terminated").is_some();
+    if let Some(earlier) = earlier.filter(|_| has_ended) {
         // It exited in an earlier sandbox and does not restart.
         status["containerID"] = earlier.container_id.clone().into();
         status["imageID"] = earlier.image_id.as_str().into();
@@ -108,7 +108,7 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
         let uid = input.sandbox.map_or("", |sandbox| &sandbox.pod_uid);
         status["containerID"] = container_id(uid, &state.id).into();
     }
-    if let Some(last) = last_terminated_state(input, container, run, failed, is_over) {
+    if let Some(last) = last_terminated_state(input, container, run, failed, has_ended) {
         status["lastState"] = json!({"terminated": last});
     }
     status
@@ -134,15 +134,16 @@ fn container_state(
         (None, None) => match exit_in_earlier_sandbox(input, container, init) {
             Some(ended) => json!({"terminated": ended}),
             None => {
-                let waits = init || !is_initialized(input);
-                json!({"waiting": {"reason": if waits { "PodInitializing" } else { "ContainerCreating" }}})
+                let is_initializing = init || !is_initialized(input);
+                json!({"waiting": {"reason": if is_initializing { "PodInitializing" } else { "ContainerCreating" }}})
             }
         },
         (None, Some((_, state))) => run_state(input, container, state, init),
     };
     // A container of a failed or abandoned pod waits for nothing.
-    let is_over = (input.history.failure.is_some() || is_abandoned(input)) && !init && is_initialized(input);
-    if is_over && state.get("waiting").is_some() {
+    let has_ended =
+        (input.history.failure.is_some() || is_abandoned(input)) && !init && is_initialized(input);
+    if has_ended && state.get("waiting").is_some() {
         json!({"terminated": unknown_termination()})
     } else {
         state
@@ -172,8 +173,8 @@ fn is_abandoned(input: &StatusInput<'_>) -> bool {
 /// lost.
 fn allows_next_container(input: &StatusInput<'_>, container: &Container) -> bool {
     if is_abandoned(input) {
-        let past = machine::lost_sandbox::last_run(input.pod, input.sandbox, &container.name);
-        return is_sidecar(container) || past == LastRun::Exited(0);
+        let last_run = machine::lost_sandbox::last_run(input.pod, input.sandbox, &container.name);
+        return is_sidecar(container) || last_run == LastRun::Exited(0);
     }
     input.sandbox.is_some_and(|sandbox| is_init_done(input.pod, container, sandbox, input.history))
 }
@@ -198,17 +199,17 @@ fn last_terminated_state(
     container: &Container,
     run: LatestRun<'_>,
     failed: Option<&FailedStart>,
-    is_over: bool,
+    has_ended: bool,
 ) -> Option<Value> {
     if let Some(ended) = failed.and_then(start_error) {
-        return (!is_over).then_some(ended);
+        return (!has_ended).then_some(ended);
     }
     let Some((attempt, state)) = run else {
         let earlier = || reported_status(input, &container.name)?.last_state.as_ref()?.terminated.as_ref();
         let before = || serde_json::to_value(earlier()?).ok();
-        return if is_over { before() } else { last_state_in_lost_sandbox(input, &container.name) };
+        return if has_ended { before() } else { last_state_in_lost_sandbox(input, &container.name) };
     };
-    if !is_running(state) && !is_over {
+    if !is_running(state) && !has_ended {
         return terminated(input, state);
     }
     match find_run(input.sandbox, &container.name, attempt.checked_sub(1)?) {
@@ -220,21 +221,21 @@ fn last_terminated_state(
 /// The last state of a container whose sandbox was lost: the reported one, or else an unknown end.
 fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Value> {
     let earlier = reported_status(input, name)?;
-    let known = |state: &Option<k8s_openapi::api::core::v1::ContainerState>| {
+    let termination = |state: &Option<k8s_openapi::api::core::v1::ContainerState>| {
         serde_json::to_value(state.as_ref()?.terminated.as_ref()?).ok()
     };
     let running = earlier.state.as_ref().and_then(|state| state.running.as_ref());
-    let was_of_another = !input.sandbox.is_some_and(|sandbox| {
+    let is_from_lost_sandbox = !input.sandbox.is_some_and(|sandbox| {
         let id = earlier.container_id.as_deref().unwrap_or_default();
         sandbox.containers.iter().any(|state| id.ends_with(&format!("/{}", state.id)))
     });
-    if running.is_some() && was_of_another {
+    if running.is_some() && is_from_lost_sandbox {
         return Some(unknown_termination());
     }
-    if was_of_another {
-        known(&earlier.state).or_else(|| known(&earlier.last_state))
+    if is_from_lost_sandbox {
+        termination(&earlier.state).or_else(|| termination(&earlier.last_state))
     } else {
-        known(&earlier.last_state)
+        termination(&earlier.last_state)
     }
 }
 
@@ -269,10 +270,10 @@ fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedS
     {
         return json!({"terminated": ended});
     }
-    if failed.exit_code.is_some() && failed.times > 1 {
-        return crash_loop_state(input, container, failed.times);
+    if failed.exit_code.is_some() && failed.failure_count > 1 {
+        return crash_loop_state(input, container, failed.failure_count);
     }
-    let (reason, message) = match (failed.reason, failed.times) {
+    let (reason, message) = match (failed.reason, failed.failure_count) {
         ("ErrImagePull", 2..) => {
             let image = container.image.as_deref().unwrap_or_default();
             (
@@ -285,8 +286,8 @@ fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedS
     json!({"waiting": {"reason": reason, "message": message}})
 }
 
-fn crash_loop_state(input: &StatusInput<'_>, container: &Container, pauses: u32) -> Value {
-    let pause = backoff(pauses).as_secs();
+fn crash_loop_state(input: &StatusInput<'_>, container: &Container, backoff_count: u32) -> Value {
+    let pause = backoff(backoff_count).as_secs();
     let pause = if pause < 60 { format!("{pause}s") } else { format!("{}m{}s", pause / 60, pause % 60) };
     let (metadata, container) = (&input.pod.metadata, &container.name);
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
@@ -309,9 +310,9 @@ fn run_state(input: &StatusInput<'_>, container: &Container, state: &ContainerSt
     if input.history.replaced.contains(&state.id) && may_restart(input) {
         return json!({"waiting": {"reason": "ContainerCreating"}});
     }
-    let pauses = input.history.backoff_count(&container.name);
-    if pauses > 0 && restarts_after(input, container, code, init) {
-        return crash_loop_state(input, container, pauses);
+    let backoff_count = input.history.backoff_count(&container.name);
+    if backoff_count > 0 && restarts_after(input, container, code, init) {
+        return crash_loop_state(input, container, backoff_count);
     }
     json!({"terminated": terminated(input, state)})
 }

@@ -8,13 +8,13 @@ use xebec_runtime::Sandbox;
 use crate::pod::machine::history::PodHistory;
 
 /// The results of readiness probes, by run id.
-pub(crate) type Readiness = BTreeMap<String, bool>;
+pub(crate) type ReadinessByRun = BTreeMap<String, bool>;
 
 /// The inputs of a pod's status.
 pub(crate) struct StatusInput<'a> {
     pub(crate) pod: &'a Pod,
     pub(crate) sandbox: Option<&'a Sandbox>,
     pub(crate) history: &'a PodHistory,
-    pub(crate) readiness: &'a Readiness,
+    pub(crate) readiness: &'a ReadinessByRun,
     pub(crate) host_ip: String,
 }

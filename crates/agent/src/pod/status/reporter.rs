@@ -15,7 +15,7 @@ use crate::clock::Clock;
 use crate::pod::status;
 
 /// The pause between two attempts while no master accepts the status.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of write conflicts in a row that count as a failure.
 const MAX_CONFLICTS: usize = 5;
 /// How long the last write may take.
@@ -66,7 +66,7 @@ async fn write_reports(client: Client, clock: Clock, mut reports: watch::Receive
             let Err(error) = write(&client, &clock, &mut stored, &report).await else { break };
             tracing::warn!(%error, pod = report.object.name(), "a pod's status was not taken");
             tokio::select! {
-                () = tokio::time::sleep(RETRY) => {}
+                () = tokio::time::sleep(RETRY_INTERVAL) => {}
                 changed = reports.changed() => if changed.is_err() { return },
             }
         }
@@ -80,7 +80,7 @@ async fn write(
     stored: &mut Option<Object>,
     report: &StatusReport,
 ) -> Result<(), ApiError> {
-    let row = resource_table::find("", "pods").expect("a built-in kind");
+    let resource = resource_table::find("", "pods").expect("a built-in kind");
     let mut base = newer_object(&report.object, stored.as_ref()).clone();
     for _ in 0..MAX_CONFLICTS {
         let old = base.get(&["status"]).cloned().unwrap_or_default();
@@ -89,14 +89,14 @@ async fn write(
             return Ok(());
         }
         base.set(&["status"], merged);
-        match client.update_status(row, &base).await {
+        match client.update_status(resource, &base).await {
             Ok(object) => {
                 *stored = Some(object);
                 return Ok(());
             }
             Err(error) if error.reason == Reason::NotFound => return Ok(()),
             Err(error) if error.reason == Reason::Conflict => {
-                match client.find(row, base.namespace(), base.name()).await? {
+                match client.find(resource, base.namespace(), base.name()).await? {
                     Some(object) => base = object,
                     None => return Ok(()),
                 }
@@ -107,7 +107,7 @@ async fn write(
     Err(ApiError::new(Reason::Conflict, "another writer was always quicker"))
 }
 
-fn newer_object<'a>(seen: &'a Object, stored: Option<&'a Object>) -> &'a Object {
+fn newer_object<'a>(watched: &'a Object, stored: Option<&'a Object>) -> &'a Object {
     let version = |object: &Object| object.resource_version().parse::<u64>().unwrap_or_default();
-    stored.filter(|stored| version(stored) > version(seen)).unwrap_or(seen)
+    stored.filter(|stored| version(stored) > version(watched)).unwrap_or(watched)
 }

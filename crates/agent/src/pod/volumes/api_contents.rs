@@ -12,7 +12,7 @@ use super::atomic_writer::{VolumeFile, VolumeFiles};
 use super::token::{self, TokenCache};
 use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
-use crate::pod::references::config_sources::{Entries, Freshness, SourceCache, SourceRef};
+use crate::pod::references::config_sources::{SourceCache, SourceEntries, SourceFreshness, SourceRef};
 use crate::pod::references::downward_api;
 
 /// The default file mode of Kubernetes.
@@ -34,18 +34,18 @@ impl ApiContents {
         &self,
         bound: &BoundPod,
         volume: &Volume,
-        freshness: Freshness,
+        freshness: SourceFreshness,
     ) -> Result<Option<VolumeFiles>, String> {
         let reader = ContentsReader { api: self, bound, freshness, volume: &volume.name };
         if let Some(map) = &volume.config_map {
             let mode = mode(map.default_mode);
             let items = map.items.as_deref();
-            return reader.keys("configmaps", &map.name, map.optional, items, mode).await.map(Some);
+            return reader.source_files("configmaps", &map.name, map.optional, items, mode).await.map(Some);
         }
         if let Some(secret) = &volume.secret {
             let name = secret.secret_name.clone().unwrap_or_default();
             let (items, mode) = (secret.items.as_deref(), mode(secret.default_mode));
-            return reader.keys("secrets", &name, secret.optional, items, mode).await.map(Some);
+            return reader.source_files("secrets", &name, secret.optional, items, mode).await.map(Some);
         }
         if let Some(fields) = &volume.downward_api {
             let files = fields.items.as_deref().unwrap_or_default();
@@ -68,12 +68,12 @@ fn mode(mode: Option<i32>) -> u32 {
 struct ContentsReader<'a> {
     api: &'a ApiContents,
     bound: &'a BoundPod,
-    freshness: Freshness,
+    freshness: SourceFreshness,
     volume: &'a str,
 }
 
 impl ContentsReader<'_> {
-    async fn keys(
+    async fn source_files(
         &self,
         plural: &'static str,
         name: &str,
@@ -85,23 +85,23 @@ impl ContentsReader<'_> {
         let reference = SourceRef { plural, namespace: self.bound.object.namespace(), name, optional };
         let entries = self.api.sources.entries(reference, self.freshness).await?;
         let files = select_items(entries, items, default_mode, optional);
-        files.map_err(|why| format!("volume {:?}: {plural} {name:?}: {why}", self.volume))
+        files.map_err(|cause| format!("volume {:?}: {plural} {name:?}: {cause}", self.volume))
     }
 
     fn fields(&self, items: &[DownwardAPIVolumeFile], default_mode: u32) -> Result<VolumeFiles, String> {
         let mut files = VolumeFiles::new();
         for item in items {
             let value = if let Some(field) = &item.field_ref {
-                let value = downward_api::metadata(&self.bound.object, &field.field_path);
+                let value = downward_api::metadata_field(&self.bound.object, &field.field_path);
                 value.ok_or_else(|| {
                     format!("fieldRef {:?} is none that a volume can have", field.field_path)
                 })?
             } else if let Some(field) = &item.resource_field_ref {
-                downward_api::resource(&self.bound.pod, "", field, self.api.resources.default_limits())?
+                downward_api::resource_field(&self.bound.pod, "", field, self.api.resources.default_limits())?
             } else {
                 return Err(format!("volume {:?}: {:?} names no field", self.volume, item.path));
             };
-            let mode = item.mode.map_or(default_mode, |own| mode(Some(own)));
+            let mode = item.mode.map_or(default_mode, |item_mode| mode(Some(item_mode)));
             files.insert(path_in_volume(&item.path)?, VolumeFile { bytes: value.into_bytes(), mode });
         }
         Ok(files)
@@ -109,10 +109,14 @@ impl ContentsReader<'_> {
 
     async fn projection(&self, source: &VolumeProjection, mode: u32) -> Result<VolumeFiles, String> {
         if let Some(map) = &source.config_map {
-            return self.keys("configmaps", &map.name, map.optional, map.items.as_deref(), mode).await;
+            return self
+                .source_files("configmaps", &map.name, map.optional, map.items.as_deref(), mode)
+                .await;
         }
         if let Some(secret) = &source.secret {
-            return self.keys("secrets", &secret.name, secret.optional, secret.items.as_deref(), mode).await;
+            return self
+                .source_files("secrets", &secret.name, secret.optional, secret.items.as_deref(), mode)
+                .await;
         }
         if let Some(fields) = &source.downward_api {
             return self.fields(fields.items.as_deref().unwrap_or_default(), mode);
@@ -140,7 +144,7 @@ impl ContentsReader<'_> {
 
 /// Returns every entry under its key, or the selected items under their paths.
 fn select_items(
-    mut entries: Entries,
+    mut entries: SourceEntries,
     items: Option<&[KeyToPath]>,
     default_mode: u32,
     optional: bool,
@@ -155,7 +159,7 @@ fn select_items(
     for item in items {
         match entries.get_mut(&item.key) {
             Some(bytes) => {
-                let mode = item.mode.map_or(default_mode, |own| mode(Some(own)));
+                let mode = item.mode.map_or(default_mode, |item_mode| mode(Some(item_mode)));
                 files.insert(path_in_volume(&item.path)?, VolumeFile { bytes: bytes.clone(), mode });
             }
             None if optional => {}
@@ -168,8 +172,8 @@ fn select_items(
 /// Checks that a path stays inside its volume and does not use a name of the agent.
 fn path_in_volume(path: &str) -> Result<PathBuf, String> {
     let parsed = Path::new(path);
-    let fits = parsed.components().all(|part| matches!(part, Component::Normal(_)));
-    if path.is_empty() || !fits || path.starts_with("..") {
+    let stays_inside = parsed.components().all(|part| matches!(part, Component::Normal(_)));
+    if path.is_empty() || !stays_inside || path.starts_with("..") {
         return Err(format!("path {path:?} must stay inside its volume"));
     }
     Ok(parsed.to_owned())
@@ -180,7 +184,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn entries() -> Entries {
+    fn entries() -> SourceEntries {
         [("a", "1"), ("b", "2")].map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec())).into()
     }
 
@@ -204,9 +208,9 @@ mod tests {
 
     #[test]
     fn invalid_values_are_named_in_errors() {
-        let gone = json!([{"key": "c", "path": "c"}]);
-        assert_eq!(choose(gone.clone(), true), Ok(VolumeFiles::new()));
-        assert_eq!(choose(gone, false), Err("references non-existent config key: c".into()));
+        let missing = json!([{"key": "c", "path": "c"}]);
+        assert_eq!(choose(missing.clone(), true), Ok(VolumeFiles::new()));
+        assert_eq!(choose(missing, false), Err("references non-existent config key: c".into()));
         for path in ["/etc", "../up", "a/../..", "..data", ""] {
             let outcome = choose(json!([{"key": "a", "path": path}]), false);
             assert_eq!(outcome, Err(format!("path {path:?} must stay inside its volume")));

@@ -25,37 +25,37 @@ pub(crate) struct VolumeFile {
 /// The files of a volume by relative path.
 pub(crate) type VolumeFiles = BTreeMap<PathBuf, VolumeFile>;
 
-const DATA: &str = "..data";
+const DATA_LINK: &str = "..data";
 
 /// Makes the folder hold exactly these files, owned by `group`. Returns whether anything changed.
 pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Timestamp) -> io::Result<bool> {
     fs::create_dir_all(dir)?;
     fs::set_permissions(dir, fs::Permissions::from_mode(0o755))?;
-    let data = dir.join(DATA);
+    let data = dir.join(DATA_LINK);
     if data.is_dir() && read_files(&data, Path::new(""))? == *files {
-        link(dir, files)?;
+        update_links(dir, files)?;
         return Ok(false);
     }
-    let name = fresh_name(dir, now);
+    let name = unused_version_name(dir, now);
     for (path, file) in files {
         write_file(&dir.join(&name).join(path), file, group)?;
     }
     fs::create_dir_all(dir.join(&name))?;
-    let swapped = dir.join("..data_tmp");
-    remove(&swapped)?;
-    symlink(&name, &swapped)?;
-    fs::rename(&swapped, &data)?;
-    link(dir, files)?;
+    let new_link = dir.join("..data_tmp");
+    remove(&new_link)?;
+    symlink(&name, &new_link)?;
+    fs::rename(&new_link, &data)?;
+    update_links(dir, files)?;
     remove_old_versions(dir, &name)?;
     Ok(true)
 }
 
 /// Whether the volume was written before.
 pub(super) fn is_written(dir: &Path) -> bool {
-    dir.join(DATA).symlink_metadata().is_ok()
+    dir.join(DATA_LINK).symlink_metadata().is_ok()
 }
 
-fn fresh_name(dir: &Path, now: Timestamp) -> String {
+fn unused_version_name(dir: &Path, now: Timestamp) -> String {
     let time = now.strftime("%Y_%m_%d_%H_%M_%S");
     let names = (0_u32..).map(|number| format!("..{time}.{number}"));
     names.into_iter().find(|name| !dir.join(name).exists()).expect("numbers do not end")
@@ -87,14 +87,14 @@ fn read_files(dir: &Path, below: &Path) -> io::Result<VolumeFiles> {
 }
 
 /// Updates the links that users see, one for the first component of each path.
-fn link(dir: &Path, files: &VolumeFiles) -> io::Result<()> {
+fn update_links(dir: &Path, files: &VolumeFiles) -> io::Result<()> {
     let first = |path: &PathBuf| match path.components().next() {
         Some(Component::Normal(name)) => Some(PathBuf::from(name)),
         _ => None,
     };
     let names: BTreeSet<PathBuf> = files.keys().filter_map(first).collect();
     for name in &names {
-        let (link, target) = (dir.join(name), Path::new(DATA).join(name));
+        let (link, target) = (dir.join(name), Path::new(DATA_LINK).join(name));
         if fs::read_link(&link).ok().as_ref() != Some(&target) {
             remove(&link)?;
             symlink(target, link)?;
@@ -110,10 +110,10 @@ fn link(dir: &Path, files: &VolumeFiles) -> io::Result<()> {
 }
 
 /// Removes the folders of earlier versions.
-fn remove_old_versions(dir: &Path, kept: &str) -> io::Result<()> {
+fn remove_old_versions(dir: &Path, current: &str) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let name = entry?.file_name();
-        let is_old = name.to_string_lossy().starts_with("..") && name != *DATA && name != *kept;
+        let is_old = name.to_string_lossy().starts_with("..") && name != *DATA_LINK && name != *current;
         if is_old {
             remove(&dir.join(name))?;
         }

@@ -62,14 +62,14 @@ fn is_mounted(path: &Path) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
+    use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
     use nix::sched::{CloneFlags, unshare};
     use xebec_tests::skips::root_or_skip;
 
     fn in_memory(limit: Option<&str>) -> EmptyDirVolumeSource {
         EmptyDirVolumeSource {
             medium: Some("Memory".into()),
-            size_limit: limit.map(|text| Text(text.into())),
+            size_limit: limit.map(|text| QuantityText(text.into())),
         }
     }
 

@@ -10,17 +10,19 @@ use std::path::Path;
 /// # Errors
 /// The path is not of the expected type.
 pub(super) fn set_up(path: &str, kind: &str) -> Result<(), String> {
-    let there = Path::new(path);
-    let failed = |error: std::io::Error| format!("hostPath {path:?}: {error}");
-    if matches!(kind, "" | "DirectoryOrCreate") && !there.exists() {
+    let host_path = Path::new(path);
+    let describe = |error: std::io::Error| format!("hostPath {path:?}: {error}");
+    if matches!(kind, "" | "DirectoryOrCreate") && !host_path.exists() {
         let mode = fs::Permissions::from_mode(0o755);
-        fs::create_dir_all(there).and_then(|()| fs::set_permissions(there, mode)).map_err(failed)?;
+        fs::create_dir_all(host_path)
+            .and_then(|()| fs::set_permissions(host_path, mode))
+            .map_err(describe)?;
     }
-    if kind == "FileOrCreate" && !there.exists() {
-        fs::File::create(there).map_err(failed)?;
+    if kind == "FileOrCreate" && !host_path.exists() {
+        fs::File::create(host_path).map_err(describe)?;
     }
-    let found = fs::metadata(there).ok().map(|metadata| metadata.file_type());
-    let fits = match (kind, found) {
+    let found = fs::metadata(host_path).ok().map(|metadata| metadata.file_type());
+    let has_type = match (kind, found) {
         ("", _) => true,
         (_, None) => false,
         ("Directory" | "DirectoryOrCreate", Some(found)) => found.is_dir(),
@@ -30,7 +32,7 @@ pub(super) fn set_up(path: &str, kind: &str) -> Result<(), String> {
         ("BlockDevice", Some(found)) => found.is_block_device(),
         _ => false,
     };
-    if fits { Ok(()) } else { Err(format!("hostPath {path:?} is no {kind}")) }
+    if has_type { Ok(()) } else { Err(format!("hostPath {path:?} is no {kind}")) }
 }
 
 #[cfg(test)]
@@ -40,11 +42,11 @@ mod tests {
     #[test]
     fn path_must_have_the_expected_type() {
         let dir = tempfile::tempdir().expect("a folder");
-        let there = |name: &str| dir.path().join(name);
-        let path = |name: &str| there(name).display().to_string();
+        let host_path = |name: &str| dir.path().join(name);
+        let path = |name: &str| host_path(name).display().to_string();
         assert_eq!(set_up(&path("made"), "DirectoryOrCreate"), Ok(()));
         assert_eq!(set_up(&path("file"), "FileOrCreate"), Ok(()));
-        for (name, kind, fits) in [
+        for (name, kind, has_type) in [
             ("made", "Directory", true),
             ("made", "File", false),
             ("file", "File", true),
@@ -52,10 +54,11 @@ mod tests {
             ("gone", "Directory", false),
             ("gone", "", true),
         ] {
-            let wanted = if fits { Ok(()) } else { Err(format!("hostPath {:?} is no {kind}", path(name))) };
-            assert_eq!(set_up(&path(name), kind), wanted, "{name} {kind}");
+            let expected =
+                if has_type { Ok(()) } else { Err(format!("hostPath {:?} is no {kind}", path(name))) };
+            assert_eq!(set_up(&path(name), kind), expected, "{name} {kind}");
         }
-        assert!(there("gone").is_dir(), "it is made as a folder");
+        assert!(host_path("gone").is_dir(), "it is made as a folder");
         assert_eq!(set_up("/dev/null", "CharDevice"), Ok(()));
     }
 }

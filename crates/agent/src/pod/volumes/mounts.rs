@@ -31,7 +31,7 @@ pub(super) fn volume_mounts(
             Some((path, written)) => MountSource::Below { volume: folder, path, written },
             None => MountSource::Bind(folder),
         };
-        let read_only = mount.read_only.unwrap_or(false) || is_filled(volume);
+        let read_only = mount.read_only.unwrap_or(false) || has_api_contents(volume);
         let propagate =
             matches!(mount.mount_propagation.as_deref(), Some("HostToContainer" | "Bidirectional"));
         let recursive_read_only =
@@ -43,7 +43,7 @@ pub(super) fn volume_mounts(
 }
 
 /// Whether the contents come from the API: such volumes are read-only.
-fn is_filled(volume: &Volume) -> bool {
+fn has_api_contents(volume: &Volume) -> bool {
     volume.config_map.is_some()
         || volume.secret.is_some()
         || volume.downward_api.is_some()

@@ -11,7 +11,7 @@ use super::{VolumeStore, empty_dir_usage, service_account};
 use crate::pod::api_status::has_final_phase;
 use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
 use crate::pod::priority::is_critical;
-use crate::pod::references::config_sources::Freshness;
+use crate::pod::references::config_sources::SourceFreshness;
 
 /// How often the volumes are refreshed.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
@@ -50,19 +50,19 @@ impl VolumeStore {
     async fn refresh(&self, bound: &BoundPod) {
         let is_written = |name: &str| self.writer.is_written(bound, name);
         for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
-            let outcome = match self.contents.volume_files(bound, volume, Freshness::Recent).await {
+            let outcome = match self.contents.volume_files(bound, volume, SourceFreshness::Recent).await {
                 Ok(Some(files)) => self.writer.write(bound, &volume.name, &files),
                 Ok(None) => Ok(()),
-                Err(why) => Err(why),
+                Err(error) => Err(error),
             };
-            if let Err(why) = outcome {
-                tracing::debug!(pod = bound.object.name(), volume = volume.name, why, "not refreshed");
+            if let Err(error) = outcome {
+                tracing::debug!(pod = bound.object.name(), volume = volume.name, error, "not refreshed");
             }
         }
-        if is_written(service_account::VOLUME)
-            && let Err(why) = self.service_account.write(bound).await
+        if is_written(service_account::VOLUME_NAME)
+            && let Err(error) = self.service_account.write(bound).await
         {
-            tracing::debug!(pod = bound.object.name(), why, "the token was not refreshed");
+            tracing::debug!(pod = bound.object.name(), error, "the token was not refreshed");
         }
     }
 }

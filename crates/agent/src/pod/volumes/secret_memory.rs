@@ -21,13 +21,13 @@ pub(super) fn is_secret(volume: &Volume) -> bool {
 pub(crate) fn memory_dirs(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> {
     let wants_token =
         bound.pod.spec.as_ref().is_none_or(|spec| spec.automount_service_account_token != Some(false));
-    let token = wants_token.then_some(service_account::VOLUME);
+    let token = wants_token.then_some(service_account::VOLUME_NAME);
     let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume.name.as_str());
     names.chain(token).map(|name| data_dir.volume(bound.object.uid(), name)).collect()
 }
 
 /// Creates the folders, and removes files that an older agent left on the disk.
-pub(super) fn make_dirs(data_dir: &DataDir, bound: &BoundPod) -> io::Result<()> {
+pub(super) fn create_dirs(data_dir: &DataDir, bound: &BoundPod) -> io::Result<()> {
     for dir in memory_dirs(data_dir, bound) {
         match fs::remove_dir_all(&dir) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -14,11 +14,11 @@ use super::token::{self, TokenCache};
 use crate::pod::model::BoundPod;
 
 /// The path in containers.
-pub(super) const FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+pub(super) const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// A user's volume cannot have this name.
-pub(super) const VOLUME: &str = ".kube-api-access";
+pub(super) const VOLUME_NAME: &str = ".kube-api-access";
 /// The token's life as in Kubernetes: an hour, plus a few seconds that mark these tokens.
-const SECONDS: i64 = 3607;
+const TOKEN_SECONDS: i64 = 3607;
 
 /// Provides the ServiceAccount folder of each pod.
 pub(super) struct ServiceAccountVolume {
@@ -46,44 +46,44 @@ impl ServiceAccountVolume {
     ///
     /// # Errors
     /// The ServiceAccount cannot be read.
-    pub(super) async fn is_wanted(&self, bound: &BoundPod, container: &Container) -> Result<bool, String> {
+    pub(super) async fn should_mount(&self, bound: &BoundPod, container: &Container) -> Result<bool, String> {
         let mut mounts = container.volume_mounts.iter().flatten();
-        if mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(FOLDER)) {
+        if mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(MOUNT_PATH)) {
             return Ok(false);
         }
         if let Some(setting) = bound.pod.spec.as_ref().and_then(|spec| spec.automount_service_account_token) {
             return Ok(setting);
         }
-        if self.writer.is_written(bound, VOLUME) {
+        if self.writer.is_written(bound, VOLUME_NAME) {
             // Another container of the pod has it.
             return Ok(true);
         }
         let uid = bound.object.uid();
-        if let Some(known) = self.automounts().get(uid).copied() {
-            return Ok(known);
+        if let Some(automount) = self.automounts().get(uid).copied() {
+            return Ok(automount);
         }
-        let row = resource_table::find("", "serviceaccounts").expect("a built-in kind");
-        let name = token::account(&bound.object);
-        let account = self.client.find(row, bound.object.namespace(), name).await;
+        let resource = resource_table::find("", "serviceaccounts").expect("a built-in kind");
+        let name = token::service_account_name(&bound.object);
+        let account = self.client.find(resource, bound.object.namespace(), name).await;
         let account = account.map_err(|error| format!("ServiceAccount {name:?}: {}", error.message))?;
-        let wants = account
+        let automount = account
             .is_none_or(|account| account.get(&["automountServiceAccountToken"]) != Some(&false.into()));
-        self.automounts().insert(uid.to_owned(), wants);
-        Ok(wants)
+        self.automounts().insert(uid.to_owned(), automount);
+        Ok(automount)
     }
 
     /// Whether the folder is mounted into a container: it exists, and the container has no mount of its own
     /// there.
     pub(super) fn is_mounted(&self, bound: &BoundPod, container: &Container) -> bool {
         let mut mounts = container.volume_mounts.iter().flatten();
-        self.writer.is_written(bound, VOLUME)
-            && !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(FOLDER))
+        self.writer.is_written(bound, VOLUME_NAME)
+            && !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(MOUNT_PATH))
     }
 
     /// Writes the folder with a valid token.
     pub(super) async fn write(&self, bound: &BoundPod) -> Result<(), String> {
         let files = self.files(bound).await?;
-        self.writer.write(bound, VOLUME, &files)
+        self.writer.write(bound, VOLUME_NAME, &files)
     }
 
     /// Forgets the setting of a pod that is gone.
@@ -96,7 +96,7 @@ impl ServiceAccountVolume {
     }
 
     async fn files(&self, bound: &BoundPod) -> Result<VolumeFiles, String> {
-        let token = self.tokens.current(&bound.object, "", SECONDS).await?;
+        let token = self.tokens.current(&bound.object, "", TOKEN_SECONDS).await?;
         let ca = &self.ca_certificate;
         let ca = std::fs::read(ca).map_err(|error| format!("{}: {error}", ca.display()))?;
         let namespace = bound.object.namespace().as_bytes().to_vec();

@@ -19,18 +19,18 @@ pub(super) const DEFAULT_SECONDS: i64 = 3600;
 #[derive(Clone)]
 struct ServiceAccountToken {
     text: String,
-    renewal: Timestamp,
-    expires: Timestamp,
+    renewal_time: Timestamp,
+    expires_at: Timestamp,
 }
 
 /// The pod's uid, the audience and the life in seconds.
-type Key = (String, String, i64);
+type TokenKey = (String, String, i64);
 
 /// Requests and caches the tokens of this node's pods.
 pub(super) struct TokenCache {
     client: Client,
     clock: Clock,
-    tokens: Mutex<BTreeMap<Key, ServiceAccountToken>>,
+    tokens: Mutex<BTreeMap<TokenKey, ServiceAccountToken>>,
 }
 
 impl TokenCache {
@@ -44,17 +44,17 @@ impl TokenCache {
     /// There is no valid token, and the API does not issue one.
     pub(super) async fn current(&self, pod: &Object, audience: &str, seconds: i64) -> Result<String, String> {
         let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
-        let (known, now) = (self.get(&key), self.clock.now());
-        if let Some(token) = known.as_ref().filter(|token| now < token.renewal) {
+        let (cached, now) = (self.get(&key), self.clock.now());
+        if let Some(token) = cached.as_ref().filter(|token| now < token.renewal_time) {
             return Ok(token.text.clone());
         }
-        match (self.request(pod, audience, seconds).await, known) {
+        match (self.request(pod, audience, seconds).await, cached) {
             (Ok(token), _) => {
                 self.put(key, token.clone());
                 Ok(token.text)
             }
             // The old token is still valid, and the renewal is retried soon.
-            (Err(error), Some(token)) if now < token.expires => {
+            (Err(error), Some(token)) if now < token.expires_at => {
                 tracing::warn!(error, pod = pod.name(), "a token was not renewed");
                 Ok(token.text)
             }
@@ -68,7 +68,7 @@ impl TokenCache {
         audience: &str,
         seconds: i64,
     ) -> Result<ServiceAccountToken, String> {
-        let account = account(pod);
+        let account = service_account_name(pod);
         let audiences: Vec<&str> =
             Some(audience).filter(|audience| !audience.is_empty()).into_iter().collect();
         let mut request = Object::default();
@@ -80,20 +80,21 @@ impl TokenCache {
             "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()}}),
         );
         let issued = self.clock.now();
-        let row = resource_table::find("", "serviceaccounts").expect("a built-in kind");
-        let made = self.client.create_subresource(row, pod.namespace(), account, "token", &request).await;
-        let made = made.map_err(|error| format!("token of ServiceAccount {account:?}: {error}"))?;
+        let resource = resource_table::find("", "serviceaccounts").expect("a built-in kind");
+        let response =
+            self.client.create_subresource(resource, pod.namespace(), account, "token", &request).await;
+        let response = response.map_err(|error| format!("token of ServiceAccount {account:?}: {error}"))?;
         let requested_expiry = issued.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(issued);
-        let expires = parse(made.text(&["status", "expirationTimestamp"])).unwrap_or(requested_expiry);
-        let text = made.text(&["status", "token"]).to_owned();
-        Ok(ServiceAccountToken { text, renewal: renewal(issued, expires), expires })
+        let expires_at = parse(response.text(&["status", "expirationTimestamp"])).unwrap_or(requested_expiry);
+        let text = response.text(&["status", "token"]).to_owned();
+        Ok(ServiceAccountToken { text, renewal_time: renewal_time(issued, expires_at), expires_at })
     }
 
-    fn get(&self, key: &Key) -> Option<ServiceAccountToken> {
+    fn get(&self, key: &TokenKey) -> Option<ServiceAccountToken> {
         self.tokens.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
     }
 
-    fn put(&self, key: Key, token: ServiceAccountToken) {
+    fn put(&self, key: TokenKey, token: ServiceAccountToken) {
         self.tokens.lock().unwrap_or_else(PoisonError::into_inner).insert(key, token);
     }
 
@@ -104,7 +105,7 @@ impl TokenCache {
 }
 
 /// The ServiceAccount of a pod.
-pub(super) fn account(pod: &Object) -> &str {
+pub(super) fn service_account_name(pod: &Object) -> &str {
     match pod.text(&["spec", "serviceAccountName"]) {
         "" => "default",
         named => named,
@@ -112,6 +113,6 @@ pub(super) fn account(pod: &Object) -> &str {
 }
 
 /// When to renew a token: after four fifths of its life.
-fn renewal(issued: Timestamp, expires: Timestamp) -> Timestamp {
-    issued.checked_add(expires.duration_since(issued) * 4 / 5).unwrap_or(expires)
+fn renewal_time(issued: Timestamp, expires_at: Timestamp) -> Timestamp {
+    issued.checked_add(expires_at.duration_since(issued) * 4 / 5).unwrap_or(expires_at)
 }

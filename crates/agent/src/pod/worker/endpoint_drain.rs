@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn service_selects_pods_in_its_namespace() {
         let pod = object("default", json!({"app": "web", "tier": "front"}), json!({}));
-        for (namespace, selector, leads) in [
+        for (namespace, selector, expected) in [
             ("default", json!({"app": "web"}), true),
             ("default", json!({"app": "web", "tier": "back"}), false),
             ("default", json!({}), false),
@@ -53,7 +53,7 @@ mod tests {
             ("other", json!({"app": "web"}), false),
         ] {
             let service = object(namespace, json!({}), json!({"selector": selector}));
-            assert_eq!(service_selects(&service, &pod), leads, "{selector}");
+            assert_eq!(service_selects(&service, &pod), expected, "{selector}");
         }
     }
 }

@@ -13,9 +13,9 @@ use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::runtime_class;
-use crate::pod::container_run::{parse_run, run_id};
+use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
-use crate::pod::machine::plan::Step;
+use crate::pod::machine::plan::PodStep;
 use crate::pod::model::{BoundPod, WorkerMessage, find_container};
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::status::reporter::StatusReporter;
@@ -38,8 +38,8 @@ async fn run_pre_stop(
     object: &Object,
     events: &EventRecorder,
 ) {
-    if let Err(why) = hook_target.run_hook(hook, MAX_HOOK_DURATION).await {
-        let (name, message) = (&hook_target.container.name, format!("PreStopHook failed: {why}"));
+    if let Err(error) = hook_target.run_hook(hook, MAX_HOOK_DURATION).await {
+        let (name, message) = (&hook_target.container.name, format!("PreStopHook failed: {error}"));
         events.warning(object, name, "FailedPreStopHook", message);
     }
 }
@@ -48,31 +48,33 @@ impl PodWorker {
     /// Executes one step. Returns `true` when the pod needs no more work.
     pub(super) async fn execute(
         &mut self,
-        step: &Step,
+        step: &PodStep,
         bound: Option<&BoundPod>,
     ) -> Result<bool, RuntimeError> {
         match (step, bound) {
-            (Step::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
-            (Step::Start { container, attempt }, Some(bound)) => self.start(bound, container, *attempt).await,
-            (Step::Terminate { id }, _) => {
+            (PodStep::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
+            (PodStep::Start { container, attempt }, Some(bound)) => {
+                self.start(bound, container, *attempt).await
+            }
+            (PodStep::Terminate { id }, _) => {
                 if self.record_stop_request(bound, id) {
                     self.terminate(bound, id).await?;
                 }
             }
-            (Step::Insist { id }, _) => {
+            (PodStep::SkipPreStop { id }, _) => {
                 if let Some(hook) = self.pre_stops.remove(id) {
                     hook.abort();
                 }
                 self.history.pre_stops.insert(id.clone(), PreStopState::SigtermSent(self.clock.now()));
                 self.signal(id, libc::SIGTERM).await?;
             }
-            (Step::Kill { id }, _) => self.signal(id, libc::SIGKILL).await?,
-            (Step::StopSandbox, _) => {
+            (PodStep::Kill { id }, _) => self.signal(id, libc::SIGKILL).await?,
+            (PodStep::StopSandbox, _) => {
                 self.stop_refresher().await;
                 self.runtime.stop_sandbox(&self.uid).await?;
             }
-            (Step::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
-            (Step::Forget, _) => {
+            (PodStep::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
+            (PodStep::Forget, _) => {
                 self.stop_refresher().await;
                 self.volumes.remove_pod_files(&self.uid);
                 return match bound {
@@ -80,7 +82,7 @@ impl PodWorker {
                     None => Ok(true),
                 };
             }
-            (Step::RunSandbox | Step::Start { .. }, None) => {}
+            (PodStep::RunSandbox | PodStep::Start { .. }, None) => {}
         }
         Ok(false)
     }
@@ -115,7 +117,7 @@ impl PodWorker {
         }
         self.history.terminating_since.get_or_insert(now);
         self.history.sigterm_requested.insert(id.to_owned());
-        if let (Some(bound), Some((container, _))) = (bound, parse_run(id)) {
+        if let (Some(bound), Some((container, _))) = (bound, parse_run_id(id)) {
             let message = format!("Stopping container {container}");
             self.events.normal(&bound.object, container, "Killing", message);
         }
@@ -129,11 +131,11 @@ impl PodWorker {
     /// Sends SIGTERM to a run after its `preStop` hook, and after the Services have dropped the pod. The
     /// grace period runs meanwhile.
     async fn terminate(&mut self, bound: Option<&BoundPod>, id: &str) -> Result<(), RuntimeError> {
-        let head_start =
+        let drain_delay =
             bound.map_or(Duration::ZERO, |bound| endpoint_drain::drain_delay(&self.services, bound));
         let hook_target = self.hook_target(bound, id).await;
-        let hook = hook_target.and_then(|it| Some((it.clone(), it.pre_stop()?)));
-        if head_start.is_zero() && hook.is_none() {
+        let hook = hook_target.and_then(|target| Some((target.clone(), target.pre_stop()?)));
+        if drain_delay.is_zero() && hook.is_none() {
             return self.signal(id, libc::SIGTERM).await;
         }
         let (runtime, uid, run) = (self.runtime.clone(), self.uid.clone(), id.to_owned());
@@ -145,7 +147,7 @@ impl PodWorker {
                     run_pre_stop(&hook_target, &hook, &object, &events).await;
                 }
             };
-            tokio::join!(tokio::time::sleep(head_start), pre_stop);
+            tokio::join!(tokio::time::sleep(drain_delay), pre_stop);
             if let Err(error) = signal(&*runtime, &uid, &run, libc::SIGTERM).await {
                 tracing::warn!(%error, run, "not asked to end; it is killed when its grace is over");
             }
@@ -161,7 +163,8 @@ impl PodWorker {
     /// it fails.
     async fn start_post_start_hook(&mut self, bound: &BoundPod, id: &str) {
         let hook_target = self.hook_target(Some(bound), id).await;
-        let Some((hook_target, hook)) = hook_target.and_then(|it| Some((it.clone(), it.post_start()?)))
+        let Some((hook_target, hook)) =
+            hook_target.and_then(|target| Some((target.clone(), target.post_start()?)))
         else {
             return;
         };
@@ -171,13 +174,13 @@ impl PodWorker {
         self.hooks.spawn(async move {
             let worker_message = match hook_target.run_hook(&hook, MAX_HOOK_DURATION).await {
                 Ok(()) => WorkerMessage::PostStartSucceeded { run: hook_target.run },
-                Err(why) => {
+                Err(error) => {
                     let (name, message) =
-                        (&hook_target.container.name, format!("PostStartHook failed: {why}"));
+                        (&hook_target.container.name, format!("PostStartHook failed: {error}"));
                     events.warning(&object, name, "FailedPostStartHook", message);
                     WorkerMessage::RunFailed {
                         run: hook_target.run,
-                        failed: "its postStart hook",
+                        check: "its postStart hook",
                         grace_seconds: None,
                     }
                 }
@@ -188,7 +191,7 @@ impl PodWorker {
     }
 
     async fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
-        let container = find_container(&bound?.pod, parse_run(id)?.0)?.clone();
+        let container = find_container(&bound?.pod, parse_run_id(id)?.0)?.clone();
         container.lifecycle.as_ref()?;
         let ip = self.address(bound, self.sandbox().await.ok()?.as_ref());
         Some(HookTarget {
@@ -202,21 +205,28 @@ impl PodWorker {
 
     /// Starts a run. A failed start is recorded, and the state machine plans the next attempt.
     async fn start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
-        let Err(why) = self.try_start(bound, container, attempt).await else {
+        let Err(error) = self.try_start(bound, container, attempt).await else {
             return self.finish_start(bound, container, attempt).await;
         };
-        tracing::warn!(pod = bound.object.name(), container, reason = why.reason, why.message, "not started");
-        for (reason, message) in why.events() {
+        tracing::warn!(
+            pod = bound.object.name(),
+            container,
+            reason = error.reason,
+            error.message,
+            "not started"
+        );
+        for (reason, message) in error.events() {
             self.events.warning(&bound.object, container, reason, message);
         }
-        let times = self.history.failed_starts.get(container).map_or(0, |failed| failed.times);
+        let failure_count =
+            self.history.failed_starts.get(container).map_or(0, |failed| failed.failure_count);
         let failed = FailedStart {
             attempt,
             at: self.clock.now(),
-            reason: why.reason,
-            message: why.message,
-            exit_code: why.exit_code,
-            times: times + 1,
+            reason: error.reason,
+            message: error.message,
+            exit_code: error.exit_code,
+            failure_count: failure_count + 1,
         };
         self.history.failed_starts.insert(container.to_owned(), failed);
     }
@@ -247,7 +257,7 @@ impl PodWorker {
     /// `lastState`.
     async fn remove_old_runs(&self, bound: &BoundPod, container: &str, attempt: u32) {
         let Some(sandbox) = self.sandbox().await.ok().flatten() else { return };
-        let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run(&state.id)?, state)));
+        let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run_id(&state.id)?, state)));
         for ((_, old), state) in runs.filter(|((name, n), _)| *name == container && n + 1 < attempt) {
             if let Err(error) = self.runtime.remove_container(&self.uid, &state.id).await {
                 tracing::debug!(%error, run = state.id, "an old run was not removed; the sandbox's end does it");
@@ -261,9 +271,9 @@ impl PodWorker {
         sandbox.and_then(|sandbox| sandbox.ips.first().map(ToString::to_string)).unwrap_or_default()
     }
 
-    pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &Step, error: &RuntimeError) {
+    pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &PodStep, error: &RuntimeError) {
         tracing::warn!(uid = self.uid, ?step, %error, "a step failed; tried again");
-        if let (Some(bound), Step::RunSandbox) = (bound, step) {
+        if let (Some(bound), PodStep::RunSandbox) = (bound, step) {
             let message = format!("Failed to create pod sandbox: {error}");
             self.events.warning(&bound.object, "", "FailedCreatePodSandBox", message);
         }
@@ -273,11 +283,11 @@ impl PodWorker {
     async fn delete_from_api(&mut self, bound: &BoundPod) -> Result<bool, RuntimeError> {
         let next = StatusReporter::start(self.client.clone(), self.clock.clone());
         std::mem::replace(&mut self.reporter, next).finish().await;
-        let row = resource_table::find("", "pods").expect("a built-in kind");
+        let resource = resource_table::find("", "pods").expect("a built-in kind");
         let params =
             DeleteParams { grace_period_seconds: Some(0), uid: self.uid.clone(), ..DeleteParams::default() };
         let (namespace, name) = (bound.object.namespace(), bound.object.name());
-        match self.client.delete(row, namespace, name, &params).await {
+        match self.client.delete(resource, namespace, name, &params).await {
             Ok(_) => Ok(true),
             Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(true),
             Err(error) => {

@@ -19,7 +19,7 @@ use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::probe::ProbeTasks;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
-use crate::pod::status::input::Readiness;
+use crate::pod::status::input::ReadinessByRun;
 use crate::pod::status::last_reported::LastReportedStatus;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::volumes::VolumeStore;
@@ -62,7 +62,7 @@ impl WorkerFactory {
 
             uid,
             history: PodHistory::default(),
-            readiness: Readiness::new(),
+            readiness: ReadinessByRun::new(),
             probes: ProbeTasks::default(),
             reporter: StatusReporter::start(self.client.clone(), self.clock.clone()),
             last_reported: LastReportedStatus::default(),

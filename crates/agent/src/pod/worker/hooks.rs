@@ -33,10 +33,10 @@ impl HookTarget {
     ///
     /// # Errors
     /// Why the hook failed, as the event shows it.
-    pub(super) async fn run_hook(&self, hook: &LifecycleHandler, within: Duration) -> Result<(), String> {
+    pub(super) async fn run_hook(&self, hook: &LifecycleHandler, timeout: Duration) -> Result<(), String> {
         let call = async {
             if let Some(exec) = &hook.exec {
-                return self.exec(exec.command.clone().unwrap_or_default(), within).await;
+                return self.exec(exec.command.clone().unwrap_or_default(), timeout).await;
             }
             if let Some(action) = &hook.http_get {
                 return probe::http_get(action, &self.container, self.ip).await;
@@ -46,17 +46,17 @@ impl HookTarget {
             }
             Ok(())
         };
-        tokio::time::timeout(within, call).await.map_err(|_| format!("no end within {within:?}"))?
+        tokio::time::timeout(timeout, call).await.map_err(|_| format!("no end within {timeout:?}"))?
     }
 
-    async fn exec(&self, command: Vec<String>, within: Duration) -> Result<(), String> {
-        let words = command.join(" ");
-        let outcome = self.runtime.exec_sync(&self.pod_uid, &self.run, command, within).await;
+    async fn exec(&self, command: Vec<String>, timeout: Duration) -> Result<(), String> {
+        let command_line = command.join(" ");
+        let outcome = self.runtime.exec_sync(&self.pod_uid, &self.run, command, timeout).await;
         let outcome = outcome.map_err(|error: RuntimeError| error.to_string())?;
         match outcome.exit_code {
             0 => Ok(()),
             // The output is left out: it may contain secrets.
-            code => Err(format!("command {words:?} exited with {code}")),
+            code => Err(format!("command {command_line:?} exited with {code}")),
         }
     }
 }

@@ -7,9 +7,9 @@ use jiff::Timestamp;
 use xebec_runtime::{ContainerState, Sandbox};
 
 use super::PodWorker;
-use crate::pod::admission::node_pressure::admission_refusal;
+use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{has_final_phase, is_final_status_stored, reported_running};
-use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run};
+use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_id};
 use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
 use crate::pod::machine::restart_policy::restarts_on_failure;
 use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_restart_policy};
@@ -27,19 +27,19 @@ impl PodWorker {
             .flat_map(|s| &s.containers)
             .filter(|state| is_running(state))
             .collect();
-        let runs = |id: &str| running.iter().any(|state| state.id == id);
-        self.readiness.retain(|id, _| runs(id));
-        self.history.pending_stops.retain(|id, _| runs(id));
-        self.history.started.retain(|id| runs(id));
-        self.history.post_start_pending.retain(|id| runs(id));
-        self.history.pre_stops.retain(|id, _| runs(id));
-        self.pre_stops.retain(|id, _| runs(id));
-        self.probes.retain_runs(runs);
+        let still_runs = |id: &str| running.iter().any(|state| state.id == id);
+        self.readiness.retain(|id, _| still_runs(id));
+        self.history.pending_stops.retain(|id, _| still_runs(id));
+        self.history.started.retain(|id| still_runs(id));
+        self.history.post_start_pending.retain(|id| still_runs(id));
+        self.history.pre_stops.retain(|id, _| still_runs(id));
+        self.pre_stops.retain(|id, _| still_runs(id));
+        self.probes.retain_runs(still_runs);
         let Some(spec) = bound.and_then(|bound| bound.pod.spec.as_ref()) else { return };
         let ip = self.address(bound, sandbox);
         for state in running.into_iter().filter(|state| !self.history.post_start_pending.contains(&state.id))
         {
-            let Some((name, _)) = parse_run(&state.id) else { continue };
+            let Some((name, _)) = parse_run_id(&state.id) else { continue };
             // A plain init container has no probes and is never ready.
             let container = long_running_containers(spec).find(|container| container.name == name);
             let Some(container) = container.filter(|_| !self.readiness.contains_key(&state.id)) else {
@@ -55,24 +55,26 @@ impl PodWorker {
                 self.history.started.insert(state.id.clone());
             }
             let age = self.clock.now().duration_since(state.started_at);
-            let known = probe::InitialProbeState { started, ready, age: age.try_into().unwrap_or_default() };
+            let initial =
+                probe::InitialProbeState { started, ready, age: age.try_into().unwrap_or_default() };
             let target = probe::ProbeTarget {
                 runtime: self.runtime.clone(),
                 pod_uid: self.uid.clone(),
                 run: state.id.clone(),
                 ip,
             };
-            self.probes.start(target, container, known, self.messages.clone());
+            self.probes.start(target, container, initial, self.messages.clone());
         }
     }
 
     /// Completes starts that the runtime finished after its timeout.
     pub(super) async fn finish_late_starts(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let Some(bound) = bound else { return };
-        let is_there = |container: &str, failed: &FailedStart| {
+        let has_run = |container: &str, failed: &FailedStart| {
             newest_run(sandbox, container).is_some_and(|(attempt, _)| attempt == failed.attempt)
         };
-        let starts = self.history.failed_starts.iter().filter(|(container, it)| is_there(container, it));
+        let starts =
+            self.history.failed_starts.iter().filter(|(container, failed)| has_run(container, failed));
         let late: Vec<(String, u32)> =
             starts.map(|(container, failed)| (container.clone(), failed.attempt)).collect();
         for (container, attempt) in late {
@@ -87,7 +89,7 @@ impl PodWorker {
         let is_known = |id: &str| runs.iter().any(|state| state.id == id);
         self.history.termination_messages.retain(|id, _| is_known(id));
         self.history.replaced.retain(|id| is_known(id));
-        for (container, attempt) in runs.iter().filter_map(|state| parse_run(&state.id)) {
+        for (container, attempt) in runs.iter().filter_map(|state| parse_run_id(&state.id)) {
             let newest = self.history.newest_attempts.entry(container.to_owned()).or_default();
             *newest = attempt.max(*newest);
         }
@@ -105,8 +107,8 @@ impl PodWorker {
     pub(super) fn replace_outdated_runs(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
         let Some(spec) = &bound.pod.spec else { return };
-        let is_over = self.history.failure.is_some() || has_final_phase(&bound.pod);
-        if is_over || bound.object.is_terminating() {
+        let has_ended = self.history.failure.is_some() || has_final_phase(&bound.pod);
+        if has_ended || bound.object.is_terminating() {
             return;
         }
         for container in long_running_containers(spec) {
@@ -149,11 +151,11 @@ impl PodWorker {
     }
 
     /// Stops a run and lets the next one start at once.
-    fn replace(&mut self, bound: &BoundPod, container: &str, run: &str, why: &str) {
+    fn replace(&mut self, bound: &BoundPod, container: &str, run: &str, cause: &str) {
         if !self.history.replaced.insert(run.to_owned()) {
             return;
         }
-        let message = format!("Container {container} {why}, will be restarted");
+        let message = format!("Container {container} {cause}, will be restarted");
         self.events.normal(&bound.object, container, "Killing", message);
         let pending_stop = PendingStop { grace_seconds: None, requested_at: None };
         self.history.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
@@ -171,14 +173,14 @@ impl PodWorker {
             return;
         }
         let pressure = *self.pressure.borrow();
-        let Some(why) = admission_refusal(&bound.object, pressure) else { return };
-        self.reject(bound, "Evicted", why);
+        let Some(cause) = pressure_rejection(&bound.object, pressure) else { return };
+        self.reject(bound, "Evicted", cause);
     }
 
     /// Rejects the pod: it fails, and none of its containers run.
-    pub(super) fn reject(&mut self, bound: &BoundPod, reason: &'static str, why: String) {
-        let message = format!("Pod was rejected: {why}");
-        self.events.warning(&bound.object, "", reason, why);
+    pub(super) fn reject(&mut self, bound: &BoundPod, reason: &'static str, cause: String) {
+        let message = format!("Pod was rejected: {cause}");
+        self.events.warning(&bound.object, "", reason, cause);
         self.history.failure =
             Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
     }
@@ -186,7 +188,7 @@ impl PodWorker {
     /// Fails a pod that exceeds its `activeDeadlineSeconds`.
     pub(super) fn enforce_deadline(&mut self, bound: Option<&BoundPod>, now: Timestamp) {
         let Some(bound) = bound.filter(|_| self.history.failure.is_none()) else { return };
-        if has_final_phase(&bound.pod) || machine::deadline(&bound.pod).is_none_or(|end| now < end) {
+        if has_final_phase(&bound.pod) || machine::active_deadline(&bound.pod).is_none_or(|end| now < end) {
             return;
         }
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
@@ -209,7 +211,7 @@ impl PodWorker {
     }
 
     pub(super) fn handle_message(&mut self, bound: Option<&BoundPod>, worker_message: WorkerMessage) {
-        let container = |run: &str| parse_run(run).map_or_else(String::new, |(name, _)| name.to_owned());
+        let container = |run: &str| parse_run_id(run).map_or_else(String::new, |(name, _)| name.to_owned());
         match worker_message {
             WorkerMessage::PostStartSucceeded { run } => {
                 self.history.post_start_pending.remove(&run);
@@ -226,17 +228,17 @@ impl PodWorker {
                 }
             }
             WorkerMessage::ReadinessChanged { run, ready } => {
-                if let Some(known) = self.readiness.get_mut(&run) {
-                    *known = ready;
+                if let Some(readiness) = self.readiness.get_mut(&run) {
+                    *readiness = ready;
                 }
             }
-            WorkerMessage::ProbeFailed { run, why } => {
+            WorkerMessage::ProbeFailed { run, message } => {
                 if let Some(bound) = bound {
-                    self.events.warning(&bound.object, &container(&run), "Unhealthy", why);
+                    self.events.warning(&bound.object, &container(&run), "Unhealthy", message);
                 }
             }
-            WorkerMessage::RunFailed { run, failed, grace_seconds } => {
-                self.stop_failed_run(bound, run, failed, grace_seconds);
+            WorkerMessage::RunFailed { run, check, grace_seconds } => {
+                self.stop_failed_run(bound, run, check, grace_seconds);
             }
             WorkerMessage::Evict { message, is_disruption } => self.evict(bound, message, is_disruption),
         }
@@ -247,28 +249,29 @@ impl PodWorker {
         &mut self,
         bound: Option<&BoundPod>,
         run: String,
-        failed: &str,
+        check: &str,
         grace_seconds: Option<i64>,
     ) {
         let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
         if self.history.failure.is_some() || has_final_phase(&bound.pod) {
             return;
         }
-        let Some((name, _)) = parse_run(&run) else { return };
+        let Some((name, _)) = parse_run_id(&run) else { return };
         let name = name.to_owned();
         // A run that is already stopping keeps its grace period.
         let Entry::Vacant(entry) = self.history.pending_stops.entry(run) else { return };
         entry.insert(PendingStop { grace_seconds, requested_at: None });
-        let is_followed = restarts_on_failure(&bound.pod, &name);
-        let next = if is_followed { ", will be restarted" } else { "" };
-        let message = format!("Container {name} failed {failed}{next}");
+        let restarts = restarts_on_failure(&bound.pod, &name);
+        let suffix = if restarts { ", will be restarted" } else { "" };
+        let message = format!("Container {name} failed {check}{suffix}");
         self.events.normal(&bound.object, &name, "Killing", message);
     }
 
     fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool) {
         // A pod that has already failed keeps its first reason.
-        let is_over = self.history.failure.is_some() || bound.is_some_and(|it| has_final_phase(&it.pod));
-        if is_over {
+        let has_ended =
+            self.history.failure.is_some() || bound.is_some_and(|bound| has_final_phase(&bound.pod));
+        if has_ended {
             return;
         }
         if let Some(bound) = bound {

@@ -18,7 +18,7 @@ impl NodeService {
             return Err(bad_request("exec opens with start".to_owned()));
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
-        let (pod_uid, run) = self.running(pod, &start.container).await?;
+        let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;
         let options = ExecOptions { stdin: start.stdin, tty: start.tty, size: start.size.map(size) };
         let handle = self.runtime.exec(&pod_uid, &run, start.command, options).await;
         let inputs = requests.map(|request| request.map(|request| request.message.and_then(exec_input)));
@@ -34,7 +34,7 @@ impl NodeService {
             return Err(bad_request("attach opens with start".to_owned()));
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
-        let (pod_uid, run) = self.running(pod, &start.container).await?;
+        let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;
         let handle = self.runtime.attach(&pod_uid, &run, start.stdin).await;
         let inputs = requests.map(|request| request.map(|request| request.message.and_then(attach_input)));
         Ok(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs))
@@ -86,6 +86,6 @@ fn attach_input(message: attach_request::Message) -> Option<ExecInput> {
 }
 
 fn size(size: v1::TerminalSize) -> TerminalSize {
-    let fitted = |value: u32| u16::try_from(value).unwrap_or(u16::MAX);
-    TerminalSize { columns: fitted(size.columns), rows: fitted(size.rows) }
+    let clamp = |value: u32| u16::try_from(value).unwrap_or(u16::MAX);
+    TerminalSize { columns: clamp(size.columns), rows: clamp(size.rows) }
 }

@@ -26,9 +26,9 @@ impl NodeService {
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, &request.container)?;
         let folder = self.data_dir.container_logs(&sandbox.pod_uid, &container);
-        let path = logs::run_log(&folder, request.previous).ok_or_else(|| {
-            let what = if request.previous { "previous terminated container" } else { "log of container" };
-            bad_request(format!("{what} {container:?} in pod {:?} not found", request.pod))
+        let path = logs::find_run_log(&folder, request.previous).ok_or_else(|| {
+            let subject = if request.previous { "previous terminated container" } else { "log of container" };
+            bad_request(format!("{subject} {container:?} in pod {:?} not found", request.pod))
         })?;
         let options = logs::LogOptions {
             follow: request.follow && !request.previous,
@@ -70,14 +70,17 @@ fn run_has_ended(
     container: String,
     path: PathBuf,
 ) -> impl Fn() -> BoxFuture<'static, bool> {
-    let run = run_id(&container, logs::attempt(&path).unwrap_or_default());
+    let run = run_id(&container, logs::parse_attempt(&path).unwrap_or_default());
     let seen = Arc::new(AtomicBool::new(false));
     move || {
         let (runtime, pod_uid, run, seen) = (runtime.clone(), pod_uid.clone(), run.clone(), seen.clone());
-        let replaced = path.parent().and_then(|folder| logs::run_log(folder, false)).as_ref() != Some(&path);
+        let replaced =
+            path.parent().and_then(|folder| logs::find_run_log(folder, false)).as_ref() != Some(&path);
         Box::pin(async move {
-            let Ok(all) = runtime.list().await else { return false };
-            let Some(sandbox) = all.into_iter().find(|it| it.pod_uid == pod_uid && it.alive) else {
+            let Ok(sandboxes) = runtime.list().await else { return false };
+            let Some(sandbox) =
+                sandboxes.into_iter().find(|sandbox| sandbox.pod_uid == pod_uid && sandbox.alive)
+            else {
                 return true;
             };
             match sandbox.containers.iter().find(|state| state.id == run) {

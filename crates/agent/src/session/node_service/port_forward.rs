@@ -16,7 +16,7 @@ use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, bad_request, run
 /// The size of a read from the pod.
 const CHUNK_BYTES: usize = 64 << 10;
 
-type Answer = Result<PortForwardResponse, Status>;
+type ForwardResult = Result<PortForwardResponse, Status>;
 
 impl NodeService {
     pub(super) async fn forward(
@@ -34,30 +34,31 @@ impl NodeService {
         let sandbox = self.sandbox(pod).await?;
         let stream = self.runtime.connect(&sandbox.pod_uid, port).await;
         let (reader, writer) = stream.map_err(|error| runtime_status(&error))?.into_split();
-        let (answers, receiver) = mpsc::channel(STREAM_BUFFER);
-        answers.try_send(Ok(answer(Outgoing::Connected(true)))).expect("the channel is empty");
-        tokio::spawn(from_pod(reader, answers.clone()));
-        tokio::spawn(to_pod(requests, writer, answers));
+        let (responses, receiver) = mpsc::channel(STREAM_BUFFER);
+        responses.try_send(Ok(response(Outgoing::Connected(true)))).expect("the channel is empty");
+        tokio::spawn(copy_from_pod(reader, responses.clone()));
+        tokio::spawn(copy_to_pod(requests, writer, responses));
         Ok(ReceiverStream::new(receiver).boxed())
     }
 }
 
-fn answer(message: Outgoing) -> PortForwardResponse {
+fn response(message: Outgoing) -> PortForwardResponse {
     PortForwardResponse { message: Some(message) }
 }
 
 /// Copies data from the pod until the pod closes its side or the caller is gone.
-async fn from_pod(mut reader: OwnedReadHalf, answers: mpsc::Sender<Answer>) {
+async fn copy_from_pod(mut reader: OwnedReadHalf, responses: mpsc::Sender<ForwardResult>) {
     let mut buffer = BytesMut::new();
     loop {
         buffer.reserve(CHUNK_BYTES);
         let read = tokio::select! {
             read = reader.read_buf(&mut buffer) => read,
-            () = answers.closed() => return,
+            () = responses.closed() => return,
         };
-        let last = !matches!(read, Ok(1..));
-        let message = if last { Outgoing::Closed(true) } else { Outgoing::Data(buffer.split().freeze()) };
-        if answers.send(Ok(answer(message))).await.is_err() || last {
+        let is_closed = !matches!(read, Ok(1..));
+        let message =
+            if is_closed { Outgoing::Closed(true) } else { Outgoing::Data(buffer.split().freeze()) };
+        if responses.send(Ok(response(message))).await.is_err() || is_closed {
             return;
         }
     }
@@ -65,10 +66,10 @@ async fn from_pod(mut reader: OwnedReadHalf, answers: mpsc::Sender<Answer>) {
 
 /// Copies data to the pod until the caller closes its side. Keeps the answer stream open meanwhile, even
 /// after the pod has closed its side.
-async fn to_pod(
+async fn copy_to_pod(
     mut requests: Streaming<PortForwardRequest>,
     mut writer: OwnedWriteHalf,
-    _answers: mpsc::Sender<Answer>,
+    _responses: mpsc::Sender<ForwardResult>,
 ) {
     while let Ok(Some(request)) = requests.message().await {
         match request.message {
