@@ -23,7 +23,7 @@ impl Clock {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "what the agent reports carries the wall clock")]
+#[allow(clippy::disallowed_methods, reason = "reported timestamps use the wall clock")]
 fn wall_time() -> Timestamp {
     Timestamp::now()
 }

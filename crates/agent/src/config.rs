@@ -10,8 +10,8 @@ use xebec_api::{config_text, name, text_file};
 use crate::error::AgentError;
 use crate::node::eviction_thresholds::EvictionConfig;
 
-/// The default limit of processes and threads in a pod. It is that of large Kubernetes services: far above
-/// what a server needs, and far below the limit of a host.
+/// The default limit of processes and threads in a pod. It matches large managed Kubernetes services: far
+/// above what a server needs, and far below the limit of a host.
 pub const DEFAULT_POD_PIDS_LIMIT: i64 = 4096;
 
 /// The configuration of one node.
@@ -64,18 +64,20 @@ impl AgentConfig {
         name::dns_subdomain(&config.name)
             .map_err(|message| format!("name = {:?}: {message}", config.name))?;
         if config.masters.is_empty() {
-            return Err("masters: name at least one, such as [\"10.0.0.1:6443\"]".into());
+            return Err("masters: list at least one, such as [\"10.0.0.1:6443\"]".into());
         }
         // The API would refuse invalid labels at every attempt.
         for (key, value) in &config.labels {
             name::qualified(key)
-                .map_err(|message| format!("labels: {key:?} is no key of a label: {message}"))?;
+                .map_err(|message| format!("labels: {key:?} is not a valid label key: {message}"))?;
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
         config.eviction.check()?;
         if config.pod_pids_limit != -1 && config.pod_pids_limit < 1 {
             let limit = config.pod_pids_limit;
-            return Err(format!("pod_pids_limit = {limit}: write how many processes a pod may have, or -1"));
+            return Err(format!(
+                "pod_pids_limit = {limit}: set the maximum number of processes per pod, or -1 for no limit"
+            ));
         }
         Ok(config)
     }
@@ -86,7 +88,7 @@ impl AgentConfig {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "a configuration may name its environment")]
+#[allow(clippy::disallowed_methods, reason = "the configuration may refer to environment variables")]
 fn environment_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
@@ -99,18 +101,18 @@ mod tests {
     fn config_errors_name_the_field() {
         let valid =
             "name = \"n1\"\ndata_dir = \"/d\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n";
-        assert_eq!(AgentConfig::parse(valid, &|_| None).expect("good").name, "n1");
+        assert_eq!(AgentConfig::parse(valid, &|_| None).expect("a valid configuration").name, "n1");
         for (text, expected) in [
             (format!("{valid}lables = {{}}\n"), "unknown field `lables`"),
-            (valid.replace("\"10.0.0.2:6443\"", ""), "masters: name at least one"),
+            (valid.replace("\"10.0.0.2:6443\"", ""), "masters: list at least one"),
             (valid.replace("n1", "N 1"), "name = \"N 1\""),
-            (format!("{valid}labels = {{ \"my zone\" = \"a\" }}\n"), "\"my zone\" is no key of a label"),
+            (format!("{valid}labels = {{ \"my zone\" = \"a\" }}\n"), "\"my zone\" is not a valid label key"),
             (format!("{valid}labels = {{ zone = \"a b\" }}\n"), "\"zone\" = \"a b\": a valid label must"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"much\"\n"),
                 "line 6 (\"memory.available\" = \"much\"): \"much\" is no quantity",
             ),
-            (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: write how many"),
+            (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: set the maximum"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"0\"\n"),
                 "eviction.hard: an amount must",
@@ -127,7 +129,7 @@ mod tests {
             let text = format!(
                 "name = \"n1\"\ndata_dir = \"/d\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n{extra_lines}"
             );
-            AgentConfig::parse(&text, &|_| None).expect("good").pids_limit()
+            AgentConfig::parse(&text, &|_| None).expect("a valid configuration").pids_limit()
         };
         assert_eq!(limit(""), Some(4096));
         assert_eq!(limit("pod_pids_limit = 100"), Some(100));
@@ -138,7 +140,8 @@ mod tests {
     fn example_shows_the_default_limits() {
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster-configs/single/n1.toml");
         let text = std::fs::read_to_string(file).expect("text");
-        let config = AgentConfig::parse(&text, &|_| Some("10.0.0.1".to_owned())).expect("a good one");
+        let config =
+            AgentConfig::parse(&text, &|_| Some("10.0.0.1".to_owned())).expect("a valid configuration");
         let (example, defaults) = (&config.eviction, EvictionConfig::default());
         assert_eq!(
             (example.thresholds(), example.transition_period()),
@@ -185,7 +188,7 @@ mod tests {
             AgentConfig::load(&path)
                 .map_err(|error| error.to_string().replace(&path.display().to_string(), "config.toml"))
         };
-        let clean = load(text.into()).expect("good");
+        let clean = load(text.into()).expect("a valid configuration");
         let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
         let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [

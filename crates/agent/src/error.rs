@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-/// An error message says what happened, to what, and what to do.
+/// A fatal error of the agent.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// The configuration is invalid.
@@ -25,7 +25,7 @@ pub enum AgentError {
     },
     /// Another agent uses the data folder.
     #[error(
-        "data_dir = {data_dir:?}: another agent runs on it, with pid {pid}: stop that one, or name another folder"
+        "data_dir = {data_dir:?}: in use by another agent with pid {pid}: stop that agent, or choose another folder"
     )]
     InUse {
         /// The folder.

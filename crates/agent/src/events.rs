@@ -66,7 +66,7 @@ impl EventRecorder {
             at: self.clock.now(),
         };
         if self.queue.try_send(event).is_err() {
-            tracing::debug!(pod = pod.name(), reason, "an event was dropped: too many wait");
+            tracing::debug!(pod = pod.name(), reason, "dropping event: the queue is full");
         }
     }
 }

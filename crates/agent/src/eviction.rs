@@ -1,10 +1,10 @@
-//! Node-pressure eviction. A node that is short of memory, disk or process ids reports it, admits no more
+//! Node-pressure eviction. A node that is short of memory, disk or process IDs reports it, admits no more
 //! pods, and evicts its own pods one at a time until enough is free again. Pods that use more than their
 //! requests go first.
 //!
 //! ```text
 //!   HostMonitor ─► HostResources ─► PressureMonitor (pure) ─► NodePressure ─► node conditions, admission
-//!                                           └─► Shortage ─► pod usage ─► victim, rank (pure) ─► pod worker
+//!                                           └─► shortage ─► pod usage ─► victim, rank (pure) ─► pod worker
 //! ```
 //!
 //! The pressure is forgotten when the agent ends, as in the kubelet.
@@ -90,16 +90,16 @@ impl EvictionLoop {
         let (resource, pods) = (shortage.signal.resource(), self.running_pods().await);
         let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &pods).await;
         let usage = usage.unwrap_or_else(|error| {
-            tracing::error!(%error, "what pods take cannot be measured");
+            tracing::error!(%error, "failed to measure pod resource usage");
             Default::default()
         });
         let candidates =
             pods.iter().map(|pod| victim::eviction_candidate(pod, resource, usage.get(pod.uid())));
         let Some(victim) = victim::choose_victim(&shortage, candidates.collect()) else {
-            tracing::warn!(?shortage, "the node is short, and no pod may be evicted");
+            tracing::warn!(?shortage, "node is low on resources, but no pod can be evicted");
             return;
         };
-        tracing::warn!(pod = victim.name, why = victim.message, "evicted");
+        tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");
         let uid = victim.uid.clone();
         if victims.send(victim).await.is_ok() && self.wait_until_ended(&uid).await {
             self.ended.insert(uid);
@@ -117,7 +117,7 @@ impl EvictionLoop {
             Ok(true) => self.update_pressure(),
             Ok(false) => Some(shortage),
             Err(error) => {
-                tracing::warn!(%error, "unused images were not removed");
+                tracing::warn!(%error, "failed to remove unused images");
                 Some(shortage)
             }
         }

@@ -31,7 +31,7 @@ use crate::error::AgentError;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The error for a malformed token.
 const MALFORMED_TOKEN: &str =
-    "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it";
+    "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole token";
 
 /// Whether the node needs a token to start: it has never joined, or its certificate has expired.
 ///
@@ -78,7 +78,7 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
         (_, error) => error,
     })?;
     if join_state == JoinState::Expired {
-        tracing::warn!(node = config.name, "the certificate has expired: joining anew by the token");
+        tracing::warn!(node = config.name, "the certificate has expired: rejoining with the token");
     }
     let token = text.trim();
     let ca_hash =
@@ -100,7 +100,7 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
 /// The path and the text of the token file.
 fn read_token(config: &AgentConfig) -> Result<(&Path, String), AgentError> {
     let path = config.token_file.as_deref().ok_or_else(|| {
-        AgentError::Join("token_file: name a file with a node token (`xctl token create`)".to_owned())
+        AgentError::Join("token_file: specify a file with a node token (`xctl token create`)".to_owned())
     })?;
     let bytes = fs::read(path).map_err(|source| AgentError::Io { path: path.to_owned(), source })?;
     let text = text_file::decode(bytes);

@@ -53,7 +53,7 @@ pub(crate) async fn stream_log(
     has_ended: impl Fn() -> BoxFuture<'static, bool>,
 ) {
     if let Err(error) = follow(&path, &options, &out, has_ended).await {
-        tracing::debug!(path = %path.display(), %error, "a log cannot be read");
+        tracing::debug!(path = %path.display(), %error, "failed to read container log");
     }
 }
 
@@ -233,7 +233,7 @@ mod tests {
     fn log_tail_is_limited_in_lines_and_bytes() {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("0.log");
-        assert_eq!(read_tail(&path, 1000, 9, 99), "", "there is none");
+        assert_eq!(read_tail(&path, 1000, 9, 99), "", "the log does not exist");
         std::fs::write(&path, LOG).expect("written");
         assert_eq!(read_tail(&path, 1000, 9, 99), "one\ntwo\nthree\n");
         assert_eq!(read_tail(&path, 1000, 1, 99), "three\n");
@@ -257,7 +257,7 @@ mod tests {
         let stamped = read_all(LogOptions { timestamps: true, ..LogOptions::default() }).await;
         let expected =
             "2026-01-01T00:00:01.0Z one\n2026-01-01T00:00:02.0Z two\n2026-01-01T00:00:03.0Z three\n";
-        assert_eq!(stamped, expected, "a line that was cut has one time");
+        assert_eq!(stamped, expected, "a split line has one timestamp");
         assert_eq!(read_all(LogOptions { follow: true, ..LogOptions::default() }).await, "one\ntwo\nthree\n");
     }
 
@@ -273,7 +273,7 @@ mod tests {
         let path = dir.path().join("3.log");
         let (sender, mut receiver) = mpsc::channel(1);
         let has_ended = Arc::new(AtomicBool::new(false));
-        let mut log = File::create(&path).expect("made");
+        let mut log = File::create(&path).expect("created");
         let ended_flag = has_ended.clone();
         let followed = path.clone();
         let options = LogOptions { follow: true, ..LogOptions::default() };
@@ -295,7 +295,7 @@ mod tests {
             // The reader has not seen this line when the log is rotated.
             expected.push_str(&write(&mut log, &format!("late {number}")));
             std::fs::rename(&path, dir.path().join("3.log.1")).expect("rotated");
-            log = File::create(&path).expect("made");
+            log = File::create(&path).expect("created");
             expected.push_str(&write(&mut log, &format!("new {number}")));
             until(&expected).await;
         }

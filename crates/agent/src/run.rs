@@ -44,10 +44,10 @@ use crate::session::tunnel::TunnelServer;
 /// How long a stop may take.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs an agent until `stop` is cancelled.
+/// Runs an agent until `stop` is canceled.
 ///
 /// # Errors
-/// [`AgentError`]: what happened, to what, and what to do.
+/// The node cannot use its data folder, join the cluster or open its runtime.
 pub async fn run(config: AgentConfig, stop: CancellationToken) -> Result<(), AgentError> {
     let clock = Clock::wall();
     let pki = NodePki::open(&config.data_dir)?;

@@ -25,9 +25,9 @@ fn import_images(config: &AgentConfig) -> Result<(), AgentError> {
     let store = ImageStore::open(&config.data_dir)?;
     for (path, outcome) in store.import_dir(dir) {
         match outcome {
-            Ok(names) => tracing::info!(path = %path.display(), ?names, "imported"),
+            Ok(names) => tracing::info!(path = %path.display(), ?names, "imported image archive"),
             // A broken archive must not stop the node.
-            Err(error) => tracing::warn!(path = %path.display(), %error, "not imported"),
+            Err(error) => tracing::warn!(path = %path.display(), %error, "failed to import image archive"),
         }
     }
     Ok(())

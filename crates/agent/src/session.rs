@@ -1,4 +1,4 @@
-//! The agent's session with a master: it sends a heartbeat every second, and receives orders.
+//! The agent's session with a master: it sends a heartbeat every second, and receives commands.
 
 pub(crate) mod node_service;
 pub(crate) mod stats_service;
@@ -60,7 +60,7 @@ impl MasterSession {
             boot_id: rand::random::<u64>().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         };
-        let ended = |_| Status::unavailable("the master hung up");
+        let ended = |_| Status::unavailable("the master closed the connection");
         outgoing.send(message(v1::session_up::Message::Hello(hello))).await.map_err(ended)?;
         let mut commands = client.session(ReceiverStream::new(receiver)).await?.into_inner();
         let mut tick = tokio::time::interval(HEARTBEAT_INTERVAL);
@@ -73,7 +73,7 @@ impl MasterSession {
                 _ = tick.tick() => {
                     let beat = outgoing.send(message(v1::session_up::Message::Heartbeat(v1::Heartbeat {})));
                     let sent = tokio::time::timeout(HEARTBEAT_TIMEOUT, beat).await;
-                    sent.map_err(|_| Status::unavailable("the master takes no heartbeat"))?.map_err(ended)?;
+                    sent.map_err(|_| Status::unavailable("sending a heartbeat timed out"))?.map_err(ended)?;
                 }
             }
         }
@@ -84,7 +84,7 @@ impl MasterSession {
             Message::Masters(masters) => {
                 match parse_master_addresses(&masters.client_addresses) {
                     Ok(servers) => self.client.set_servers(servers),
-                    Err(error) => tracing::warn!(%error, "the masters' addresses cannot be used"),
+                    Err(error) => tracing::warn!(%error, "received invalid master addresses"),
                 }
                 if !masters.pod_cidr.is_empty() {
                     self.cluster_cidr.send_replace(masters.pod_cidr);

@@ -66,7 +66,7 @@ pub(crate) async fn wait_for_address() -> HostAddress {
         }
         if !std::mem::replace(&mut is_logged, true) {
             tracing::warn!(
-                "this host has no address that others reach it by: waiting for its network (--address names one)"
+                "this host has no reachable address: waiting for its network (or set one with --address)"
             );
         }
         sleep(POLL_INTERVAL).await;
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn a_host_without_a_network_has_no_address() {
         let long_time = Duration::from_secs(1000);
-        assert_eq!(choose_address(None, &host(None, &[]), long_time), None, "loopback is none");
+        assert_eq!(choose_address(None, &host(None, &[]), long_time), None, "loopback does not count");
         assert_eq!(choose_address(None, &host(Some(LAN), &[LAN]), Duration::ZERO), chosen(LAN, true));
     }
 

@@ -1,6 +1,6 @@
 //! `xebec image`: images without a container engine.
 
-#![allow(clippy::print_stdout, reason = "what the user asked for")]
+#![allow(clippy::print_stdout, reason = "the command prints its result")]
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use clap::Subcommand;
 use xebec_runtime::image::{ImageStore, PackOptions, ProcessConfig, pack};
 
-/// What can be done with images.
+/// The subcommands of `xebec image`.
 #[derive(Subcommand)]
 pub(crate) enum ImageCommand {
     /// Pack a folder into an OCI archive.
@@ -24,7 +24,7 @@ pub(crate) enum ImageCommand {
         /// Arguments that a pod's `args` replace.
         #[arg(long, num_args = 1.., allow_hyphen_values = true)]
         cmd: Vec<String>,
-        /// Variables, NAME=VALUE.
+        /// Environment variables, as NAME=VALUE.
         #[arg(long)]
         env: Vec<String>,
         /// The working directory.
@@ -33,7 +33,7 @@ pub(crate) enum ImageCommand {
         /// The user, by name or number.
         #[arg(long, default_value = "")]
         user: String,
-        /// The archive; by default the image's last name with .tar, here.
+        /// The archive to write. Defaults to the last part of the image name plus .tar, in the current folder.
         #[arg(long)]
         output: Option<PathBuf>,
     },
@@ -91,7 +91,7 @@ pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
         ImageCommand::Rm { name, data_dir } => {
             let removed = ImageStore::open(&data_dir)?.rm(&name).with_context(|| format!("remove {name}"))?;
             if !removed {
-                bail!("there is no image {name:?}: see `xebec image ls`");
+                bail!("image {name:?} not found: see `xebec image ls`");
             }
         }
     }

@@ -32,7 +32,7 @@ fn disable_huge_pages() {
 enum XebecCommand {
     /// Run a master.
     Master {
-        /// Its configuration, TOML.
+        /// The TOML configuration file.
         #[arg(long)]
         config: PathBuf,
     },
@@ -42,27 +42,27 @@ enum XebecCommand {
     Up(up::UpArgs),
     /// Run a node's agent.
     Node {
-        /// Its configuration, TOML.
+        /// The TOML configuration file.
         #[arg(long)]
         config: PathBuf,
     },
-    /// Run a node's Service proxy, as the pod kube-proxy does; configured by its environment.
+    /// Run a node's Service proxy (used by the kube-proxy pods). Configured by environment variables.
     Proxy {
-        /// Take out of the kernel what a killed proxy left there, and end.
+        /// Remove the kernel state that a killed proxy left behind, then exit.
         #[arg(long)]
         clean_up: bool,
     },
-    /// Run the Ingress data path, as the pods of the Deployment ingress do; configured by its environment.
+    /// Run the Ingress data path (used by the ingress pods). Configured by environment variables.
     Ingress,
-    /// Run a name server, as the pods of kube-dns do; configured by its environment.
+    /// Run a DNS server (used by the kube-dns pods). Configured by environment variables.
     Dns,
     /// Pack, import and list container images.
     #[command(subcommand)]
     Image(image::ImageCommand),
-    /// The command line client, also found as `xctl`.
+    /// Run the command line client, also available as `xctl`.
     #[command(disable_help_flag = true)]
     Ctl {
-        /// What `xctl` takes.
+        /// The arguments for `xctl`.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },

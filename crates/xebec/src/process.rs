@@ -1,7 +1,7 @@
 //! Runs a component as a process: logs to stderr, stops cleanly on SIGTERM and SIGINT, prints an error
 //! as one line.
 
-#![allow(clippy::print_stderr, reason = "a process tells its user why it ends")]
+#![allow(clippy::print_stderr, reason = "fatal errors are printed to stderr")]
 
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
@@ -46,14 +46,16 @@ where
 {
     let filter =
         EnvFilter::try_from_env("XEBEC_LOG").unwrap_or_else(|_| EnvFilter::new("info,openraft=error"));
-    // Use colours only on a terminal: in a file they disturb searches.
+    // Use colors only on a terminal: in a file they disturb searches.
     let log = tracing_subscriber::fmt().with_ansi(std::io::stderr().is_terminal());
     log.with_env_filter(filter).with_writer(std::io::stderr).with_target(false).init();
     xebec_rpc::tls::install_provider();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime = match threads.runtime(cores) {
         Ok(runtime) => runtime,
-        Err(error) => return exit_code(Err(anyhow::anyhow!("{name}: no runtime: {error}"))),
+        Err(error) => {
+            return exit_code(Err(anyhow::anyhow!("{name}: failed to start the async runtime: {error}")));
+        }
     };
     let stop = CancellationToken::new();
     let outcome = runtime.block_on(async {

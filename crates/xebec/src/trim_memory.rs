@@ -1,7 +1,7 @@
 //! Returns unused memory to the kernel: pages of the binary that no longer run, and free pages that the
 //! allocator holds. Without it, a component or a pod's shim that idles for weeks keeps both.
 
-#![allow(unsafe_code, reason = "the allocator and the mappings of the binary are asked directly")]
+#![allow(unsafe_code, reason = "calls madvise and the allocator's C API")]
 
 use std::ffi::c_void;
 use std::ptr;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, interval_at};
 
 /// By then a component has started and listed its objects.
 const FIRST_TRIM_DELAY: Duration = Duration::from_secs(10);
-/// Also releases what a rollout or a busy minute needed. Costs an idle component some hundred minor
+/// Also releases what a rollout or a busy minute needed. Costs an idle component a few hundred minor
 /// faults, and less than a millisecond.
 const TRIM_INTERVAL: Duration = Duration::from_secs(60);
 const PAGE_BYTES: usize = 4096;
@@ -20,7 +20,7 @@ const PAGE_BYTES: usize = 4096;
 unsafe extern "C" {
     /// From mimalloc, the allocator of the whole binary.
     fn mi_collect(force: bool);
-    /// The begin and the end of the binary's constants and code in memory, defined by the linker.
+    /// The start and the end of the binary's constants and code in memory, defined by the linker.
     static __executable_start: u8;
     static etext: u8;
 }
@@ -38,8 +38,8 @@ pub(crate) async fn trim_periodically() {
 pub(crate) fn trim() {
     let start = &raw const __executable_start as usize;
     let end = (&raw const etext as usize) / PAGE_BYTES * PAGE_BYTES;
-    // SAFETY: only the segments that are never written lie between the two symbols, private
-    // and backed by the file: what is dropped of them is read from it again. mi_collect may
+    // SAFETY: the range between the two symbols holds only read-only, private, file-backed
+    // segments, so dropped pages are read from the file again. mi_collect may
     // be called by any thread at any time.
     unsafe {
         libc::madvise(ptr::without_provenance_mut::<c_void>(start), end - start, libc::MADV_DONTNEED);

@@ -29,16 +29,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The file with the current address, for programs that look for the master.
 const ADDRESS_FILE: &str = "address";
 
-/// What the user chooses.
+/// The arguments of `xebec up`.
 #[derive(clap::Args)]
 pub(crate) struct UpArgs {
-    /// Where it keeps everything.
+    /// The folder for all data of the cluster.
     #[arg(long, default_value = "/var/lib/xebec")]
     data_dir: PathBuf,
     /// A folder of image archives that are imported at start.
     #[arg(long)]
     images: Option<PathBuf>,
-    /// The address to be reached by; by default the host's own, which is waited for and followed.
+    /// The address to advertise. By default, waits for the host's address and follows its changes.
     #[arg(long)]
     address: Option<IpAddr>,
 }
@@ -64,7 +64,7 @@ async fn run_until_address_changes(
     let watch_address = async {
         let next = IpAddr::from(host_address::next_address(address).await);
         let address = IpAddr::from(address);
-        tracing::warn!(%address, %next, "this host has another address: the master and the node follow; pods go on");
+        tracing::warn!(%address, %next, "host address changed: restarting the master and the node; pods keep running");
         restart.cancel();
         std::future::pending::<()>().await;
     };
@@ -82,7 +82,7 @@ fn restart_process() -> anyhow::Error {
     let mut args = std::env::args_os();
     let mut command = std::process::Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
     command.arg0(args.next().unwrap_or_else(|| "xebec".into())).args(args);
-    anyhow::Error::new(command.exec()).context("beginning anew at another address: start it again")
+    anyhow::Error::new(command.exec()).context("failed to restart at the new address: run `xebec up` again")
 }
 
 async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Result<()> {
@@ -189,10 +189,7 @@ async fn wait_until_master_is_published(node: &xebec_agent::AgentConfig) {
         }
     };
     if tokio::time::timeout(STARTUP_TIMEOUT, published).await.is_err() {
-        tracing::warn!(
-            master,
-            "the cluster does not say yet that its master is here; the node starts anyway"
-        );
+        tracing::warn!(master, "the master's address is not published yet; starting the node anyway");
     }
 }
 

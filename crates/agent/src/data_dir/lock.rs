@@ -47,13 +47,13 @@ impl DataDirLock {
                 return Err(AgentError::InUse { data_dir: data_dir.to_owned(), pid });
             }
             if !std::mem::replace(&mut is_logged, true) {
-                tracing::info!(data_dir = %data_dir.display(), pid, "another agent has the folder: waiting for its end");
+                tracing::info!(data_dir = %data_dir.display(), pid, "data folder is locked: waiting for the other agent to stop");
             }
             sleep(RETRY_INTERVAL).await;
         }
         if let Err(error) = write_pid(&mut file) {
             // The lock is valid without the pid: a full disk must not stop the pods.
-            tracing::warn!(path = %path.display(), %error, "the agent's pid is not written down");
+            tracing::warn!(path = %path.display(), %error, "failed to write the pid to the lock file");
         }
         Ok(Self { _file: file })
     }
@@ -85,7 +85,7 @@ mod tests {
         let first = DataDirLock::acquire(dir.path()).await.expect("free");
         let refused = DataDirLock::acquire(dir.path()).await.expect_err("taken").to_string();
         let prefix =
-            format!("data_dir = {:?}: another agent runs on it, with pid {}", dir.path(), std::process::id());
+            format!("data_dir = {:?}: in use by another agent with pid {}", dir.path(), std::process::id());
         assert!(refused.starts_with(&prefix), "{refused}");
         drop(first);
         DataDirLock::acquire(dir.path()).await.expect("free again");

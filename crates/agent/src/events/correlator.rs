@@ -70,7 +70,7 @@ impl EventCorrelator {
         self.sent.insert(key(event), SentEvent { name: name.to_owned(), count: 1, last_seen: event.at });
         if self.sent.len() > MAX_REMEMBERED {
             let oldest = self.sent.iter().min_by_key(|(_, sent)| sent.last_seen).map(|(key, _)| key.clone());
-            self.sent.remove(&oldest.expect("there are more than none"));
+            self.sent.remove(&oldest.expect("the map is not empty"));
         }
     }
 
@@ -133,7 +133,7 @@ mod tests {
             seconds.filter(|second| correlator.admit(&event(pod, "x", *second)) != SendAction::Drop).count()
         };
         assert_eq!(sent_count("a", 0..100), 25);
-        assert_eq!(sent_count("b", 0..10), 10, "another pod has its own");
+        assert_eq!(sent_count("b", 0..10), 10, "each pod has its own limit");
         assert_eq!(sent_count("a", 100..930), 3);
     }
 }

@@ -29,7 +29,7 @@ impl EventSender {
             let Some(event) = event else { return };
             let sent = stop.run_until_cancelled(self.send(&mut correlator, &event)).await;
             if let Some(Err(error)) = sent {
-                tracing::debug!(%error, reason = event.reason, "an event was not taken");
+                tracing::debug!(%error, reason = event.reason, "failed to send event");
             }
         }
     }

@@ -35,10 +35,10 @@ pub(crate) struct PressureReport {
 pub(crate) struct PressureMonitor {
     thresholds: Vec<EvictionThreshold>,
     transition_period: Duration,
-    /// Signals that were short at the last observation: they need their minimum reclaim on top of the
-    /// threshold.
+    /// Signals that were below their threshold at the last observation: they need their minimum reclaim on
+    /// top of the threshold.
     short: BTreeSet<EvictionSignal>,
-    /// When the node was last short, by condition.
+    /// The time of the last shortage, by condition.
     last_short: BTreeMap<PressureKind, Timestamp>,
 }
 

@@ -16,7 +16,7 @@ use crate::pod::container_run::parse_run_id;
 use crate::pod::model::BoundPod;
 use crate::pod::volumes;
 
-/// Usage by pod uid.
+/// Usage by pod UID.
 type UsageByPod = BTreeMap<String, PodUsage>;
 
 /// Measures the usage of these pods.

@@ -6,7 +6,7 @@ use xebec_api::quantity::Quantity;
 
 use crate::node::eviction_signal::StarvedResource;
 
-/// A pod and its usage of the short resource.
+/// A pod and its usage of the starved resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EvictionCandidate {
     pub(crate) uid: String,
@@ -39,7 +39,7 @@ impl EvictionCandidate {
 }
 
 /// Sorts the candidates, the first one to evict first: unknown usage, then usage above the request, then low
-/// priority, then the largest excess. Process ids have no requests, so that priority comes first.
+/// priority, then the largest excess. Process IDs have no requests, so priority comes first.
 pub(crate) fn rank(resource: StarvedResource, candidates: &mut [EvictionCandidate]) {
     candidates.sort_by(|one, other| one.uid.cmp(&other.uid));
     match resource {
@@ -68,21 +68,21 @@ mod tests {
         rank(resource, &mut candidates);
         let line = |pod: &EvictionCandidate| {
             let EvictionCandidate { uid, priority, request, usage, .. } = pod;
-            format!("{uid}: priority {priority}, takes {usage:?} of {request}\n")
+            format!("{uid}: priority {priority}, uses {usage:?} of {request}\n")
         };
         candidates.iter().map(line).collect()
     }
 
     fn sample_candidates() -> Vec<EvictionCandidate> {
         vec![
-            candidate("keeps-to-it", 0, 100, Some(100)),
-            candidate("asks-for-much", 0, 900, Some(300)),
+            candidate("at-request", 0, 100, Some(100)),
+            candidate("below-request", 0, 900, Some(300)),
             candidate("important", 9, 0, Some(800)),
             candidate("greedy", 0, 100, Some(400)),
             candidate("greedier", 0, 10, Some(390)),
             candidate("best-effort", 0, 0, Some(1)),
             candidate("as-greedy", 0, 200, Some(500)),
-            candidate("less-than-nothing", -1, 100, Some(101)),
+            candidate("negative-priority", -1, 100, Some(101)),
             candidate("unknown", 7, 1000, None),
         ]
     }
@@ -90,15 +90,15 @@ mod tests {
     #[test]
     fn rank_is_by_excess_over_request_then_priority_then_usage() {
         let expected = expect![[r#"
-            unknown: priority 7, takes None of 1000
-            less-than-nothing: priority -1, takes Some(101) of 100
-            greedier: priority 0, takes Some(390) of 10
-            as-greedy: priority 0, takes Some(500) of 200
-            greedy: priority 0, takes Some(400) of 100
-            best-effort: priority 0, takes Some(1) of 0
-            important: priority 9, takes Some(800) of 0
-            keeps-to-it: priority 0, takes Some(100) of 100
-            asks-for-much: priority 0, takes Some(300) of 900
+            unknown: priority 7, uses None of 1000
+            negative-priority: priority -1, uses Some(101) of 100
+            greedier: priority 0, uses Some(390) of 10
+            as-greedy: priority 0, uses Some(500) of 200
+            greedy: priority 0, uses Some(400) of 100
+            best-effort: priority 0, uses Some(1) of 0
+            important: priority 9, uses Some(800) of 0
+            at-request: priority 0, uses Some(100) of 100
+            below-request: priority 0, uses Some(300) of 900
         "#]];
         for resource in [StarvedResource::Memory, StarvedResource::EphemeralStorage, StarvedResource::Inodes]
         {
@@ -110,15 +110,15 @@ mod tests {
     #[test]
     fn rank_for_process_ids_is_by_priority_then_usage() {
         expect![[r#"
-            less-than-nothing: priority -1, takes Some(101) of 100
-            as-greedy: priority 0, takes Some(500) of 200
-            greedy: priority 0, takes Some(400) of 100
-            greedier: priority 0, takes Some(390) of 10
-            asks-for-much: priority 0, takes Some(300) of 900
-            keeps-to-it: priority 0, takes Some(100) of 100
-            best-effort: priority 0, takes Some(1) of 0
-            unknown: priority 7, takes None of 1000
-            important: priority 9, takes Some(800) of 0
+            negative-priority: priority -1, uses Some(101) of 100
+            as-greedy: priority 0, uses Some(500) of 200
+            greedy: priority 0, uses Some(400) of 100
+            greedier: priority 0, uses Some(390) of 10
+            below-request: priority 0, uses Some(300) of 900
+            at-request: priority 0, uses Some(100) of 100
+            best-effort: priority 0, uses Some(1) of 0
+            unknown: priority 7, uses None of 1000
+            important: priority 9, uses Some(800) of 0
         "#]]
         .assert_eq(&ranked(StarvedResource::Pids, sample_candidates()));
     }

@@ -56,7 +56,7 @@ pub(crate) fn eviction_candidate(
     }
 }
 
-/// The main containers and sidecars that exceed their requests. Inodes and process ids have no requests.
+/// The main containers and sidecars that exceed their requests. Inodes and process IDs have no requests.
 fn excess_usage(pod: &Object, resource: StarvedResource, usage: &PodUsage) -> Vec<ExcessUsage> {
     if matches!(resource, StarvedResource::Inodes | StarvedResource::Pids) {
         return Vec::new();
@@ -136,7 +136,7 @@ mod tests {
         };
         match choose_victim(shortage, pods.iter().map(to_candidate).collect()) {
             Some(victim) => format!("{}: {}\n", victim.name, victim.message),
-            None => "nobody\n".to_owned(),
+            None => "no victim\n".to_owned(),
         }
     }
 
@@ -191,8 +191,8 @@ mod tests {
         expect![[r#"
             default/greedy: The node was low on resource: memory. Threshold quantity: 100Mi, available: 1Mi. Container web was using 1Mi, request is 0, has larger consumption of memory. 
             default/modest: The node was low on resource: memory. Threshold quantity: 100Mi, available: 1Mi. 
-            nobody
-            nobody
+            no victim
+            no victim
         "#]]
         .assert_eq(&output);
     }

@@ -1,4 +1,4 @@
-//! Decides when the node's certificate is renewed. Pure: [`crate::join`] does it.
+//! Decides when the node's certificate is renewed. Pure: [`super::renewal`] performs the renewal.
 
 use jiff::Timestamp;
 use rustls::pki_types::CertificateDer;
@@ -15,7 +15,7 @@ pub(crate) struct CertificateValidity {
 /// What to do about the node's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CertificateAction {
-    /// It is good for a while.
+    /// Renewal is not due yet.
     Keep,
     /// Renew it, with the current certificate as proof.
     Renew,
@@ -39,8 +39,8 @@ impl CertificateValidity {
         })
     }
 
-    /// A certificate is renewed after a third of its life, so that masters may be away for a long time before
-    /// it expires.
+    /// A certificate is renewed after a third of its life, so that masters may be unreachable for a long time
+    /// before it expires.
     pub(crate) fn required_action(self, now: Timestamp) -> CertificateAction {
         let lifetime = self.not_after.as_second() - self.not_before.as_second();
         let remaining = self.not_after.as_second() - now.as_second();

@@ -62,7 +62,7 @@ impl NodePki {
         if self.has("node.key") {
             match KeyPair::from_pem(&String::from_utf8_lossy(&self.read("node.key")?)) {
                 Ok(key) => return Ok(key),
-                Err(error) => tracing::warn!(%error, "node.key cannot be read: another one takes its place"),
+                Err(error) => tracing::warn!(%error, "node.key is invalid: generating a new key"),
             }
         }
         let key = KeyPair::generate().map_err(certificate_error)?;

@@ -16,8 +16,8 @@ use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::error::AgentError;
 
-/// How often the certificate is checked. It is valid for 30 days. The check is frequent because a sleeping
-/// host does not count the hours, and masters may be away when a renewal is due.
+/// How often the certificate is checked. It is valid for 30 days. The check is frequent because timers pause
+/// while a host is suspended, and masters may be unreachable when a renewal is due.
 const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Checks the certificate at the start and then every hour, so that agents which restart often renew it too.
@@ -32,7 +32,7 @@ pub(crate) async fn keep_renewed(
         let check = async {
             let now = clock.now();
             if let Err(error) = renew_if_due(&config, &client, &pki, now).await {
-                tracing::error!(%error, "the certificate was not renewed; tried again in an hour");
+                tracing::error!(%error, "failed to renew the certificate; retrying in an hour");
             }
             tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
         };

@@ -74,7 +74,7 @@ struct FakeNodesService(Arc<FakeMaster>);
 impl FakeNodesService {
     fn issue<T>(&self, request: &Request<T>, csr: &str) -> Result<Response<v1::JoinNodeResponse>, Status> {
         let certificate_der = request.peer_certs().and_then(|chain| chain.first().map(|der| der.to_vec()));
-        self.0.callers.lock().expect("no panic").push(certificate_der);
+        self.0.callers.lock().expect("lock is not poisoned").push(certificate_der);
         if self.0.refuses {
             return Err(Status::permission_denied("not today"));
         }
@@ -95,7 +95,7 @@ impl Nodes for FakeNodesService {
         &self,
         request: Request<v1::JoinNodeRequest>,
     ) -> Result<Response<v1::JoinNodeResponse>, Status> {
-        self.0.sent.lock().expect("no panic").push(request.get_ref().certificate.clone());
+        self.0.sent.lock().expect("lock is not poisoned").push(request.get_ref().certificate.clone());
         let csr = request.get_ref().csr.clone();
         self.issue(&request, &csr)
     }
@@ -170,14 +170,14 @@ impl TestNode {
     }
 
     fn callers(&self) -> Vec<Option<Vec<u8>>> {
-        std::mem::take(&mut *self.fake.callers.lock().expect("no panic"))
+        std::mem::take(&mut *self.fake.callers.lock().expect("lock is not poisoned"))
     }
 
     /// The files in the folder, with their modes.
     fn files(&self) -> Vec<(String, u32)> {
         let entries = fs::read_dir(self.config.data_dir.join("pki")).expect("a folder").map(|entry| {
             let entry = entry.expect("an entry");
-            let mode = entry.metadata().expect("it is there").permissions().mode() & 0o777;
+            let mode = entry.metadata().expect("the path exists").permissions().mode() & 0o777;
             (entry.file_name().to_string_lossy().into_owned(), mode)
         });
         let mut files: Vec<_> = entries.collect();
@@ -219,24 +219,28 @@ async fn renewed_certificate_is_private_and_used_from_the_next_connection_on() {
     let mut certificate_der = vec![Some(node.certificate_der())];
     for _ in 0..2 {
         renew(&client, &node.pki).await.expect("renewed");
-        assert_eq!(node.files(), private_files(["ca.crt", "node.crt", "node.key"]), "nothing half written");
-        assert!(!certificate_der.contains(&Some(node.certificate_der())), "a new one");
+        assert_eq!(
+            node.files(),
+            private_files(["ca.crt", "node.crt", "node.key"]),
+            "no temporary file is left"
+        );
+        assert!(!certificate_der.contains(&Some(node.certificate_der())), "the certificate is new");
         certificate_der.push(Some(node.certificate_der()));
     }
     certificate_der.pop();
-    assert_eq!(node.callers(), certificate_der, "each renewal showed what the one before had brought");
+    assert_eq!(node.callers(), certificate_der, "each renewal presents the previous certificate");
 }
 
 #[test]
 fn data_folder_becomes_private() {
     let dir = tempfile::tempdir().expect("a folder");
-    let mode = |path: &Path| fs::metadata(path).expect("it is there").permissions().mode() & 0o777;
+    let mode = |path: &Path| fs::metadata(path).expect("the path exists").permissions().mode() & 0o777;
     for name in ["", "pki"] {
         let path = dir.path().join(name);
-        fs::create_dir_all(&path).expect("made");
+        fs::create_dir_all(&path).expect("created");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("set");
     }
-    NodePki::open(dir.path()).expect("made");
+    NodePki::open(dir.path()).expect("created");
     assert_eq!((mode(dir.path()), mode(&dir.path().join("pki"))), (0o700, 0o700));
 }
 
@@ -247,7 +251,7 @@ async fn refused_renewal_changes_nothing() {
     let error = renew(&client, &node.pki).await.expect_err("refused").to_string();
     assert_eq!(error, "join: renewal: not today");
     assert_eq!(node.certificate_der(), before);
-    node.pki.credentials().expect("both fit");
+    node.pki.credentials().expect("the credentials are readable");
     assert_eq!(node.files(), private_files(["ca.crt", "node.crt", "node.key"]));
 }
 
@@ -256,7 +260,7 @@ async fn certificate_is_renewed_when_it_is_due() {
     let node = TestNode::new(false, VALID_YEARS).await;
     let client = node.client();
     let first = node.certificate_der();
-    renew_if_due(&node.config, &client, &node.pki, in_year(2010)).await.expect("fine");
+    renew_if_due(&node.config, &client, &node.pki, in_year(2010)).await.expect("no renewal is due");
     assert_eq!((node.callers(), node.certificate_der()), (vec![], first.clone()));
     renew_if_due(&node.config, &client, &node.pki, in_year(2030)).await.expect("renewed");
     assert_eq!(node.callers(), [Some(first.clone())]);
@@ -270,7 +274,7 @@ async fn an_expired_certificate_is_replaced_by_the_token() {
     let crt = node.pki.path("node.crt");
     let crt = crt.display();
     let error = join(&node.config, &node.pki, now).await.expect_err("no token").to_string();
-    let fix = "token_file: name a file with a node token (`xctl token create`)";
+    let fix = "token_file: specify a file with a node token (`xctl token create`)";
     assert_eq!(error, format!("join: {crt} has expired; {fix}"));
 
     let token = node.dir.path().join("token");
@@ -283,16 +287,20 @@ async fn an_expired_certificate_is_replaced_by_the_token() {
     fs::write(&token, format!("xbc1{}.1234.5678\n", node.fake.authority.hash())).expect("a token");
     let read = |name: &str| String::from_utf8(node.pki.read(name).expect("a file")).expect("PEM");
     let [key, certificate] = ["node.key", "node.crt"].map(read);
-    join(&node.config, &node.pki, now).await.expect("joined anew");
-    assert_eq!(node.callers(), [None::<Vec<u8>>], "nobody is shown what has expired");
+    join(&node.config, &node.pki, now).await.expect("rejoined");
+    assert_eq!(node.callers(), [None::<Vec<u8>>], "TLS does not use the expired certificate");
     assert_ne!(node.certificate_der(), expired);
-    assert_eq!(read("node.key"), key, "the node is the same as before");
-    assert_eq!(*node.fake.sent.lock().expect("no panic"), [certificate], "and proves it");
+    assert_eq!(read("node.key"), key, "the key is unchanged");
+    assert_eq!(
+        *node.fake.sent.lock().expect("lock is not poisoned"),
+        [certificate],
+        "the request carries the old certificate"
+    );
     assert!(!needs_token(&node.config).expect("readable"));
     assert_eq!(node.files(), private_files(["ca.crt", "node.crt", "node.key"]));
 
-    fs::remove_file(&token).expect("it is there");
-    join(&node.config, &node.pki, now).await.expect("it is in, and needs no token");
+    fs::remove_file(&token).expect("the path exists");
+    join(&node.config, &node.pki, now).await.expect("a joined node needs no token");
     assert!(node.callers().is_empty());
 }
 
@@ -304,7 +312,7 @@ async fn repeated_join_request_uses_the_same_key() {
     fs::write(&token, format!("xbc1{}.1234.5678\n", node.fake.authority.hash())).expect("a token");
     node.config.token_file = Some(token);
     for name in ["node.key", "node.crt"] {
-        fs::remove_file(node.pki.path(name)).expect("it is there");
+        fs::remove_file(node.pki.path(name)).expect("the path exists");
     }
     let mut keys = Vec::new();
     for _ in 0..2 {

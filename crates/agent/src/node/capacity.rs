@@ -49,7 +49,7 @@ fn kibibytes(bytes: u64) -> String {
     format!("{}Ki", bytes >> 10)
 }
 
-/// The node's resources, which apply to containers without limits.
+/// The limits that the downward API reports for containers that set none.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DefaultLimits {
     pub(crate) cpu_millis: i64,

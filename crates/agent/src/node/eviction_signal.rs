@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::pressure::PressureKind;
 
-/// An eviction signal. Signals are handled in this order: a node without memory has the least time.
+/// An eviction signal. Signals are handled in this order: a memory shortage is the most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(crate) enum EvictionSignal {
     #[serde(rename = "memory.available")]

@@ -8,7 +8,7 @@ use xebec_api::quantity::Quantity;
 
 use super::eviction_signal::EvictionSignal;
 
-/// The kubelet's defaults. It has none for process ids.
+/// The kubelet's defaults. It has none for process IDs.
 const DEFAULTS: [(EvictionSignal, DefaultLimit); 6] = [
     (EvictionSignal::Memory, DefaultLimit::Mebibytes(100)),
     (EvictionSignal::NodeFs, DefaultLimit::Percent(10)),
@@ -78,7 +78,7 @@ impl EvictionConfig {
         let is_zero =
             |limit: &ThresholdAmount| matches!(limit, ThresholdAmount::Amount(amount) if amount.is_zero());
         if self.hard.values().any(is_zero) {
-            return Err("eviction.hard: an amount must be above zero; \"0%\" turns a signal off".to_owned());
+            return Err("eviction.hard: an amount must be positive; \"0%\" disables a signal".to_owned());
         }
         Ok(())
     }
@@ -156,12 +156,14 @@ impl TryFrom<String> for ThresholdAmount {
                 Quantity::parse(percent).ok().and_then(|percent| u32::try_from(percent.millis()).ok());
             let share = share.filter(|share| *share <= SHARE_SCALE);
             return share.map(Self::Share).ok_or_else(|| {
-                format!("{text:?} is no share: write a percentage from \"0%\" to \"100%\", such as \"10%\"")
+                format!(
+                    "{text:?} is not a valid percentage: use a value from \"0%\" to \"100%\", such as \"10%\""
+                )
             });
         }
         let amount = Quantity::parse(&text).map_err(|error| error.to_string())?;
         if amount.is_negative() {
-            return Err(format!("{text:?} is below zero: write an amount such as \"100Mi\""));
+            return Err(format!("{text:?} is negative: use an amount such as \"100Mi\""));
         }
         Ok(Self::Amount(amount))
     }
@@ -183,7 +185,7 @@ mod tests {
         let all = eviction.thresholds().into_iter().map(|threshold| {
             let reclaim = threshold
                 .reclaim
-                .map(|reclaim| format!(", and {} more once it was short", reclaim.for_capacity(1000 << 20)));
+                .map(|reclaim| format!(", and {} more after a shortage", reclaim.for_capacity(1000 << 20)));
             format!(
                 "{:?} < {}{}\n",
                 threshold.signal,
@@ -218,14 +220,14 @@ mod tests {
             "nodefs.available" = "1%"
         "#;
         expect![[r#"
-            Memory < 1536Mi, and 0 more once it was short
-            NodeFs < 75Mi, and 10Mi more once it was short
+            Memory < 1536Mi, and 0 more after a shortage
+            NodeFs < 75Mi, and 10Mi more after a shortage
             ImageFs < 150Mi
             ImageFsInodes < 50Mi
             Pids < 1k
             for 7s
         "#]]
-        .assert_eq(&format_thresholds(&parse(configured).expect("a good one")));
+        .assert_eq(&format_thresholds(&parse(configured).expect("a valid configuration")));
         assert!(format_thresholds(&EvictionConfig::for_shared_disk()).contains("NodeFs < 10Mi\n"));
     }
 
@@ -251,10 +253,10 @@ mod tests {
             unknown variant `memory`, expected one of `memory.available`, `nodefs.available`, `nodefs.inodesFree`, `imagefs.available`, `imagefs.inodesFree`, `pid.available`
             invalid type: integer `100`, expected a string
             "lots" is no quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi
-            "-1Mi" is below zero: write an amount such as "100Mi"
-            eviction.hard: an amount must be above zero; "0%" turns a signal off
-            "101%" is no share: write a percentage from "0%" to "100%", such as "10%"
-            "ten%" is no share: write a percentage from "0%" to "100%", such as "10%"
+            "-1Mi" is negative: use an amount such as "100Mi"
+            eviction.hard: an amount must be positive; "0%" disables a signal
+            "101%" is not a valid percentage: use a value from "0%" to "100%", such as "10%"
+            "ten%" is not a valid percentage: use a value from "0%" to "100%", such as "10%"
             unknown field `soft`, expected one of `hard`, `minimum_reclaim`, `pressure_transition_seconds`
             invalid value: integer `-1`, expected u64
         "#]]

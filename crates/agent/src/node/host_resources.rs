@@ -18,7 +18,7 @@ pub(crate) struct ResourceLevel {
     pub(crate) capacity: u64,
 }
 
-/// Resource levels by signal. A missing resource is unknown, and never short.
+/// Resource levels by signal. A missing resource is unknown, and never causes a shortage.
 pub(crate) type HostResources = BTreeMap<EvictionSignal, ResourceLevel>;
 
 /// Measures the host. Tests replace it.
@@ -103,7 +103,7 @@ mod tests {
     fn host_reports_memory_process_ids_and_one_disk() {
         let dir = tempfile::tempdir().expect("a folder");
         let without_images = measure_host(dir.path());
-        std::fs::create_dir(dir.path().join("images")).expect("made");
+        std::fs::create_dir(dir.path().join("images")).expect("created");
         for resources in [without_images, measure_host(dir.path())] {
             assert!(
                 resources.contains_key(&EvictionSignal::Memory)

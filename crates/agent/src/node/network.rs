@@ -33,7 +33,7 @@ impl NetworkSync {
             if cache.is_synced() && desired != applied {
                 match self.runtime.set_network(desired.clone()).await {
                     Ok(()) => applied = desired,
-                    Err(error) => tracing::error!(%error, "the pod network was not set"),
+                    Err(error) => tracing::error!(%error, "failed to configure the pod network"),
                 }
             }
             tokio::select! {

@@ -1,4 +1,4 @@
-//! Node pressure: shortages of memory, disk or process ids. The node reports them as conditions, and the
+//! Node pressure: shortages of memory, disk or process IDs. The node reports them as conditions, and the
 //! leader turns these into taints that keep new pods away. [`crate::eviction`] detects the pressure.
 
 /// A kind of pressure.

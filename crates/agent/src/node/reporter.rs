@@ -43,7 +43,7 @@ impl NodeReporter {
             tracing::warn!(
                 node,
                 key,
-                "a node may not give itself this label of its configuration: an admin may: `{command}`"
+                "a node may not set this configured label on itself; an administrator can run `{command}`"
             );
         }
         loop {
@@ -51,7 +51,7 @@ impl NodeReporter {
             let wait = match self.report().await {
                 Ok(()) => CHECK_INTERVAL,
                 Err(error) => {
-                    tracing::warn!(%error, "the node's status was not taken");
+                    tracing::warn!(%error, "failed to update node status");
                     RETRY_INTERVAL
                 }
             };
@@ -79,10 +79,10 @@ impl NodeReporter {
         if !outdated_labels.is_empty() {
             let patch = Patch::Merge(json!({"metadata": {"labels": outdated_labels}}));
             match self.client.patch(resource, "", name, &patch).await {
-                Ok(_) => tracing::info!(node = name, labels = ?outdated_labels, "the node's labels are told"),
+                Ok(_) => tracing::info!(node = name, labels = ?outdated_labels, "updated node labels"),
                 // The status does not depend on the labels.
                 Err(error) if matches!(error.reason, Reason::Forbidden | Reason::Invalid) => {
-                    tracing::warn!(node = name, labels = ?outdated_labels, %error, "labels of the configuration are refused");
+                    tracing::warn!(node = name, labels = ?outdated_labels, %error, "the API rejected the configured labels");
                 }
                 Err(error) => return Err(error),
             }
@@ -94,7 +94,7 @@ impl NodeReporter {
         self.client
             .patch_subresource(resource, "", name, "status", &Patch::Merge(json!({"status": expected})))
             .await?;
-        tracing::info!(node = name, "the node's status is told");
+        tracing::info!(node = name, "updated node status");
         Ok(())
     }
 

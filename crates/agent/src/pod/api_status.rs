@@ -26,12 +26,12 @@ pub(crate) fn is_reported_running(status: &ContainerStatus) -> bool {
     status.state.as_ref().is_some_and(|state| state.running.is_some())
 }
 
-/// A run's id in the API.
+/// A run's ID in the API.
 pub(crate) fn container_id(uid: &str, run: &str) -> String {
     format!("xebec://{uid}/{run}")
 }
 
-/// The status in the API of this very run, if it is shown as running. After a restart the agent continues
+/// The stored status of this run, if it is shown as running. After a restart the agent continues
 /// from it, so that the pod stays ready.
 pub(super) fn reported_running<'a>(pod: &'a Pod, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
     let id = container_id(uid, run);

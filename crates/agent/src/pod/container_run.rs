@@ -3,12 +3,12 @@
 use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Sandbox};
 
-/// The id of a container's run.
+/// The ID of a container's run.
 pub(crate) fn run_id(container: &str, attempt: u32) -> String {
     format!("{container}.{attempt}")
 }
 
-/// The container and the attempt of a run's id.
+/// The container and the attempt of a run's ID.
 pub(crate) fn parse_run_id(id: &str) -> Option<(&str, u32)> {
     let (container, attempt) = id.rsplit_once('.')?;
     Some((container, attempt.parse().ok()?))

@@ -21,11 +21,11 @@
 //!                                                            Forget            RemoveSandbox, Forget
 //! ```
 //!
-//! An active pod becomes finished when all its main containers have exited for good, or when its sandbox is
-//! lost and its restart policy allows no new one ([`lost_sandbox`]).
+//! An active pod becomes finished when all its main containers have exited and do not restart, or when its
+//! sandbox is lost and its restart policy allows no new one ([`lost_sandbox`]).
 //!
 //! # Container states
-//! A run is one execution of a container. Its id is `CONTAINER.ATTEMPT`.
+//! A run is one execution of a container. Its ID is `CONTAINER.ATTEMPT`.
 //!
 //! ```text
 //!   not started ── Start ──► running ──► exited ── back-off ── Start, next attempt
@@ -44,7 +44,7 @@
 //!   The pause before a restart grows from 0 to 5 minutes.
 //! - A container whose image changes restarts at once, whatever its policy.
 //! - A run gets SIGTERM after its `preStop` hook, and SIGKILL after the grace period. A hook that outlasts the
-//!   grace period is aborted ([`PodStep::Insist`]), and the run gets SIGTERM and 2 more seconds.
+//!   grace period is aborted ([`PodStep::SkipPreStop`]), and the run gets SIGTERM and 2 more seconds.
 //! - [`stop_order`] decides in which order the runs of a pod stop.
 //! - Nothing starts in a finished or deleted pod.
 //! - The sandbox of a finished pod is stopped only after the API has the final status: until then it is the

@@ -52,7 +52,7 @@ pub(crate) enum WorkerMessage {
     ReadinessChanged { run: String, ready: bool },
     /// One attempt of a probe failed.
     ProbeFailed { run: String, message: String },
-    /// The run failed a liveness probe, a startup probe or a hook, and must stop.
+    /// The run failed a liveness probe, a startup probe or a hook, and must stop. `check` names which.
     RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },
     /// The pod must be evicted. `is_disruption` is true when the node is under pressure, false when the pod
     /// exceeds its own limit.

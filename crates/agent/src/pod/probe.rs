@@ -15,7 +15,7 @@ pub(crate) use self::attempt::{ProbeTarget, http_get};
 pub(crate) use self::schedule::InitialProbeState;
 use super::model::WorkerMessage;
 
-/// The probe tasks of a pod, by run id.
+/// The probe tasks of a pod, by run ID.
 #[derive(Default)]
 pub(crate) struct ProbeTasks(BTreeMap<String, JoinHandle<()>>);
 
@@ -46,7 +46,7 @@ impl ProbeTasks {
     pub(crate) async fn stop(&mut self) {
         for task in std::mem::take(&mut self.0).into_values() {
             task.abort();
-            // A cancelled task is expected.
+            // The task was aborted, so an error is expected.
             let _ = task.await;
         }
     }

@@ -1,4 +1,4 @@
-//! Follows the pods that the API binds to this node, with one worker for each. Sandboxes whose pods no longer
+//! Watches the pods that the API binds to this node, with one worker for each. Sandboxes whose pods no longer
 //! exist are removed, but only after a complete list from the API. Evictions go to the pod's worker.
 
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ impl PodSupervisor {
         let Some(worker) = self.workers.get(&victim.uid) else { return };
         let message = WorkerMessage::Evict { message: victim.message, is_disruption: true };
         if worker.messages.try_send(message).is_err() {
-            tracing::warn!(pod = victim.name, "its worker has too much to hear: it is not evicted");
+            tracing::warn!(pod = victim.name, "failed to evict pod: its worker's queue is full");
         }
     }
 
@@ -115,13 +115,13 @@ impl PodSupervisor {
         match self.runtime.list().await {
             Ok(sandboxes) => {
                 for sandbox in sandboxes.iter().filter(|sandbox| !is_bound(&sandbox.pod_uid)) {
-                    tracing::info!(pod = sandbox.name, "removed: the API does not know it any more");
+                    tracing::info!(pod = sandbox.name, "removing a pod that no longer exists in the API");
                     if !self.workers.contains_key(&sandbox.pod_uid) {
                         self.start(&sandbox.pod_uid, DesiredPod::Deleted);
                     }
                 }
             }
-            Err(error) => tracing::error!(%error, "the runtime does not say what it runs"),
+            Err(error) => tracing::error!(%error, "failed to list sandboxes"),
         }
     }
 }

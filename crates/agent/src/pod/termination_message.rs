@@ -1,7 +1,7 @@
 //! Termination messages of containers. The message is the content of `terminationMessagePath`. If that is
 //! empty, the container failed and the pod requests it, the message is the end of the log.
 //!
-//! The file lies beside the run's log and is removed with it.
+//! The file is stored beside the run's log and is removed with it.
 
 use std::fs;
 use std::io::Read;
@@ -26,7 +26,7 @@ const LOG_WINDOW_BYTES: u64 = 64 << 10;
 /// Creates the message file of a run, writable by any user, and returns its mount.
 ///
 /// # Errors
-/// The node's disk does not accept the file.
+/// The file cannot be created.
 pub(super) fn prepare_message_file(
     data_dir: &DataDir,
     bound: &BoundPod,

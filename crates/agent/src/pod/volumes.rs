@@ -114,7 +114,7 @@ impl VolumeStore {
         }
         match self.contents.volume_files(bound, volume, SourceFreshness::Fresh).await? {
             Some(files) => self.writer.write(bound, &volume.name, &files),
-            None => Err("it is of a kind that is not supported yet".to_owned()),
+            None => Err("this volume type is not supported yet".to_owned()),
         }
     }
 
@@ -149,7 +149,7 @@ impl VolumeStore {
         let volumes = self.data_dir.pod_volumes(uid);
         for entry in fs::read_dir(&volumes).into_iter().flatten().filter_map(Result::ok) {
             if let Err(error) = empty_dir::unmount(&entry.path()) {
-                tracing::warn!(folder = %entry.path().display(), %error, "not unmounted");
+                tracing::warn!(folder = %entry.path().display(), %error, "failed to unmount volume");
             }
         }
         remove_folder(&volumes);
@@ -160,7 +160,7 @@ fn remove_folder(folder: &Path) {
     if let Err(error) = fs::remove_dir_all(folder)
         && error.kind() != std::io::ErrorKind::NotFound
     {
-        tracing::warn!(folder = %folder.display(), %error, "not removed");
+        tracing::warn!(folder = %folder.display(), %error, "failed to remove folder");
     }
 }
 

@@ -68,7 +68,7 @@ pub(crate) struct PodWorker {
     recorded_backoffs: BTreeMap<String, u64>,
     /// Running hooks.
     hooks: JoinSet<()>,
-    /// Running `preStop` hooks, by run id.
+    /// Running `preStop` hooks, by run ID.
     pre_stops: BTreeMap<String, AbortHandle>,
     /// The pod has finished, and its volumes are removed.
     volumes_removed: bool,
@@ -101,7 +101,7 @@ async fn wait_for_runtime_event(
 }
 
 impl PodWorker {
-    /// Runs until the pod is removed from this node or the agent stops. Returns the pod's uid.
+    /// Runs until the pod is removed from this node or the agent stops. Returns the pod's UID.
     pub(crate) async fn run(
         mut self,
         mut desired: watch::Receiver<DesiredPod>,
@@ -145,7 +145,7 @@ impl PodWorker {
             let sandbox = match self.sandbox().await {
                 Ok(sandbox) => sandbox,
                 Err(error) => {
-                    tracing::error!(%error, "the runtime does not answer");
+                    tracing::error!(%error, "failed to list sandboxes");
                     return SyncOutcome::Wait(RETRY_INTERVAL);
                 }
             };
@@ -188,7 +188,7 @@ impl PodWorker {
     async fn stop_refresher(&mut self) {
         self.refresher.abort();
         if !self.refresher.is_finished() {
-            // A cancelled task is expected.
+            // The task was aborted, so an error is expected.
             let _ = (&mut self.refresher).await;
         }
     }

@@ -42,7 +42,7 @@ impl NodeService {
         found.ok_or_else(|| bad_request(format!("pod {:?} has not started on this node yet", pod.name)))
     }
 
-    /// The uid of a pod, and the id of the current run of its container.
+    /// The UID of a pod, and the ID of the current run of its container.
     async fn find_running_container(
         &self,
         pod: PodRef<'_>,
@@ -51,7 +51,7 @@ impl NodeService {
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, container)?;
         let run = newest_run(Some(&sandbox), &container).filter(|(_, state)| is_running(state));
-        let (_, state) = run.ok_or_else(|| bad_request(format!("container {container:?} does not run")))?;
+        let (_, state) = run.ok_or_else(|| bad_request(format!("container {container:?} is not running")))?;
         Ok((sandbox.pod_uid.clone(), state.id.clone()))
     }
 }

@@ -1,5 +1,5 @@
-//! `xebec.node.v1.Stats`: the resource usage of this node and its containers. Rates need two samples, so that
-//! each answer takes a second. Without requests, nothing is measured.
+//! `xebec.node.v1.Stats`: the resource usage of this node and its containers. Rates need two samples, so
+//! each response takes a second. Without requests, nothing is measured.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -55,10 +55,14 @@ async fn missing_inputs_have_events() {
         "volumes": [{"name": "v", "configMap": {"name": "gone"}}],
     }));
     let sandbox = "Failed to create pod sandbox: pod network: no address is left";
-    cluster.until("the first", |cluster| cluster.events().iter().any(|event| event.contains(sandbox))).await;
+    cluster
+        .until("the sandbox event", |cluster| cluster.events().iter().any(|event| event.contains(sandbox)))
+        .await;
     cluster.runtime.fail_sandboxes(None);
     cluster
-        .until("the second", |cluster| cluster.events().iter().any(|event| event.contains("FailedMount")))
+        .until("the mount event", |cluster| {
+            cluster.events().iter().any(|event| event.contains("FailedMount"))
+        })
         .await;
     cluster.put(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "gone", "namespace": "default"}}));
     cluster.until_event("1 Warning Failed Error: ImagePullBackOff").await;
@@ -86,7 +90,7 @@ async fn long_probe_output_is_shortened() {
     let unhealthy_event =
         |cluster: &TestCluster| cluster.events().into_iter().find(|event| event.contains("Unhealthy"));
     cluster.until("an event", |cluster| unhealthy_event(cluster).is_some()).await;
-    let event = unhealthy_event(&cluster).expect("it was told");
+    let event = unhealthy_event(&cluster).expect("the event exists");
     assert!(event.starts_with("1 Warning Unhealthy Liveness probe failed: no no ") && event.ends_with("..."));
     assert_eq!(event.len(), "1 Warning Unhealthy ".len() + 1024);
     cluster.stop().await;

@@ -18,7 +18,7 @@ fn spec(memory: &str) -> Value {
     spec
 }
 
-/// Starts pods that use this many mebibytes. Returns their uids.
+/// Starts pods that use this many mebibytes. Returns their UIDs.
 async fn run_pods_with_memory(cluster: &TestCluster, pods: &[(&str, Value, u64)]) -> Vec<String> {
     cluster.runtime.add_image("nginx", Behaviour::Run);
     let mut uids = Vec::new();
@@ -45,7 +45,11 @@ async fn memory_pressure_evicts_the_pod_above_its_request() {
     cluster.set_host_resource(EvictionSignal::Memory, 100 * MIB, 2000 * MIB);
     cluster.advance_seconds(60).await;
     let names = ["modest", "greedy", "proxy"];
-    assert_eq!(phases(&cluster, &names), ["Running", "Running", "Running"], "it is just enough");
+    assert_eq!(
+        phases(&cluster, &names),
+        ["Running", "Running", "Running"],
+        "memory is exactly at the threshold"
+    );
     cluster.set_host_resource(EvictionSignal::Memory, 99 * MIB, 2000 * MIB);
     cluster.until("evicted", |cluster| cluster.status("greedy")["phase"] == "Failed").await;
     cluster.set_host_resource(EvictionSignal::Memory, 199 * MIB, 2000 * MIB);
@@ -55,13 +59,15 @@ async fn memory_pressure_evicts_the_pod_above_its_request() {
     let status = cluster.status("greedy");
     assert_eq!((&status["reason"], &status["message"]), (&json!("Evicted"), &json!(message)));
     let conditions = status["conditions"].as_array().expect("conditions");
-    let target =
-        conditions.iter().find(|condition| condition["type"] == "DisruptionTarget").expect("it is said");
+    let target = conditions
+        .iter()
+        .find(|condition| condition["type"] == "DisruptionTarget")
+        .expect("the condition is set");
     let expected = (&json!("True"), &json!("TerminationByKubelet"), &json!(message));
     assert_eq!((&target["status"], &target["reason"], &target["message"]), expected);
     cluster.until_event(&format!("1 Warning Evicted {message}")).await;
     cluster.advance_seconds(100).await;
-    assert_eq!(phases(&cluster, &names), ["Running", "Failed", "Running"], "there is enough again");
+    assert_eq!(phases(&cluster, &names), ["Running", "Failed", "Running"], "the shortage is over");
     assert_eq!(cluster.container("greedy")["restartCount"], 0);
     cluster.stop().await;
 }
@@ -130,13 +136,13 @@ async fn node_under_pressure_rejects_new_pods() {
     let status = cluster.status("after");
     let expected = "Pod was rejected: The node had condition: [DiskPressure]. ";
     assert_eq!((&status["reason"], &status["message"]), (&json!("Evicted"), &json!(expected)));
-    assert_eq!(status["containerStatuses"], Value::Null, "nothing of it was begun");
+    assert_eq!(status["containerStatuses"], Value::Null, "no container was started");
     cluster.until_event("1 Warning Evicted The node had condition: [DiskPressure]. ").await;
     assert!(cluster.runtime.sandbox_spec(&uid).is_none());
-    cluster.until("its end", |cluster| node_condition(cluster, "DiskPressure") == "False").await;
+    cluster.until("no pressure", |cluster| node_condition(cluster, "DiskPressure") == "False").await;
     cluster.bind("later", spec(""));
     cluster.until_running("later").await;
-    assert_eq!(cluster.status("after")["phase"], "Failed", "once and for good");
+    assert_eq!(cluster.status("after")["phase"], "Failed", "the rejection is permanent");
     // An admitted pod is not new to the next agent, even if it does not run yet.
     cluster.bind("waits", single_container("absent", "Always"));
     cluster.until_state("waits", "waiting", "ErrImagePull").await;

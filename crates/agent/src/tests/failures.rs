@@ -51,13 +51,13 @@ async fn pod_that_fails_early_has_no_waiting_containers() {
 async fn failed_pod_shows_the_exit_of_a_replaced_run() {
     for is_restarted in [false, true] {
         let mut cluster = TestCluster::start().await;
-        cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
+        cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
         cluster.runtime.add_image("two", Behaviour::Run);
         let set_image = |cluster: &TestCluster, image: &str| {
             let containers = json!([{"name": "web", "image": image}]);
             cluster.update_pod("a", |pod| pod.set(&["spec", "containers"], containers));
         };
-        let mut spec = single_container("deaf", "Always");
+        let mut spec = single_container("stubborn", "Always");
         spec["activeDeadlineSeconds"] = 60.into();
         cluster.bind("a", spec);
         cluster.until_running("a").await;
@@ -73,7 +73,7 @@ async fn failed_pod_shows_the_exit_of_a_replaced_run() {
             .await;
         cluster.advance_seconds(60).await;
         let container = cluster.container("a");
-        assert_eq!((&container["image"], &container["restartCount"]), (&json!("deaf"), &json!(0)));
+        assert_eq!((&container["image"], &container["restartCount"]), (&json!("stubborn"), &json!(0)));
         let changes = cluster.events().into_iter().filter(|event| event.contains("definition changed"));
         let expected = "1 Normal Killing Container web definition changed, will be restarted";
         assert_eq!(changes.collect::<Vec<_>>(), [expected], "restarted: {is_restarted}");
@@ -90,7 +90,7 @@ async fn volume_over_its_limit_evicts_the_pod() {
     spec["containers"][0]["volumeMounts"] = json!([{"name": "cache", "mountPath": "/cache"}]);
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
-    let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").mounts;
+    let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").mounts;
     let MountSource::Bind(cache) = &mounts[0].source else { panic!("a folder of the host") };
     cluster.advance_seconds(10).await;
     assert_eq!(cluster.status("a")["phase"], "Running");
@@ -114,7 +114,7 @@ async fn critical_pod_is_not_evicted_for_its_volumes() {
     spec["containers"][0]["volumeMounts"] = json!([{"name": "cache", "mountPath": "/cache"}]);
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
-    let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").mounts;
+    let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").mounts;
     let MountSource::Bind(cache) = &mounts[0].source else { panic!("a folder of the host") };
     fs::write(cache.join("large"), vec![1; 100 << 10]).expect("written");
     cluster.advance_seconds(60).await;
@@ -132,7 +132,7 @@ async fn readiness_gate_controls_the_ready_condition() {
     cluster.until("ready containers", |cluster| cluster.condition("a", "ContainersReady") == "True").await;
     let ready = |cluster: &TestCluster| {
         let conditions = cluster.status("a")["conditions"].as_array().cloned().unwrap_or_default();
-        conditions.into_iter().find(|condition| condition["type"] == "Ready").expect("it is said")
+        conditions.into_iter().find(|condition| condition["type"] == "Ready").expect("the condition is set")
     };
     assert_eq!(
         (ready(&cluster)["reason"].clone(), ready(&cluster)["message"].clone()),
@@ -160,7 +160,7 @@ async fn termination_message(policy: &str, file: &str, log: &str, code: i32) -> 
     spec["containers"][0]["terminationMessagePolicy"] = policy.into();
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
-    let spec = cluster.runtime.container_spec(&uid, "web.0").expect("it runs");
+    let spec = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec");
     let mount = spec.mounts.iter().find(|mount| mount.target == Path::new("/dev/termination-log"));
     let MountSource::Bind(source) = &mount.expect("it is mounted").source else {
         panic!("a file of the host")

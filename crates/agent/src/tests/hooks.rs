@@ -53,7 +53,7 @@ async fn services_drop_the_pod_before_sigterm() {
     cluster.until_running("a").await;
     delete(&cluster);
     let deleted = tokio::time::Instant::now();
-    cluster.until("its end", |cluster| cluster.pod("a").is_none()).await;
+    cluster.until("removal", |cluster| cluster.pod("a").is_none()).await;
     assert!(deleted.elapsed() >= std::time::Duration::from_millis(500));
     let expected = [format!("signal_container {uid} web.0 15"), format!("remove_sandbox {uid}")];
     assert_eq!(cluster.runtime.take_calls(), expected);

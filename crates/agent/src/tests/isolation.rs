@@ -34,8 +34,8 @@ async fn pod_with_unsupported_isolation_is_rejected_for_good() {
         let status = cluster.status(name);
         let message = status["message"].as_str().expect("a message").to_owned();
         assert_eq!(status["reason"], reason);
-        let cause = message.strip_prefix("Pod was rejected: ").expect("who did it").to_owned();
-        assert_eq!(status["containerStatuses"], Value::Null, "nothing of it was begun");
+        let cause = message.strip_prefix("Pod was rejected: ").expect("the rejection prefix").to_owned();
+        assert_eq!(status["containerStatuses"], Value::Null, "no container was started");
         cluster.until_event(&format!("1 Warning {reason} {cause}")).await;
         assert!(cluster.runtime.sandbox_spec(&uid).is_none());
     }
@@ -89,9 +89,9 @@ async fn pod_waits_for_its_runtime_handler_and_namespaces() {
     let mut events: Vec<&str> = events.iter().filter_map(|event| Some(event.split_once(' ')?.1)).collect();
     events.sort_unstable();
     expect![[r#"
-        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "later" is not there: create it, or leave spec.runtimeClassName out
-        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "sandboxed" has the handler "runsc", and this node has only "runc": leave spec.runtimeClassName out
-        Warning FailedCreatePodSandBox Failed to create pod sandbox: spec.hostUsers is false, and this node has no user namespaces for pods: leave the field out"#]].assert_eq(&events.join("\n"));
+        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "later" does not exist: create it, or remove spec.runtimeClassName
+        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "sandboxed" has the handler "runsc", but this node has only "runc": remove spec.runtimeClassName
+        Warning FailedCreatePodSandBox Failed to create pod sandbox: spec.hostUsers is false, but this node does not support user namespaces: remove the field"#]].assert_eq(&events.join("\n"));
     assert!(uids.iter().all(|uid| cluster.runtime.sandbox_spec(uid).is_none()));
     assert_eq!(cluster.container("users")["state"]["waiting"]["reason"], "ContainerCreating");
     cluster.put(class("later", "runc"));
@@ -120,7 +120,7 @@ async fn container_waits_for_its_seccomp_profile() {
     fs::create_dir_all(&folder).expect("a folder");
     fs::write(&file, r#"{"defaultAction": "SCMP_ACT_LOG"}"#).expect("written");
     cluster.until_running("a").await;
-    let security = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").security;
+    let security = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").security;
     assert_eq!(security.seccomp_profile, Some(json!({"defaultAction": "SCMP_ACT_LOG"})));
     assert!(!security.seccomp_unconfined);
     cluster.stop().await;
@@ -149,7 +149,7 @@ async fn security_context_is_applied_or_refused() {
         output += &format!("{}\n", message.replace(&*cluster.config.data_dir.to_string_lossy(), "DATA_DIR"));
     }
     expect![[r#"
-        securityContext.seLinuxOptions: this node gives no SELinux labels: leave the field out
+        securityContext.seLinuxOptions: this node does not apply SELinux labels: remove the field
         securityContext.seccompProfile.type "localhost" must be RuntimeDefault, Unconfined or Localhost
         securityContext.seccompProfile.localhostProfile "" must be a path below DATA_DIR/seccomp
         securityContext.seccompProfile.localhostProfile "../a.json" must be a path below DATA_DIR/seccomp
@@ -168,7 +168,8 @@ async fn security_context_is_applied_or_refused() {
         let name = format!("given-{number}");
         let uid = cluster.bind(&name, spec_with(json!({"securityContext": context}), json!({})));
         cluster.until_running(&name).await;
-        let security = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").security;
+        let security =
+            cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").security;
         let found = (security.seccomp_unconfined, security.only_given_groups, security.seccomp_profile);
         assert_eq!(found, (unconfined, strict, None), "{context}");
     }
@@ -189,9 +190,9 @@ async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
         .collect();
     let uid = cluster.bind("a", spec_with(pod, json!({"volumeMounts": mounts})));
     cluster.until_running("a").await;
-    let sandbox = cluster.runtime.sandbox_spec(&uid).expect("it runs");
+    let sandbox = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec");
     assert_eq!(sandbox.sysctls, [("net.ipv4.tcp_fin_timeout".to_owned(), "20".to_owned())]);
-    let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").mounts;
+    let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").mounts;
     let protected: Vec<bool> = mounts.iter().map(|mount| mount.recursive_read_only).collect();
     assert_eq!(protected, [false, true, false]);
     cluster.stop().await;

@@ -11,7 +11,7 @@ use crate::config::AgentConfig;
 #[tokio::test(start_paused = true)]
 async fn labels_follow_the_configuration_and_others_stay() {
     let cluster = TestCluster::start().await;
-    let labels = json!({"tier": "back", "kubernetes.io/os": "linux", "zone": "somebody's"});
+    let labels = json!({"tier": "back", "kubernetes.io/os": "linux", "zone": "foreign"});
     cluster.put(
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "labels": labels}, "spec": {}}),
     );
@@ -20,7 +20,7 @@ async fn labels_follow_the_configuration_and_others_stay() {
         let node = cluster.api.store.get("nodes", "", "n1").expect("a node");
         node.get(&["metadata", "labels"]).cloned().expect("labels")
     };
-    let expected = json!({"tier": "front", "zone": "somebody's", "kubernetes.io/hostname": "n1",
+    let expected = json!({"tier": "front", "zone": "foreign", "kubernetes.io/hostname": "n1",
         "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"});
     cluster.until("the labels", |cluster| node_labels(cluster) == expected).await;
     let _ = cluster.api.take_calls();
@@ -74,7 +74,7 @@ async fn host_network_pods_restart_after_an_address_change() {
         .await;
     cluster.until("the next run", |cluster| cluster.container("proxy")["restartCount"] == 1).await;
     cluster.until_running("proxy").await;
-    let env = cluster.runtime.container_spec(&uid, "web.1").expect("it runs").env;
+    let env = cluster.runtime.container_spec(&uid, "web.1").expect("the runtime has the spec").env;
     assert_eq!(env, [("IP".to_owned(), "192.0.2.9".to_owned())]);
     let output = |name: &str| ["podIP", "hostIP"].map(|field| cluster.status(name)[field].clone());
     assert_eq!(output("proxy"), ["192.0.2.9", "192.0.2.9"]);

@@ -46,12 +46,12 @@ async fn liveness_failure_restarts_after_the_grace_period_of_the_probe() {
     cluster.runtime.take_calls();
     cluster.runtime.on_exec("alive", 1, "dead");
     cluster
-        .until("asked", |cluster| {
+        .until("SIGTERM", |cluster| {
             cluster.runtime.take_calls().contains(&"signal_container uid-1 web.0 15".into())
         })
         .await;
     cluster.advance_seconds(4).await;
-    assert_eq!(cluster.container("a")["restartCount"], 0, "it has five seconds");
+    assert_eq!(cluster.container("a")["restartCount"], 0, "the 5 s grace period is not over");
     cluster.runtime.on_exec("alive", 0, "");
     cluster.until("a restart", |cluster| cluster.container("a")["restartCount"] == 1).await;
     let container = cluster.container("a");
@@ -84,7 +84,7 @@ async fn failed_run_gets_sigterm_once_and_is_killed_on_deletion() {
     cluster.advance_seconds(1).await;
     cluster.delete_gracefully("a");
     cluster.advance_seconds(25).await;
-    assert!(cluster.pod("a").is_some(), "it has thirty seconds");
+    assert!(cluster.pod("a").is_some(), "the 30 s grace period is not over");
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     let expected =
         ["exec uid-1 web.0: drain", "signal_container uid-1 web.0 15", "signal_container uid-1 web.0 9"];
@@ -140,7 +140,7 @@ async fn probe_failures_are_ignored_for_a_replaced_run() {
     cluster.runtime.on_exec("alive", 1, "dead");
     cluster.until_event("1 Warning Unhealthy Liveness probe failed: dead").await;
     cluster.runtime.on_exec("alive", 0, "");
-    cluster.until("the new one", |cluster| cluster.container("a")["image"] == "two").await;
+    cluster.until("the new image", |cluster| cluster.container("a")["image"] == "two").await;
     assert_eq!(stop_calls(&cluster), ["signal_container uid-1 web.0 15", "signal_container uid-1 web.0 9"]);
     let events = cluster.events();
     assert!(!events.iter().any(|event| event.contains("failed liveness probe")), "{events:?}");
@@ -200,7 +200,7 @@ async fn restarted_agent_continues_from_the_reported_status() {
     cluster.until("not ready", |cluster| cluster.condition("a", "Ready") == "False").await;
     cluster.restart().await;
     cluster.advance_seconds(3).await;
-    assert_eq!(cluster.condition("a", "Ready"), "False", "it was told so");
+    assert_eq!(cluster.condition("a", "Ready"), "False", "the reported readiness is kept");
     assert_eq!(cluster.container("a")["started"], true);
     cluster.runtime.on_exec("check", 0, "");
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;

@@ -24,7 +24,7 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
         }),
     );
     cluster.until_running("a").await;
-    let spec = cluster.runtime.sandbox_spec(&uid).expect("it runs");
+    let spec = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec");
     let spec = SandboxSpec { log_dir: Default::default(), ..spec };
     expect![[r#"
         SandboxSpec {
@@ -71,18 +71,18 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
         }
     "#]]
     .assert_debug_eq(&spec);
-    let limits = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").resources;
+    let limits = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").resources;
     assert_eq!((limits.memory_limit_bytes, limits.oom_score_adj), (Some(64 << 20), Some(-997)));
     let other = cluster.bind("b", json!({"containers": [{"name": "web", "image": "nginx"}]}));
     cluster.until_running("b").await;
     let resolv =
-        cluster.runtime.sandbox_spec(&other).and_then(|spec| spec.resolv_conf).expect("the cluster's");
+        cluster.runtime.sandbox_spec(&other).and_then(|spec| spec.resolv_conf).expect("a resolv.conf");
     assert!(
         resolv.starts_with("search default.svc.cluster.local svc.cluster.local cluster.local"),
         "{resolv}"
     );
     assert!(resolv.ends_with("nameserver 10.43.0.10\noptions ndots:5\n"), "{resolv}");
-    let limits = cluster.runtime.container_spec(&other, "web.0").expect("it runs").resources;
+    let limits = cluster.runtime.container_spec(&other, "web.0").expect("the runtime has the spec").resources;
     assert_eq!((limits.memory_limit_bytes, limits.oom_score_adj), (None, Some(1000)));
     cluster.stop().await;
 }

@@ -53,7 +53,7 @@ async fn sidecars_start_in_order_and_count_for_readiness() {
     cluster
         .until("a restart", |cluster| cluster.status("a")["initContainerStatuses"][0]["restartCount"] == 1)
         .await;
-    assert_eq!(cluster.container("a")["restartCount"], 0, "the others run on");
+    assert_eq!(cluster.container("a")["restartCount"], 0, "the main container keeps running");
     cluster.stop().await;
 }
 
@@ -93,8 +93,8 @@ async fn sidecars_stop_last_in_reverse_order() {
 #[tokio::test(start_paused = true)]
 async fn sidecars_get_sigterm_even_after_the_grace_period() {
     let cluster = cluster().await;
-    cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
-    cluster.bind("a", spec("Always", "deaf"));
+    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
+    cluster.bind("a", spec("Always", "stubborn"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
     cluster.delete_gracefully("a");
@@ -112,7 +112,7 @@ async fn sidecars_get_sigterm_even_after_the_grace_period() {
 async fn pod_finishes_with_its_main_containers() {
     let cluster = cluster().await;
     cluster.bind("a", spec("Never", "once"));
-    cluster.until("over", |cluster| cluster.status("a")["phase"] == "Succeeded").await;
+    cluster.until("succeeded", |cluster| cluster.status("a")["phase"] == "Succeeded").await;
     assert_eq!(calls(&cluster, "signal_container"), ["mesh.0", "log.0"]);
     let init = cluster.status("a")["initContainerStatuses"].clone();
     assert!(

@@ -100,7 +100,9 @@ async fn init_containers_run_first_one_by_one() {
     let init = json!([{"name": "first", "image": "once"}, {"name": "second", "image": "once"}]);
     cluster.bind("a", json!({"initContainers": init, "containers": [{"name": "web", "image": "nginx"}]}));
     cluster
-        .until("the first", |cluster| cluster.status("a")["initContainerStatuses"][0]["started"] == true)
+        .until("the first init container", |cluster| {
+            cluster.status("a")["initContainerStatuses"][0]["started"] == true
+        })
         .await;
     let status = cluster.status("a");
     assert_eq!(status["phase"], "Pending");
@@ -167,13 +169,13 @@ async fn pod_is_pending_until_all_containers_have_started() {
     assert!(cluster.container("a")["state"]["running"].is_object());
     assert_eq!(cluster.status("a")["phase"], "Pending");
     cluster.runtime.add_image("absent", Behaviour::Run);
-    cluster.until("all of it", |cluster| log(cluster)["running"].is_object()).await;
+    cluster.until("both containers", |cluster| log(cluster)["running"].is_object()).await;
     assert_eq!(cluster.status("a")["phase"], "Running");
     cluster.runtime.exit(&uid, "log.0", 1, false);
     cluster
         .until("a restart", |cluster| cluster.status("a")["containerStatuses"][1]["restartCount"] == 1)
         .await;
-    assert_eq!(cluster.status("a")["phase"], "Running", "it has begun once");
+    assert_eq!(cluster.status("a")["phase"], "Running", "a restart does not change the phase");
     cluster.stop().await;
 }
 
@@ -317,7 +319,7 @@ async fn slow_start_is_not_repeated() {
     let calls = cluster.runtime.take_calls();
     let others = calls.iter().filter(|call| call.contains("web.") && !call.contains(" web.0"));
     assert_eq!(others.count(), 0, "one run: {calls:?}");
-    assert!(calls.contains(&format!("exec {uid} web.0: greet")), "what follows a start: {calls:?}");
+    assert!(calls.contains(&format!("exec {uid} web.0: greet")), "the postStart hook runs: {calls:?}");
     assert_eq!(cluster.events().iter().filter(|event| event.contains("Started container web")).count(), 1);
     cluster.stop().await;
 }

@@ -21,12 +21,12 @@ async fn status_changed_by_others_is_restored() {
                 *condition = json!({"type": "Ready", "status": "False", "reason": "NodeNotReady"});
             }
         }
-        status["message"] = "somebody's".into();
+        status["message"] = "foreign".into();
         pod.set(&["status"], status);
     });
     cluster.until("ready again", |cluster| cluster.condition("a", "Ready") == "True").await;
     let status = cluster.status("a");
-    assert_eq!((&status["message"], &status["qosClass"]), (&json!("somebody's"), &json!("BestEffort")));
+    assert_eq!((&status["message"], &status["qosClass"]), (&json!("foreign"), &json!("BestEffort")));
     cluster.stop().await;
 }
 
@@ -35,7 +35,7 @@ async fn status_write_is_retried_after_conflicts_and_errors() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
     cluster.advance_seconds(1).await;
-    cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Conflict, "another was quicker")));
+    cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Conflict, "concurrent write")));
     cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not now")));
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;

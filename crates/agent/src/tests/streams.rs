@@ -83,10 +83,14 @@ async fn pods_of_the_same_name_are_distinguished() {
         pod_uid: pod_uid.clone(),
         ..v1::LogsRequest::default()
     };
-    assert_eq!(node.clone().logs(request).await.expect_err("another's").message(), not_started);
+    assert_eq!(node.clone().logs(request).await.expect_err("the UID does not match").message(), not_started);
     let start = port_forward_request::Start { namespace, pod, port: 80, pod_uid };
     let request = v1::PortForwardRequest { message: Some(port_forward_request::Message::Start(start)) };
-    let refused = node.clone().port_forward(futures::stream::iter([request])).await.expect_err("another's");
+    let refused = node
+        .clone()
+        .port_forward(futures::stream::iter([request]))
+        .await
+        .expect_err("the UID does not match");
     assert_eq!(refused.message(), not_started);
     cluster.stop().await;
 }
@@ -143,7 +147,7 @@ async fn forwarded_connection_closes_each_direction_separately() {
     let (sender, requests) = mpsc::channel(4);
     let send = async |message| {
         let request = v1::PortForwardRequest { message: Some(message) };
-        sender.send(request).await.expect("taken");
+        sender.send(request).await.expect("sent");
     };
     let start = |port| port_forward_request::Start {
         namespace: "default".into(),
@@ -172,7 +176,7 @@ async fn forwarded_connection_closes_each_direction_separately() {
 
     drop(listener);
     let refused = v1::PortForwardRequest { message: Some(port_forward_request::Message::Start(start(port))) };
-    let refused = node.port_forward(futures::stream::iter([refused])).await.expect_err("nobody listens");
+    let refused = node.port_forward(futures::stream::iter([refused])).await.expect_err("the port is closed");
     assert!(refused.message().contains("Connection refused"), "{refused}");
     cluster.stop().await;
 }

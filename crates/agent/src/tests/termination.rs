@@ -109,21 +109,21 @@ async fn out_of_memory_kill_is_shown() {
 async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behaviour::Run);
-    cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
     let (graceful, ignoring) = (
         cluster.bind("nginx", single_container("nginx", "Always")),
-        cluster.bind("deaf", single_container("deaf", "Always")),
+        cluster.bind("stubborn", single_container("stubborn", "Always")),
     );
     cluster.until_running("nginx").await;
-    cluster.until_running("deaf").await;
+    cluster.until_running("stubborn").await;
     cluster.runtime.take_calls();
-    for name in ["nginx", "deaf"] {
+    for name in ["nginx", "stubborn"] {
         cluster.delete_gracefully(name);
     }
-    cluster.until("the polite one", |cluster| cluster.pod("nginx").is_none()).await;
+    cluster.until("removal after SIGTERM", |cluster| cluster.pod("nginx").is_none()).await;
     cluster.advance_seconds(20).await;
-    assert!(cluster.pod("deaf").is_some(), "it has thirty seconds");
-    cluster.until("the deaf one", |cluster| cluster.pod("deaf").is_none()).await;
+    assert!(cluster.pod("stubborn").is_some(), "the 30 s grace period is not over");
+    cluster.until("removal after SIGKILL", |cluster| cluster.pod("stubborn").is_none()).await;
     let calls = cluster.runtime.take_calls();
     let calls_for = |uid: &str| calls.iter().filter(|call| call.contains(uid)).cloned().collect::<Vec<_>>();
     let signal = |uid: &str, signal: i32| format!("signal_container {uid} web.0 {signal}");
@@ -137,13 +137,13 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
 #[tokio::test(start_paused = true)]
 async fn force_deleted_pod_is_killed_at_once() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
-    let uid = cluster.bind("a", single_container("deaf", "Always"));
+    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
+    let uid = cluster.bind("a", single_container("stubborn", "Always"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
     let gone = cluster.api.store.remove("pods", "default", "a");
     assert!(gone.is_some());
-    cluster.until("its end", |cluster| cluster.runtime.sandbox_spec(&uid).is_none()).await;
+    cluster.until("removal", |cluster| cluster.runtime.sandbox_spec(&uid).is_none()).await;
     assert_eq!(cluster.runtime.take_calls(), ["signal_container uid-1 web.0 9", "remove_sandbox uid-1"]);
     cluster.stop().await;
 }
@@ -166,7 +166,7 @@ async fn changed_image_replaces_the_run_with_any_policy() {
         set_image("two");
         cluster.until_event("1 Normal Killing Container web definition changed, will be restarted").await;
         cluster.until_state("a", "waiting", "ErrImagePull").await;
-        assert_eq!(cluster.container("a")["image"], "two", "it is what is waited for");
+        assert_eq!(cluster.container("a")["image"], "two", "the status shows the pending image");
         cluster.runtime.add_image("two", Behaviour::Run);
         cluster.until_running("a").await;
         let container = cluster.container("a");
@@ -183,14 +183,14 @@ async fn changed_image_replaces_the_run_with_any_policy() {
 #[tokio::test(start_paused = true)]
 async fn status_shows_the_running_image() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("deaf", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
     cluster.runtime.add_image("two", Behaviour::Run);
-    cluster.bind("a", single_container("deaf", "Always"));
+    cluster.bind("a", single_container("stubborn", "Always"));
     cluster.until_running("a").await;
     cluster.update_pod("a", |pod| pod.set(&["spec", "containers"], json!([{"name": "web", "image": "two"}])));
     cluster.advance_seconds(20).await;
-    assert_eq!(cluster.container("a")["image"], "deaf", "it has thirty seconds");
-    cluster.until("the new one", |cluster| cluster.container("a")["image"] == "two").await;
+    assert_eq!(cluster.container("a")["image"], "stubborn", "the 30 s grace period is not over");
+    cluster.until("the new image", |cluster| cluster.container("a")["image"] == "two").await;
     cluster.stop().await;
 }
 
@@ -207,7 +207,7 @@ async fn finished_pod_keeps_only_its_record_and_logs() {
     let pod_folder = |kind: &str| data_dir.join(kind).join(&uid);
     std::fs::create_dir_all(pod_folder("logs")).expect("a folder");
     assert!(pod_folder("volumes").join("cache").exists());
-    cluster.until("its end", |_| !pod_folder("volumes").exists()).await;
+    cluster.until("removal", |_| !pod_folder("volumes").exists()).await;
     assert!(pod_folder("logs").exists());
     let sandbox = cluster.runtime.list().await.expect("lists").remove(0);
     assert_eq!((sandbox.alive, sandbox.stopped, sandbox.containers.len()), (false, true, 1));
@@ -221,7 +221,7 @@ async fn finished_pod_keeps_only_its_record_and_logs() {
     // The files that a killed agent has left behind.
     std::fs::create_dir_all(pod_folder("volumes").join("cache")).expect("a folder");
     cluster.restart().await;
-    cluster.until("its end", |_| !pod_folder("volumes").exists()).await;
+    cluster.until("removal", |_| !pod_folder("volumes").exists()).await;
     cluster.update_pod("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     assert_eq!(cluster.runtime.take_calls(), [format!("remove_sandbox {uid}")]);
@@ -251,7 +251,7 @@ async fn lost_sandbox_is_replaced_unless_the_pod_has_finished() {
         ["remove_sandbox uid-1", "run_sandbox default/web uid-1", "start_container uid-1 web.1 nginx"]
     );
     let container = cluster.container("web");
-    assert_eq!(container["restartCount"], 1, "what was lost counts as a run");
+    assert_eq!(container["restartCount"], 1, "the lost run counts");
     assert_eq!(container["lastState"]["terminated"]["reason"], "ContainerStatusUnknown");
     assert_eq!(cluster.status("done"), before);
     cluster.stop().await;
@@ -288,7 +288,7 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
     let container_at =
         |cluster: &TestCluster, index: usize| cluster.status("a")["containerStatuses"][index].clone();
     cluster
-        .until("the end of one", |cluster| {
+        .until("the first container's exit", |cluster| {
             container_at(cluster, 0)["state"]["terminated"]["reason"] == "Completed"
         })
         .await;
@@ -310,7 +310,7 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
     let output = (&once["state"]["terminated"]["reason"], &once["restartCount"], &once["containerID"]);
     assert_eq!(output, (&json!("Completed"), &json!(0), &json!(format!("xebec://{uid}/once.0"))));
     cluster.runtime.exit(&uid, "web.1", 0, false);
-    cluster.until("over", |cluster| cluster.status("a")["phase"] == "Succeeded").await;
+    cluster.until("succeeded", |cluster| cluster.status("a")["phase"] == "Succeeded").await;
     cluster.advance_seconds(60).await;
     assert_eq!(cluster.runtime.take_calls(), [format!("stop_sandbox {uid}")]);
     cluster.stop().await;

@@ -73,7 +73,7 @@ impl TestCluster {
         let clock = Clock::new(move || base + started.elapsed());
         let resources = Arc::new(Mutex::new(HostResources::new()));
         let measured = resources.clone();
-        let host = HostMonitor::new(move || measured.lock().expect("no panic").clone());
+        let host = HostMonitor::new(move || measured.lock().expect("lock is not poisoned").clone());
         let (services, stop) = (run::watch_services(&client), CancellationToken::new());
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
         let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &services, &stop);
@@ -128,10 +128,13 @@ impl TestCluster {
 
     /// Sets the level of a host resource.
     pub(super) fn set_host_resource(&self, signal: EvictionSignal, available: u64, capacity: u64) {
-        self.resources.lock().expect("no panic").insert(signal, ResourceLevel { available, capacity });
+        self.resources
+            .lock()
+            .expect("lock is not poisoned")
+            .insert(signal, ResourceLevel { available, capacity });
     }
 
-    /// Binds a pod to this node, as the API would store it. Returns its uid.
+    /// Binds a pod to this node, as the API would store it. Returns its UID.
     pub(super) fn bind(&self, name: &str, mut spec: Value) -> String {
         spec["nodeName"] = "n1".into();
         spec["automountServiceAccountToken"] =
@@ -142,7 +145,7 @@ impl TestCluster {
         }))
     }
 
-    /// Stores an object. Returns its uid.
+    /// Stores an object. Returns its UID.
     pub(super) fn put(&self, object: Value) -> String {
         let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
         self.api.store.put(object).uid().to_owned()

@@ -26,7 +26,7 @@ fn config_map(data: Value) -> Value {
 }
 
 fn mounts(cluster: &TestCluster, uid: &str) -> Vec<Mount> {
-    cluster.runtime.container_spec(uid, "web.0").expect("it runs").mounts
+    cluster.runtime.container_spec(uid, "web.0").expect("the runtime has the spec").mounts
 }
 
 /// The source of the mount at a path of the container.
@@ -36,7 +36,7 @@ fn source(cluster: &TestCluster, uid: &str, target: &str) -> PathBuf {
     match mount.source {
         MountSource::Bind(source) => source,
         MountSource::Below { volume, path, .. } => volume.join(path),
-        MountSource::Tmpfs { .. } => panic!("it is nothing of the host"),
+        MountSource::Tmpfs { .. } => panic!("a tmpfs has no path on the host"),
     }
 }
 
@@ -47,7 +47,7 @@ fn listing(folder: &Path) -> Vec<String> {
         let name = entry.expect("an entry").file_name().into_string().expect("a name");
         if !name.starts_with("..") {
             let path = folder.join(&name);
-            let mode = fs::metadata(&path).expect("it is there").permissions().mode() & 0o7777;
+            let mode = fs::metadata(&path).expect("the path exists").permissions().mode() & 0o7777;
             lines.push(format!("{name} {mode:o} {}", fs::read_to_string(path).expect("a text")));
         }
     }
@@ -80,7 +80,7 @@ async fn changed_config_map_reaches_the_file_within_seconds() {
     let removed = cluster.api.store.remove("configmaps", "default", "paint");
     assert!(removed.is_some());
     cluster.advance_seconds(10).await;
-    assert_eq!(listing(&folder), ["color 640 blue"], "what runs keeps what it has");
+    assert_eq!(listing(&folder), ["color 640 blue"], "the files outlive their source");
     cluster.stop().await;
 }
 
@@ -151,7 +151,7 @@ async fn tokens_are_renewed_at_four_fifths_of_their_life() {
     assert_eq!(fs::read_to_string(&vault).expect("a token"), first);
     cluster.advance_seconds(20).await;
     assert_ne!(fs::read_to_string(&vault).expect("a token"), first, "480 of its 600 seconds are over");
-    assert_eq!(read("token"), first_default, "it has an hour");
+    assert_eq!(read("token"), first_default, "the default token is valid for an hour");
     cluster.stop().await;
 }
 
@@ -165,7 +165,7 @@ async fn empty_dir_lives_as_long_as_its_pod() {
     cluster.runtime.exit(&uid, "web.0", 1, false);
     cluster.until("a restart", |cluster| cluster.container("a")["restartCount"] == 1).await;
     cluster.runtime.lose_sandbox(&uid);
-    cluster.until("all anew", |cluster| cluster.container("a")["restartCount"] == 2).await;
+    cluster.until("a new sandbox", |cluster| cluster.container("a")["restartCount"] == 2).await;
     assert_eq!(listing(&folder), ["kept 644 x"]);
     let removed = cluster.api.store.remove("pods", "default", "a");
     assert!(removed.is_some());
@@ -182,7 +182,7 @@ async fn variables_come_from_all_sources() {
         {"name": "NAME", "valueFrom": field("metadata.name")},
         {"name": "IP", "valueFrom": field("status.podIP")},
         {"name": "MEMORY", "valueFrom": {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}},
-        {"name": "SAID", "value": "$(P_color) on $(NAME)"},
+        {"name": "MESSAGE", "value": "$(P_color) on $(NAME)"},
     ]);
     let mut spec = spec_with_volume(json!({"emptyDir": {}}));
     let container = &mut spec["containers"][0];
@@ -191,9 +191,9 @@ async fn variables_come_from_all_sources() {
     container["resources"] = json!({"limits": {"memory": "100Mi"}});
     container["volumeMounts"][0]["subPathExpr"] = "$(NAME)/logs".into();
     let uid = run_pod(&cluster, spec).await;
-    let env = cluster.runtime.container_spec(&uid, "web.0").expect("it runs").env;
+    let env = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").env;
     let env: Vec<String> = env.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
-    assert_eq!(env, ["P_color=red", "NAME=a", "IP=10.42.0.2", "MEMORY=100", "SAID=red on a"]);
+    assert_eq!(env, ["P_color=red", "NAME=a", "IP=10.42.0.2", "MEMORY=100", "MESSAGE=red on a"]);
     let MountSource::Below { path, written, .. } = mounts(&cluster, &uid).remove(0).source else {
         panic!("a part of the volume")
     };
@@ -216,12 +216,12 @@ async fn fs_group_owns_the_files() {
     spec["containers"][0]["volumeMounts"].as_array_mut().expect("mounts").push(cache);
     let uid = run_pod(&cluster, spec).await;
     let group_and_mode = |path: &Path| {
-        let found = fs::metadata(path).expect("it is there");
+        let found = fs::metadata(path).expect("the path exists");
         (found.gid(), found.permissions().mode() & 0o7777)
     };
     assert_eq!(group_and_mode(&source(&cluster, &uid, "/v").join("color")), (4242, 0o440));
     assert_eq!(group_and_mode(&source(&cluster, &uid, "/cache")), (4242, 0o2777));
-    let spec = cluster.runtime.container_spec(&uid, "web.0").expect("it runs");
+    let spec = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec");
     assert_eq!(spec.security.supplemental_groups, [7, 4242]);
     cluster.stop().await;
 }
@@ -260,11 +260,11 @@ async fn secret_volumes_are_kept_in_memory() {
     spec["automountServiceAccountToken"] = true.into();
     let uid = run_pod(&cluster, spec).await;
     let folder = cluster.config.data_dir.join("volumes").join(&uid);
-    let memory = cluster.runtime.sandbox_spec(&uid).expect("it runs").memory_dirs;
+    let memory = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec").memory_dirs;
     assert_eq!(memory, ["v", "all", ".kube-api-access"].map(|name| folder.join(name)));
     assert_eq!(listing(&folder.join("v")), ["k 644 v"]);
 
-    // An older agent had it on the disk: it is removed there before memory is mounted over it.
+    // Secret files that an older agent left on the disk are removed before memory is mounted over them.
     let removed = cluster.api.store.remove("secrets", "default", "keys");
     assert!(removed.is_some());
     cluster.runtime.lose_sandbox(&uid);

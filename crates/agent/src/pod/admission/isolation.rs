@@ -46,12 +46,12 @@ pub(crate) fn check_user_namespace(pod: &Pod) -> Result<(), String> {
     if pod.spec.as_ref().and_then(|spec| spec.host_users) != Some(false) {
         return Ok(());
     }
-    Err("spec.hostUsers is false, and this node has no user namespaces for pods: leave the field out".into())
+    Err("spec.hostUsers is false, but this node does not support user namespaces: remove the field".into())
 }
 
 fn unsupported_os(spec: &PodSpec) -> Option<String> {
     let name = &spec.os.as_ref()?.name;
-    (name != "linux").then(|| format!("spec.os.name is {name:?}, and this node runs linux"))
+    (name != "linux").then(|| format!("spec.os.name is {name:?}, but this node runs linux"))
 }
 
 fn unsupported_app_armor(pod: &Pod, spec: &PodSpec) -> Option<String> {
@@ -63,7 +63,7 @@ fn unsupported_app_armor(pod: &Pod, spec: &PodSpec) -> Option<String> {
     let mut annotations = pod.metadata.annotations.iter().flatten();
     let is_confined = profiles.any(|AppArmorProfile { type_, .. }| type_ != "Unconfined")
         || annotations.any(|(key, value)| key.starts_with(APP_ARMOR_ANNOTATION) && value != "unconfined");
-    let message = "Cannot enforce AppArmor: this node applies no profiles: leave appArmorProfile out, or make its type Unconfined";
+    let message = "Cannot enforce AppArmor: this node does not apply profiles: remove appArmorProfile, or set its type to Unconfined";
     is_confined.then(|| message.to_owned())
 }
 

@@ -58,30 +58,30 @@ mod tests {
         ] {
             for (name, pod) in &pods {
                 let refusal = pressure_rejection(pod, short.iter().copied().collect());
-                output.push_str(&format!("{short:?} {name}: {}\n", refusal.as_deref().unwrap_or("in")));
+                output.push_str(&format!("{short:?} {name}: {}\n", refusal.as_deref().unwrap_or("admitted")));
             }
         }
         expect![[r#"
-            [] BestEffort: in
-            [] BestEffort that tolerates it: in
-            [] Burstable: in
-            [] critical: in
+            [] BestEffort: admitted
+            [] BestEffort that tolerates it: admitted
+            [] Burstable: admitted
+            [] critical: admitted
             [Memory] BestEffort: The node had condition: [MemoryPressure]. 
-            [Memory] BestEffort that tolerates it: in
-            [Memory] Burstable: in
-            [Memory] critical: in
+            [Memory] BestEffort that tolerates it: admitted
+            [Memory] Burstable: admitted
+            [Memory] critical: admitted
             [Disk] BestEffort: The node had condition: [DiskPressure]. 
             [Disk] BestEffort that tolerates it: The node had condition: [DiskPressure]. 
             [Disk] Burstable: The node had condition: [DiskPressure]. 
-            [Disk] critical: in
+            [Disk] critical: admitted
             [Disk, Memory] BestEffort: The node had condition: [MemoryPressure DiskPressure]. 
             [Disk, Memory] BestEffort that tolerates it: The node had condition: [MemoryPressure DiskPressure]. 
             [Disk, Memory] Burstable: The node had condition: [MemoryPressure DiskPressure]. 
-            [Disk, Memory] critical: in
+            [Disk, Memory] critical: admitted
             [Pids] BestEffort: The node had condition: [PIDPressure]. 
             [Pids] BestEffort that tolerates it: The node had condition: [PIDPressure]. 
             [Pids] Burstable: The node had condition: [PIDPressure]. 
-            [Pids] critical: in
+            [Pids] critical: admitted
         "#]]
         .assert_eq(&output);
     }

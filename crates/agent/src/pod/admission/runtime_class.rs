@@ -20,12 +20,12 @@ pub(crate) async fn check(client: &Client, pod: &Pod) -> Result<(), String> {
     let found = client.find(resource, "", name).await;
     let found = found.map_err(|error| format!("reading RuntimeClass {name:?}: {}", error.message))?;
     let class = found.ok_or_else(|| {
-        format!("RuntimeClass {name:?} is not there: create it, or leave spec.runtimeClassName out")
+        format!("RuntimeClass {name:?} does not exist: create it, or remove spec.runtimeClassName")
     })?;
     match class.text(&["handler"]) {
         RUNTIME_HANDLER => Ok(()),
         handler => Err(format!(
-            "RuntimeClass {name:?} has the handler {handler:?}, and this node has only {RUNTIME_HANDLER:?}: leave spec.runtimeClassName out"
+            "RuntimeClass {name:?} has the handler {handler:?}, but this node has only {RUNTIME_HANDLER:?}: remove spec.runtimeClassName"
         )),
     }
 }

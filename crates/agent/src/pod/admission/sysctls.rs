@@ -29,8 +29,9 @@ pub(super) fn forbidden_reason(spec: &PodSpec) -> Option<String> {
             true => ("hostNetwork", spec.host_network),
             false => ("hostIPC", spec.host_ipc),
         };
-        let message =
-            format!("forbidden sysctl {name:?}: with {field} it is the host's: leave out one of the two");
+        let message = format!(
+            "forbidden sysctl {name:?}: with {field} it would apply to the host: remove one of the two"
+        );
         (is_shared == Some(true)).then_some(message)
     })
 }
@@ -89,8 +90,8 @@ mod tests {
             forbidden sysctl "kernel.msgmax": a pod may set SAFE
             forbidden sysctl "vm.swappiness": a pod may set SAFE
             forbidden sysctl "net.ipv4.tcp_rmem.x": a pod may set SAFE
-            forbidden sysctl "net.ipv4.tcp_rmem": with hostNetwork it is the host's: leave out one of the two
-            forbidden sysctl "kernel.shm_rmid_forced": with hostIPC it is the host's: leave out one of the two"#]]
+            forbidden sysctl "net.ipv4.tcp_rmem": with hostNetwork it would apply to the host: remove one of the two
+            forbidden sysctl "kernel.shm_rmid_forced": with hostIPC it would apply to the host: remove one of the two"#]]
         .assert_eq(&output);
     }
 

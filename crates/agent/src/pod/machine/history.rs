@@ -9,7 +9,7 @@ use xebec_runtime::{ContainerPhase, Sandbox};
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
 use crate::pod::container_run::{newest_run, parse_run_id};
 
-/// What the worker remembers about its pod. Runs are keyed by their id.
+/// What the worker remembers about its pod. Runs are keyed by their ID.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PodHistory {
     /// When the pod's containers were first told to stop.
@@ -18,7 +18,8 @@ pub(crate) struct PodHistory {
     pub(crate) sigterm_requested: BTreeSet<String>,
     /// The progress of `preStop` hooks and the SIGTERM after them.
     pub(crate) pre_stops: BTreeMap<String, PreStopState>,
-    /// Runs that must stop although their pod goes on: a probe or a hook failed, or the container changed.
+    /// Runs that must stop although their pod keeps running: a probe or a hook failed, or the container
+    /// changed.
     pub(crate) pending_stops: BTreeMap<String, PendingStop>,
     /// Runs that stop because their container changed. The next run starts at once, whatever the restart
     /// policy.
@@ -95,7 +96,7 @@ impl PodHistory {
     }
 }
 
-/// The progress of a run towards its SIGTERM.
+/// The progress of a run toward its SIGTERM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PreStopState {
     /// The `preStop` hook is running.
@@ -104,7 +105,7 @@ pub(crate) enum PreStopState {
     SigtermSent(Timestamp),
 }
 
-/// A run that must stop while its pod goes on.
+/// A run that must stop while its pod keeps running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PendingStop {
     /// Seconds between SIGTERM and SIGKILL; `None` for the pod's own.

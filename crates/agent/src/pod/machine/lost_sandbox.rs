@@ -39,7 +39,7 @@ pub(crate) fn last_run(pod: &Pod, lost: Option<&Sandbox>, container: &str) -> La
 }
 
 /// Whether the pod gets a new sandbox. It does when a main container restarts, or when no main container has
-/// started and no init container has failed for good.
+/// started and no init container has failed permanently.
 pub(crate) fn pod_continues(pod: &Pod, lost: Option<&Sandbox>) -> bool {
     let Some(spec) = &pod.spec else { return true };
     let last_run = |container: &Container| last_run(pod, lost, &container.name);
@@ -95,10 +95,10 @@ mod tests {
         let ended = |code: i32| json!({"terminated": {"exitCode": code}});
         let (waits, runs) = (json!({"waiting": {}}), json!({"running": {}}));
         let cases = [
-            ("nothing has begun", &waits, &waits),
+            ("nothing has started", &waits, &waits),
             ("init runs", &runs, &waits),
             ("init failed", &ended(1), &waits),
-            ("init is through", &ended(0), &waits),
+            ("init succeeded", &ended(0), &waits),
             ("main runs", &ended(0), &runs),
             ("main failed", &ended(0), &ended(1)),
             ("main succeeded", &ended(0), &ended(0)),
@@ -110,10 +110,10 @@ mod tests {
             reported.push_str(&format!("{case}: {all:?}\n"));
         }
         expect![[r#"
-            nothing has begun: [true, true, true]
+            nothing has started: [true, true, true]
             init runs: [true, true, false]
             init failed: [true, true, false]
-            init is through: [true, true, true]
+            init succeeded: [true, true, true]
             main runs: [true, true, false]
             main failed: [true, true, false]
             main succeeded: [true, false, false]

@@ -70,7 +70,7 @@ fn later_containers_wait_for_post_start() {
     let steps =
         |sandbox: &Sandbox, history: &PodHistory| plan_pod(Some(&pod), Some(sandbox), history, at(110)).steps;
     let mut history = PodHistory::default();
-    assert_eq!(steps(&sandbox(&[]), &history), start(0), "the other one follows");
+    assert_eq!(steps(&sandbox(&[]), &history), start(0), "the second container waits");
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     history.post_start_pending.insert(run_id("web", 0));
     assert_eq!(steps(&up, &history), []);
@@ -122,11 +122,11 @@ fn long_run_resets_the_backoff() {
     // Each run starts at second 100: the fourth one lasts ten minutes.
     let ends = [110, 110, 110, 700, 110, 110, 110];
     let pauses: Vec<u32> = (0..).zip(ends).map(|(attempt, end)| backoff_after(attempt, end)).collect();
-    assert_eq!(pauses, [0, 1, 2, 0, 1, 2, 3], "the long run is followed at once, as a first one is");
+    assert_eq!(pauses, [0, 1, 2, 0, 1, 2, 3], "a long run resets the count");
     assert_eq!(history.backoff_count("other"), 0);
     history.replaced.insert(run_id("web", 7));
     history.count_exits(Some(&sandbox(&[(7, exited(143, 110)), (8, exited(1, 110))])));
-    assert_eq!(history.backoff_count("web"), 0, "of its new image it was the first run");
+    assert_eq!(history.backoff_count("web"), 0, "a new image resets the count");
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn run_gets_sigterm_after_pre_stop_used_up_the_grace_period() {
     assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(220)), 221), []);
     assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(220)), 222), std::slice::from_ref(&kill));
     assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(210)), 220), std::slice::from_ref(&kill));
-    assert_eq!(steps(None, PreStopState::Running, 220), [kill], "by force");
+    assert_eq!(steps(None, PreStopState::Running, 220), [kill], "forced deletion");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn sandbox_stops_after_the_final_status_is_stored() {
     assert_eq!(
         steps(&done, &down),
         PodPlan::default(),
-        "nobody knows yet: after a restart it would run again"
+        "the final status is not stored: a restarted agent would run the pod again"
     );
     let mut with_status = |status: serde_json::Value| {
         let status = json!({"phase": "Failed", "containerStatuses": [status]});
@@ -268,11 +268,11 @@ fn sandbox_stops_after_the_final_status_is_stored() {
     };
     let reported = |state| json!({"name": "web", "restartCount": 0, "image": "x", "imageID": "", "ready": false, "state": state});
     let running = with_status(reported(json!({"running": {"startedAt": "1970-01-01T00:01:40Z"}})));
-    assert_eq!(steps(&running, &down), PodPlan::default(), "how it ended is not known yet");
+    assert_eq!(steps(&running, &down), PodPlan::default(), "the exit code is not stored yet");
     let ended = with_status(reported(json!({"terminated": {"exitCode": 1}})));
     assert_eq!(steps(&ended, &down), stop);
     down.alive = false;
-    assert_eq!(steps(&ended, &down), stop, "also where its shim died");
+    assert_eq!(steps(&ended, &down), stop, "a lost sandbox is stopped too");
     down.stopped = true;
     assert_eq!(steps(&ended, &down), PodPlan::default());
     let mut deleted = ended;
@@ -299,7 +299,7 @@ fn pod_that_the_node_failed_only_stops() {
     assert_eq!(
         plan_pod(Some(&pod("Always")), None, &history, at(101)),
         PodPlan::default(),
-        "it is not even begun"
+        "a failed pod gets no sandbox"
     );
 }
 
@@ -332,7 +332,7 @@ fn eviction_shortens_the_grace_period_of_a_deletion() {
     assert_eq!(
         plan_pod(Some(&deleted), Some(&up), &history, at(210)).steps,
         [PodStep::Kill { id }],
-        "it had none"
+        "an eviction never extends the grace period"
     );
 }
 

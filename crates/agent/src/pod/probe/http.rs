@@ -69,7 +69,7 @@ async fn send_request(
     };
     let response = tokio::select! {
         response = sender.send_request(request) => response,
-        () = connection => unreachable!("it is pending for ever"),
+        () = connection => unreachable!("the future never completes"),
     };
     let code = response.map_err(|error| error.to_string())?.status().as_u16();
     if (200..400).contains(&code) {

@@ -130,7 +130,7 @@ impl ContainerProber {
                 was_ready |= is_ready;
                 self.report_readiness(is_ready).await;
             }
-            // Successes that count towards the threshold are one period apart, as failures are.
+            // Successes that count toward the threshold are one period apart, as failures are.
             match startup_pause(probe, self.age()).filter(|_| !was_ready && streak == 0) {
                 Some(pause) => sleep(pause).await,
                 None => self.sleep_until_next_try(probe, started_at).await,
@@ -184,7 +184,7 @@ mod tests {
     fn tries(probe: &Probe, until_ms: u64) -> Vec<u64> {
         let (mut at, mut tries) = (Duration::ZERO, Vec::new());
         while at <= Duration::from_millis(until_ms) {
-            tries.push(u64::try_from(at.as_millis()).expect("not for ever"));
+            tries.push(u64::try_from(at.as_millis()).expect("fits in u64"));
             at += startup_pause(probe, at).unwrap_or(period(probe));
         }
         tries
@@ -203,7 +203,7 @@ mod tests {
             serde_json::from_value(json!({"exec": {"command": ["x"]}, "periodSeconds": 2})).expect("a probe");
         assert_eq!(tries(&exec, 9_999), [0, 2000, 4000, 6000, 8000]);
         let http: Probe = probe("httpGet");
-        assert_eq!(startup_pause(&http, Duration::from_secs(99)), None, "it is old");
+        assert_eq!(startup_pause(&http, Duration::from_secs(99)), None, "the startup phase is over");
     }
 
     /// The server accepts connections and never answers.
@@ -227,7 +227,7 @@ mod tests {
             let task =
                 tokio::spawn(run_probes(target, container(kind), InitialProbeState::default(), messages));
             loop {
-                match inbox.recv().await.expect("a verdict") {
+                match inbox.recv().await.expect("a message") {
                     WorkerMessage::RunFailed { check, .. } => {
                         assert_eq!(check, expected);
                         break;

@@ -69,7 +69,7 @@ async fn http_probe_sends_headers_and_checks_the_status() {
     assert_eq!(failed, Err("HTTP probe failed with statuscode: 500".into()));
     server.abort();
     let _ = server.await;
-    let refused = probe(json!({"httpGet": {"port": port}})).await.expect_err("nobody listens");
+    let refused = probe(json!({"httpGet": {"port": port}})).await.expect_err("the port is closed");
     assert!(refused.contains("Connection refused"), "{refused}");
 }
 

@@ -45,10 +45,10 @@ pub(crate) fn resource_field(
     capacity: DefaultLimits,
 ) -> Result<String, String> {
     let name = field.container_name.as_deref().filter(|name| !name.is_empty()).unwrap_or(container);
-    let found =
-        find_container(pod, name).ok_or_else(|| format!("resourceFieldRef: no container {name:?}"))?;
+    let found = find_container(pod, name)
+        .ok_or_else(|| format!("resourceFieldRef: the pod has no container {name:?}"))?;
     let resources = found.resources.clone().unwrap_or_default();
-    let unsupported = || format!("resourceFieldRef: {:?} is none that a container can have", field.resource);
+    let unsupported = || format!("resourceFieldRef: {:?} is not supported for containers", field.resource);
     let (kind, resource) = field.resource.split_once('.').ok_or_else(unsupported)?;
     let amount = match kind {
         "limits" => resources.limits,
@@ -76,7 +76,7 @@ pub(crate) fn resource_field(
         _ => return Err(unsupported()),
     };
     if divisor <= 0 {
-        return Err(format!("resourceFieldRef: the divisor of {:?} must be above zero", field.resource));
+        return Err(format!("resourceFieldRef: the divisor of {:?} must be positive", field.resource));
     }
     Ok((amount.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
 }
@@ -119,9 +119,9 @@ mod tests {
                 "free",
                 "limits.gpu",
                 "",
-                Err("resourceFieldRef: \"limits.gpu\" is none that a container can have"),
+                Err("resourceFieldRef: \"limits.gpu\" is not supported for containers"),
             ),
-            ("gone", "limits.cpu", "", Err("resourceFieldRef: no container \"gone\"")),
+            ("gone", "limits.cpu", "", Err("resourceFieldRef: the pod has no container \"gone\"")),
         ] {
             let selector = json!({"resource": field, "divisor": divisor});
             let selector = serde_json::from_value(selector).expect("a selector");

@@ -100,7 +100,7 @@ impl EnvResolver {
             )
             .map(Some);
         } else {
-            return Err(format!("env of {}: valueFrom names no source", container.name));
+            return Err(format!("env of {}: valueFrom has no source", container.name));
         };
         let optional = optional.unwrap_or(false);
         let reference = SourceRef { plural, namespace, name, optional };
@@ -139,7 +139,7 @@ fn lossy_text(bytes: &[u8]) -> String {
 }
 
 fn unsupported_field(path: &str) -> String {
-    format!("fieldRef {path:?} is none that a container can have")
+    format!("fieldRef {path:?} is not supported for containers")
 }
 
 /// The variables for the Services of a namespace, if the pod enables service links. Those for
@@ -247,6 +247,6 @@ mod tests {
         };
         assert_eq!(hosts(false), ["KUBERNETES_SERVICE_HOST"]);
         let expected = ["KUBERNETES_SERVICE_HOST", "REDIS_SERVICE_HOST", "KUBERNETES_SERVICE_HOST"];
-        assert_eq!(hosts(true), expected, "of two of one name, the pod's own is the later");
+        assert_eq!(hosts(true), expected, "the Service in the pod's namespace comes last and wins");
     }
 }

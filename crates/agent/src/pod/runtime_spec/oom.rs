@@ -78,7 +78,7 @@ mod tests {
         let proxy = json!({"priorityClassName": "system-node-critical", "containers": [no_requests]});
         assert_eq!(scores(proxy), [-997]);
         let dns = json!({"priorityClassName": "system-cluster-critical", "containers": [no_requests]});
-        assert_eq!(scores(dns), [1000], "a node goes on without it");
+        assert_eq!(scores(dns), [1000], "only node-critical pods are protected");
         let requests = ["1", "100Mi", "400Mi", "999Mi", "2000Mi"]
             .map(|memory| container("a", json!({"memory": memory})));
         assert_eq!(scores(json!({"containers": requests})), [999, 900, 600, 3, 3]);

@@ -12,7 +12,7 @@ use xebec_runtime::Resources;
 
 /// No process starts with less memory. The runtime detects limits that are only slightly too low.
 const MIN_MEMORY_BYTES: i128 = 64 << 10;
-/// Above this number, the user hardly meant mebibytes.
+/// Larger numbers were probably not meant as mebibytes.
 const MAX_SUGGESTED_MEBIBYTES: u32 = 32 << 10;
 
 /// The resources of one container. The CPU request defaults to the CPU limit.
@@ -72,7 +72,7 @@ fn check_memory(field: &str, text: &str) -> Result<(), String> {
     let bytes = format!("{whole}{}", fraction.trim_end_matches('0').trim_end_matches('.'));
     let min_kib = MIN_MEMORY_BYTES >> 10;
     Err(format!(
-        "{field} {text:?} is {bytes} bytes, and no container starts with less than {min_kib}Ki: {}",
+        "{field} {text:?} is {bytes} bytes, but a container needs at least {min_kib}Ki: {}",
         suggestion(text)
     ))
 }
@@ -82,7 +82,7 @@ fn suggestion(text: &str) -> String {
     let digits = text.find(|letter: char| !letter.is_ascii_digit()).map_or(text, |end| &text[..end]);
     match digits.parse::<u32>() {
         Ok(mebibytes @ 1..=MAX_SUGGESTED_MEBIBYTES) => format!("did you mean \"{mebibytes}Mi\"?"),
-        _ => "write it as in \"128Mi\"".to_owned(),
+        _ => "use a value such as \"128Mi\"".to_owned(),
     }
 }
 
@@ -122,17 +122,17 @@ mod tests {
         let refused = ["128m", "500m", "1500m", "64", "0.5", "50k", "65535"];
         let output = refused.map(|memory| check(memory).expect_err(memory)).join("\n");
         expect![[r#"
-            resources.limits.memory "128m" is 0.128 bytes, and no container starts with less than 64Ki: did you mean "128Mi"?
-            resources.limits.memory "500m" is 0.5 bytes, and no container starts with less than 64Ki: did you mean "500Mi"?
-            resources.limits.memory "1500m" is 1.5 bytes, and no container starts with less than 64Ki: did you mean "1500Mi"?
-            resources.limits.memory "64" is 64 bytes, and no container starts with less than 64Ki: did you mean "64Mi"?
-            resources.limits.memory "0.5" is 0.5 bytes, and no container starts with less than 64Ki: write it as in "128Mi"
-            resources.limits.memory "50k" is 50000 bytes, and no container starts with less than 64Ki: did you mean "50Mi"?
-            resources.limits.memory "65535" is 65535 bytes, and no container starts with less than 64Ki: write it as in "128Mi""#]].assert_eq(&output);
+            resources.limits.memory "128m" is 0.128 bytes, but a container needs at least 64Ki: did you mean "128Mi"?
+            resources.limits.memory "500m" is 0.5 bytes, but a container needs at least 64Ki: did you mean "500Mi"?
+            resources.limits.memory "1500m" is 1.5 bytes, but a container needs at least 64Ki: did you mean "1500Mi"?
+            resources.limits.memory "64" is 64 bytes, but a container needs at least 64Ki: did you mean "64Mi"?
+            resources.limits.memory "0.5" is 0.5 bytes, but a container needs at least 64Ki: use a value such as "128Mi"
+            resources.limits.memory "50k" is 50000 bytes, but a container needs at least 64Ki: did you mean "50Mi"?
+            resources.limits.memory "65535" is 65535 bytes, but a container needs at least 64Ki: use a value such as "128Mi""#]].assert_eq(&output);
         let mut pod = Object::default();
         pod.set(&["spec"], json!({"resources": {"limits": {"memory": "256m"}}}));
         let plain = serde_json::from_value(container(json!({}), json!({}))).expect("a container");
-        let error = super::check_memory_limits(&pod, &plain).expect_err("the whole pod has too little");
+        let error = super::check_memory_limits(&pod, &plain).expect_err("the pod-level limit is too low");
         assert!(error.starts_with("spec.resources.limits.memory \"256m\" is 0.256 bytes"), "{error}");
     }
 

@@ -57,7 +57,7 @@ impl SandboxSpecBuilder {
     }
 }
 
-/// Cuts a long name at a place where a host name may end, as Kubernetes does.
+/// Truncates a long name to a valid host name, as Kubernetes does.
 fn hostname(name: &str) -> String {
     let mut end = name.len().min(MAX_HOSTNAME_BYTES);
     while !name.is_char_boundary(end) {

@@ -1,4 +1,4 @@
-//! Resolves the security contexts of a container and its pod. A field that this node cannot honour is an
+//! Resolves the security contexts of a container and its pod. A field that this node cannot honor is an
 //! error: no container runs less confined than it requests.
 
 use std::path::{Component, Path};
@@ -15,7 +15,7 @@ const UNCONFINED_TYPE: &str = "spc_t";
 /// Merges both contexts; the container's fields come first.
 ///
 /// # Errors
-/// Which field this node cannot honour, and what to do.
+/// Which field this node cannot honor, and what to do.
 pub(super) fn resolve(
     node_name: &str,
     data_dir: &DataDir,
@@ -31,7 +31,8 @@ pub(super) fn resolve(
     let label = context.se_linux_options.or(pod_context.se_linux_options);
     if !privileged && label.is_some_and(|label| has_selinux_label(&label)) {
         return Err(
-            "securityContext.seLinuxOptions: this node gives no SELinux labels: leave the field out".into()
+            "securityContext.seLinuxOptions: this node does not apply SELinux labels: remove the field"
+                .into(),
         );
     }
     let seccomp = seccomp_mode(node_name, data_dir, context.seccomp_profile.or(pod_context.seccomp_profile))?;

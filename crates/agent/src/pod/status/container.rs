@@ -15,7 +15,7 @@ use crate::pod::machine::restart_policy::{self, effective_restart_policy};
 use crate::pod::machine::{self, is_init_done};
 use crate::pod::model::{is_sidecar, pod_restart_policy};
 
-/// The exit code of a run whose end nobody observed.
+/// The exit code of a run whose exit was not observed.
 const UNKNOWN_EXIT_CODE: i32 = 137;
 
 /// A container's status, with what the pod's phase and conditions depend on.
@@ -140,7 +140,7 @@ fn container_state(
         },
         (None, Some((_, state))) => run_state(input, container, state, init),
     };
-    // A container of a failed or abandoned pod waits for nothing.
+    // A container of a failed or abandoned pod never starts, so it is not shown as waiting.
     let has_ended =
         (input.history.failure.is_some() || is_abandoned(input)) && !init && is_initialized(input);
     if has_ended && state.get("waiting").is_some() {
@@ -179,7 +179,7 @@ fn allows_next_container(input: &StatusInput<'_>, container: &Container) -> bool
     input.sandbox.is_some_and(|sandbox| is_init_done(input.pod, container, sandbox, input.history))
 }
 
-/// The state of a container whose end nobody observed, or that never ran.
+/// The state of a container whose exit was not observed, or that never ran.
 fn unknown_termination() -> Value {
     json!({
         "exitCode": UNKNOWN_EXIT_CODE, "reason": "ContainerStatusUnknown",

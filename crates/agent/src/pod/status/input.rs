@@ -7,7 +7,7 @@ use xebec_runtime::Sandbox;
 
 use crate::pod::machine::history::PodHistory;
 
-/// The results of readiness probes, by run id.
+/// The results of readiness probes, by run ID.
 pub(crate) type ReadinessByRun = BTreeMap<String, bool>;
 
 /// The inputs of a pod's status.

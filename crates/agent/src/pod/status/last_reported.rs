@@ -29,7 +29,7 @@ impl LastReportedStatus {
     }
 
     /// Replaces the container statuses of the pod from the API. A pod in its final phase stays as it is:
-    /// there it matters what the API has stored.
+    /// its sandbox is stopped only when the API has stored the final status.
     pub(crate) fn overlay(&self, pod: &mut Arc<Pod>) {
         let PodStatus { init_container_statuses: init, container_statuses: main, .. } = &self.typed;
         if main.is_none() || has_final_phase(pod) {

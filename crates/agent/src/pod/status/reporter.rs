@@ -50,7 +50,7 @@ impl StatusReporter {
         let mut task = self.task;
         if tokio::time::timeout(FINAL_WRITE_TIMEOUT, &mut task).await.is_err() {
             task.abort();
-            // A cancelled task is expected.
+            // The task was aborted, so an error is expected.
             let _ = task.await;
         }
     }
@@ -64,7 +64,7 @@ async fn write_reports(client: Client, clock: Clock, mut reports: watch::Receive
             let report = reports.borrow_and_update().clone();
             let Some(report) = report else { break };
             let Err(error) = write(&client, &clock, &mut stored, &report).await else { break };
-            tracing::warn!(%error, pod = report.object.name(), "a pod's status was not taken");
+            tracing::warn!(%error, pod = report.object.name(), "failed to update pod status");
             tokio::select! {
                 () = tokio::time::sleep(RETRY_INTERVAL) => {}
                 changed = reports.changed() => if changed.is_err() { return },
@@ -104,7 +104,7 @@ async fn write(
             Err(error) => return Err(error),
         }
     }
-    Err(ApiError::new(Reason::Conflict, "another writer was always quicker"))
+    Err(ApiError::new(Reason::Conflict, "every attempt conflicted with another write"))
 }
 
 fn newer_object<'a>(watched: &'a Object, stored: Option<&'a Object>) -> &'a Object {

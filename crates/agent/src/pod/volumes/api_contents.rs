@@ -93,13 +93,11 @@ impl ContentsReader<'_> {
         for item in items {
             let value = if let Some(field) = &item.field_ref {
                 let value = downward_api::metadata_field(&self.bound.object, &field.field_path);
-                value.ok_or_else(|| {
-                    format!("fieldRef {:?} is none that a volume can have", field.field_path)
-                })?
+                value.ok_or_else(|| format!("fieldRef {:?} is not supported in volumes", field.field_path))?
             } else if let Some(field) = &item.resource_field_ref {
                 downward_api::resource_field(&self.bound.pod, "", field, self.api.resources.default_limits())?
             } else {
-                return Err(format!("volume {:?}: {:?} names no field", self.volume, item.path));
+                return Err(format!("volume {:?}: {:?} has no field reference", self.volume, item.path));
             };
             let mode = item.mode.map_or(default_mode, |item_mode| mode(Some(item_mode)));
             files.insert(path_in_volume(&item.path)?, VolumeFile { bytes: value.into_bytes(), mode });
@@ -124,7 +122,7 @@ impl ContentsReader<'_> {
         if let Some(token) = &source.service_account_token {
             return self.token(token, mode).await;
         }
-        Err(format!("volume {:?}: a projected source is of a kind that is not supported yet", self.volume))
+        Err(format!("volume {:?}: this type of projected source is not supported yet", self.volume))
     }
 
     async fn token(
@@ -169,7 +167,7 @@ fn select_items(
     Ok(files)
 }
 
-/// Checks that a path stays inside its volume and does not use a name of the agent.
+/// Checks that a path stays inside its volume and does not start with `..`, which the agent reserves.
 fn path_in_volume(path: &str) -> Result<PathBuf, String> {
     let parsed = Path::new(path);
     let stays_inside = parsed.components().all(|part| matches!(part, Component::Normal(_)));

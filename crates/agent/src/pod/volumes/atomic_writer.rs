@@ -58,7 +58,7 @@ pub(super) fn is_written(dir: &Path) -> bool {
 fn unused_version_name(dir: &Path, now: Timestamp) -> String {
     let time = now.strftime("%Y_%m_%d_%H_%M_%S");
     let names = (0_u32..).map(|number| format!("..{time}.{number}"));
-    names.into_iter().find(|name| !dir.join(name).exists()).expect("numbers do not end")
+    names.into_iter().find(|name| !dir.join(name).exists()).expect("the range is unbounded")
 }
 
 fn write_file(path: &Path, file: &VolumeFile, group: Option<u32>) -> io::Result<()> {
@@ -148,7 +148,7 @@ mod tests {
         for entry in fs::read_dir(dir.join(below)).expect("a folder") {
             let name = entry.expect("an entry").file_name().into_string().expect("a name");
             let path = if below.is_empty() { name } else { format!("{below}/{name}") };
-            let metadata = dir.join(&path).symlink_metadata().expect("it is there");
+            let metadata = dir.join(&path).symlink_metadata().expect("the path exists");
             if metadata.is_symlink() {
                 lines
                     .push(format!("{path} -> {}", fs::read_link(dir.join(&path)).expect("a link").display()));
@@ -197,7 +197,11 @@ mod tests {
             "size -> ..data/size",
         ];
         assert_eq!(tree(&dir, ""), expected);
-        assert_eq!(io::read_to_string(opened).expect("still there"), "red", "who had it open reads on");
+        assert_eq!(
+            io::read_to_string(opened).expect("still there"),
+            "red",
+            "an open file keeps its contents"
+        );
         assert!(write(&dir, &VolumeFiles::new(), None, at(5)).expect("written"));
         assert_eq!(tree(&dir, ""), ["..data -> ..1970_01_01_00_00_05.1"]);
     }
@@ -207,9 +211,9 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let dir = dir.path();
         fs::write(dir.join("color"), "a plain file").expect("written");
-        fs::create_dir(dir.join("..1969_01_01_00_00_00.0")).expect("made");
-        symlink("nowhere", dir.join("..data_tmp")).expect("made");
-        symlink("nowhere", dir.join("..data")).expect("made");
+        fs::create_dir(dir.join("..1969_01_01_00_00_00.0")).expect("created");
+        symlink("nowhere", dir.join("..data_tmp")).expect("created");
+        symlink("nowhere", dir.join("..data")).expect("created");
         assert!(write(dir, &files(&[("color", "red", 0o644)]), None, at(0)).expect("written"));
         let expected = [
             "..1970_01_01_00_00_00.0/color 644 red",

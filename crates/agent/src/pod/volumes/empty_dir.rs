@@ -40,7 +40,7 @@ fn options(volume: &EmptyDirVolumeSource) -> io::Result<String> {
     let Some(limit) = &volume.size_limit else { return Ok("mode=0777".to_owned()) };
     let bytes = Quantity::parse(&limit.0).map_err(io::Error::other)?.value();
     if bytes <= 0 {
-        return Err(io::Error::other(format!("sizeLimit {:?} must be above zero", limit.0)));
+        return Err(io::Error::other(format!("sizeLimit {:?} must be positive", limit.0)));
     }
     Ok(format!("mode=0777,size={bytes}"))
 }
@@ -87,7 +87,7 @@ mod tests {
             return;
         }
         let test = || {
-            unshare(CloneFlags::CLONE_NEWNS).expect("root makes namespaces");
+            unshare(CloneFlags::CLONE_NEWNS).expect("root may create namespaces");
             let private = MsFlags::MS_PRIVATE | MsFlags::MS_REC;
             mount(None::<&str>, "/", None::<&str>, private, None::<&str>).expect("its own mounts");
             let dir = tempfile::tempdir().expect("a folder");

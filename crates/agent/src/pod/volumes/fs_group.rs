@@ -50,7 +50,7 @@ mod tests {
         }
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("cache");
-        fs::create_dir(&path).expect("made");
+        fs::create_dir(&path).expect("created");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("set");
         assign_folder(&path, None).expect("nothing to do");
         assign_folder(&path, Some(4242)).expect("owned");

@@ -32,7 +32,7 @@ pub(super) fn set_up(path: &str, kind: &str) -> Result<(), String> {
         ("BlockDevice", Some(found)) => found.is_block_device(),
         _ => false,
     };
-    if has_type { Ok(()) } else { Err(format!("hostPath {path:?} is no {kind}")) }
+    if has_type { Ok(()) } else { Err(format!("hostPath {path:?} is not of type {kind}")) }
 }
 
 #[cfg(test)]
@@ -54,11 +54,14 @@ mod tests {
             ("gone", "Directory", false),
             ("gone", "", true),
         ] {
-            let expected =
-                if has_type { Ok(()) } else { Err(format!("hostPath {:?} is no {kind}", path(name))) };
+            let expected = if has_type {
+                Ok(())
+            } else {
+                Err(format!("hostPath {:?} is not of type {kind}", path(name)))
+            };
             assert_eq!(set_up(&path(name), kind), expected, "{name} {kind}");
         }
-        assert!(host_path("gone").is_dir(), "it is made as a folder");
+        assert!(host_path("gone").is_dir(), "a path without a type is created as a folder");
         assert_eq!(set_up("/dev/null", "CharDevice"), Ok(()));
     }
 }

@@ -56,13 +56,18 @@ impl VolumeStore {
                 Err(error) => Err(error),
             };
             if let Err(error) = outcome {
-                tracing::debug!(pod = bound.object.name(), volume = volume.name, error, "not refreshed");
+                tracing::debug!(
+                    pod = bound.object.name(),
+                    volume = volume.name,
+                    error,
+                    "failed to refresh volume"
+                );
             }
         }
         if is_written(service_account::VOLUME_NAME)
             && let Err(error) = self.service_account.write(bound).await
         {
-            tracing::debug!(pod = bound.object.name(), error, "the token was not refreshed");
+            tracing::debug!(pod = bound.object.name(), error, "failed to refresh the token volume");
         }
     }
 }

@@ -23,7 +23,7 @@ struct ServiceAccountToken {
     expires_at: Timestamp,
 }
 
-/// The pod's uid, the audience and the life in seconds.
+/// The pod's UID, the audience and the life in seconds.
 type TokenKey = (String, String, i64);
 
 /// Requests and caches the tokens of this node's pods.
@@ -55,7 +55,7 @@ impl TokenCache {
             }
             // The old token is still valid, and the renewal is retried soon.
             (Err(error), Some(token)) if now < token.expires_at => {
-                tracing::warn!(error, pod = pod.name(), "a token was not renewed");
+                tracing::warn!(error, pod = pod.name(), "failed to renew ServiceAccount token");
                 Ok(token.text)
             }
             (Err(error), _) => Err(error),

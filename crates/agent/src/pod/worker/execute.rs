@@ -149,7 +149,7 @@ impl PodWorker {
             };
             tokio::join!(tokio::time::sleep(drain_delay), pre_stop);
             if let Err(error) = signal(&*runtime, &uid, &run, libc::SIGTERM).await {
-                tracing::warn!(%error, run, "not asked to end; it is killed when its grace is over");
+                tracing::warn!(%error, run, "failed to send SIGTERM; SIGKILL follows after the grace period");
             }
             // The worker may have ended.
             let _ = messages.send(WorkerMessage::SigtermSent { run }).await;
@@ -213,7 +213,7 @@ impl PodWorker {
             container,
             reason = error.reason,
             error.message,
-            "not started"
+            "failed to start container"
         );
         for (reason, message) in error.events() {
             self.events.warning(&bound.object, container, reason, message);
@@ -260,7 +260,7 @@ impl PodWorker {
         let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run_id(&state.id)?, state)));
         for ((_, old), state) in runs.filter(|((name, n), _)| *name == container && n + 1 < attempt) {
             if let Err(error) = self.runtime.remove_container(&self.uid, &state.id).await {
-                tracing::debug!(%error, run = state.id, "an old run was not removed; the sandbox's end does it");
+                tracing::debug!(%error, run = state.id, "failed to remove an old run; it is removed with the sandbox");
             }
             termination_message::remove_run_files(&self.data_dir, bound, container, old);
         }
@@ -272,7 +272,7 @@ impl PodWorker {
     }
 
     pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &PodStep, error: &RuntimeError) {
-        tracing::warn!(uid = self.uid, ?step, %error, "a step failed; tried again");
+        tracing::warn!(uid = self.uid, ?step, %error, "pod step failed; retrying");
         if let (Some(bound), PodStep::RunSandbox) = (bound, step) {
             let message = format!("Failed to create pod sandbox: {error}");
             self.events.warning(&bound.object, "", "FailedCreatePodSandBox", message);
@@ -291,7 +291,7 @@ impl PodWorker {
             Ok(_) => Ok(true),
             Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(true),
             Err(error) => {
-                Err(RuntimeError::io("telling the API of the pod's end", std::io::Error::other(error)))
+                Err(RuntimeError::io("deleting the pod from the API", std::io::Error::other(error)))
             }
         }
     }

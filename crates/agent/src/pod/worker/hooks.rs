@@ -46,7 +46,7 @@ impl HookTarget {
             }
             Ok(())
         };
-        tokio::time::timeout(timeout, call).await.map_err(|_| format!("no end within {timeout:?}"))?
+        tokio::time::timeout(timeout, call).await.map_err(|_| format!("timed out after {timeout:?}"))?
     }
 
     async fn exec(&self, command: Vec<String>, timeout: Duration) -> Result<(), String> {

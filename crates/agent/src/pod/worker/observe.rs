@@ -145,7 +145,7 @@ impl PodWorker {
             let policy = container.restart_policy.as_deref().unwrap_or(pod_restart_policy(&bound.pod));
             let run = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state));
             if let Some((_, state)) = run.filter(|_| policy == "Always") {
-                self.replace(bound, &container.name, &state.id, "runs by an earlier address of the node");
+                self.replace(bound, &container.name, &state.id, "uses the node's previous address");
             }
         }
     }

@@ -15,7 +15,7 @@ impl NodeService {
     ) -> Result<ResponseStream<v1::ExecResponse>, Status> {
         let first = requests.message().await?.and_then(|request| request.message);
         let Some(exec_request::Message::Start(start)) = first else {
-            return Err(bad_request("exec opens with start".to_owned()));
+            return Err(bad_request("the first exec message must be `start`".to_owned()));
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;
@@ -31,7 +31,7 @@ impl NodeService {
     ) -> Result<ResponseStream<v1::ExecResponse>, Status> {
         let first = requests.message().await?.and_then(|request| request.message);
         let Some(attach_request::Message::Start(start)) = first else {
-            return Err(bad_request("attach opens with start".to_owned()));
+            return Err(bad_request("the first attach message must be `start`".to_owned()));
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;

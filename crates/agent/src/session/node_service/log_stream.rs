@@ -56,9 +56,9 @@ impl NodeService {
             return Ok(None);
         }
         let parsed = request.since_time.parse();
-        parsed
-            .map(Some)
-            .map_err(|_| bad_request(format!("sinceTime: {:?} is no time in RFC 3339", request.since_time)))
+        parsed.map(Some).map_err(|_| {
+            bad_request(format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time))
+        })
     }
 }
 

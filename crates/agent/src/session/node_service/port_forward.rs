@@ -25,11 +25,11 @@ impl NodeService {
     ) -> Result<ResponseStream<PortForwardResponse>, Status> {
         let first = requests.message().await?.and_then(|request| request.message);
         let Some(Incoming::Start(start)) = first else {
-            return Err(bad_request("port-forward opens with start".to_owned()));
+            return Err(bad_request("the first port-forward message must be `start`".to_owned()));
         };
         let port = u16::try_from(start.port).ok().filter(|port| *port > 0);
-        let port = port
-            .ok_or_else(|| bad_request(format!("port: {} is no port: it must be 1 to 65535", start.port)))?;
+        let port =
+            port.ok_or_else(|| bad_request(format!("port: {} must be between 1 and 65535", start.port)))?;
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let sandbox = self.sandbox(pod).await?;
         let stream = self.runtime.connect(&sandbox.pod_uid, port).await;
@@ -64,7 +64,7 @@ async fn copy_from_pod(mut reader: OwnedReadHalf, responses: mpsc::Sender<Forwar
     }
 }
 
-/// Copies data to the pod until the caller closes its side. Keeps the answer stream open meanwhile, even
+/// Copies data to the pod until the caller closes its side. Keeps the response stream open meanwhile, even
 /// after the pod has closed its side.
 async fn copy_to_pod(
     mut requests: Streaming<PortForwardRequest>,
