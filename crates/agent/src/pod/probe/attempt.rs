@@ -93,15 +93,16 @@ async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> R
     }
 }
 
+/// `xctl why` recognizes the errors by the words "there is no port".
 fn resolve_port(container: &Container, port: &IntOrString) -> Result<u16, String> {
     let number = match port {
-        IntOrString::Int(number) => Some(*number),
+        IntOrString::Int(number) => *number,
         IntOrString::String(name) => {
             let named = container.ports.iter().flatten().find(|port| port.name.as_deref() == Some(name));
-            named.map(|port| port.container_port)
+            named.ok_or_else(|| format!("there is no port named {name:?}"))?.container_port
         }
     };
-    number.and_then(|number| u16::try_from(number).ok()).ok_or_else(|| format!("there is no port {port:?}"))
+    u16::try_from(number).map_err(|_| format!("there is no port {number}"))
 }
 
 pub(super) fn seconds(value: Option<i32>, default: u64) -> Duration {

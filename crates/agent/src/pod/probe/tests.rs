@@ -114,7 +114,7 @@ async fn tcp_probe_checks_for_a_listener() {
     assert_eq!(probe(json!({"tcpSocket": {"port": port}})).await, Ok(()));
     assert_eq!(
         probe(json!({"tcpSocket": {"port": "web"}})).await,
-        Err("there is no port String(\"web\")".into())
+        Err("there is no port named \"web\"".into())
     );
 }
 
