@@ -64,7 +64,7 @@ async fn follow(
     has_ended: impl Fn() -> BoxFuture<'static, bool>,
 ) -> io::Result<()> {
     let mut log = LogReader::open(path)?;
-    log.seek_to_start(options)?;
+    log.seek_to_first_match(options)?;
     let mut remaining_bytes = options.limit_bytes.unwrap_or(u64::MAX);
     loop {
         // Checked before the read, so that nothing is lost that the run wrote last.
@@ -103,7 +103,7 @@ impl LogReader {
     }
 
     /// Moves to the first line that matches the options.
-    fn seek_to_start(&mut self, options: &LogOptions) -> io::Result<()> {
+    fn seek_to_first_match(&mut self, options: &LogOptions) -> io::Result<()> {
         if options.tail.is_none() && options.since.is_none() {
             return Ok(());
         }

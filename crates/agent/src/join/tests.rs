@@ -73,8 +73,8 @@ struct FakeNodesService(Arc<FakeMaster>);
 
 impl FakeNodesService {
     fn issue<T>(&self, request: &Request<T>, csr: &str) -> Result<Response<v1::JoinNodeResponse>, Status> {
-        let certificate_der = request.peer_certs().and_then(|chain| chain.first().map(|der| der.to_vec()));
-        self.0.callers.lock().expect("lock is not poisoned").push(certificate_der);
+        let presented = request.peer_certs().and_then(|chain| chain.first().map(|der| der.to_vec()));
+        self.0.callers.lock().expect("lock is not poisoned").push(presented);
         if self.0.refuses {
             return Err(Status::permission_denied("not today"));
         }
@@ -216,7 +216,7 @@ fn in_year(year: i32) -> Timestamp {
 async fn renewed_certificate_is_private_and_used_from_the_next_connection_on() {
     let node = TestNode::new(false, VALID_YEARS).await;
     let client = node.client();
-    let mut certificate_der = vec![Some(node.certificate_der())];
+    let mut presented = vec![Some(node.certificate_der())];
     for _ in 0..2 {
         renew(&client, &node.pki).await.expect("renewed");
         assert_eq!(
@@ -224,11 +224,11 @@ async fn renewed_certificate_is_private_and_used_from_the_next_connection_on() {
             private_files(["ca.crt", "node.crt", "node.key"]),
             "no temporary file is left"
         );
-        assert!(!certificate_der.contains(&Some(node.certificate_der())), "the certificate is new");
-        certificate_der.push(Some(node.certificate_der()));
+        assert!(!presented.contains(&Some(node.certificate_der())), "the certificate is new");
+        presented.push(Some(node.certificate_der()));
     }
-    certificate_der.pop();
-    assert_eq!(node.callers(), certificate_der, "each renewal presents the previous certificate");
+    presented.pop();
+    assert_eq!(node.callers(), presented, "each renewal presents the previous certificate");
 }
 
 #[test]

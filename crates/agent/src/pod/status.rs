@@ -1,5 +1,5 @@
 //! Builds a pod's status from its spec, its sandbox and its probes, with the phases and reasons of
-//! Kubernetes. Pure. [`merge`] combines it with the status that the API has.
+//! Kubernetes. Pure. [`merge()`] combines it with the status that the API has.
 
 mod conditions;
 mod container;

@@ -1,4 +1,4 @@
-//! Builds a pod's conditions with the reasons and messages of Kubernetes. [`super::merge`] adds their times.
+//! Builds a pod's conditions with the reasons and messages of Kubernetes. The merge adds their times.
 
 use serde_json::{Value, json};
 
