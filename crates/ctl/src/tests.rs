@@ -11,6 +11,7 @@ mod shown;
 mod streams;
 mod undo;
 mod verbs;
+mod why;
 
 use std::ffi::OsString;
 use std::io::Write;

@@ -2,8 +2,8 @@
 //! and never change the text.
 
 use owo_colors::{OwoColorize as _, Style};
+use xebec_why::condition_health;
 
-use crate::condition_health;
 use crate::printable::printable_cell;
 
 /// Formats the rows of a table, below the headers if there are any. A cell shows only its first line.

@@ -6,10 +6,11 @@ use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
 use xebec_api::table_view;
 use xebec_client::{Cache, Change, ListParams, Selection};
+use xebec_why::event_time;
 
 use crate::output::Output;
 use crate::session::Session;
-use crate::{event_time, resource_arg, text_table};
+use crate::{resource_arg, text_table};
 
 /// Arguments of `events`.
 #[derive(Args)]

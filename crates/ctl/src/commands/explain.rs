@@ -7,9 +7,9 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::Value;
 use xebec_api::openapi;
+use xebec_why::similar_name;
 
 use crate::output::Output;
-use crate::why::similar;
 use crate::{resource_arg, wrap};
 
 /// Maximum depth of `--recursive`: some types contain themselves.
@@ -103,7 +103,7 @@ fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
         let known = inner.pointer("/properties").and_then(Value::as_object);
         let Some(found) = known.and_then(|known| known.get(name)) else {
             let known = known.into_iter().flatten().map(|(name, _)| name.as_str());
-            let guess = similar::similar_name(name, known).map(|near| format!(" (did you mean {near:?}?)"));
+            let guess = similar_name(name, known).map(|near| format!(" (did you mean {near:?}?)"));
             bail!("field {name:?} does not exist{}", guess.unwrap_or_default())
         };
         (schema, field) = (found, Some(name));

@@ -1,5 +1,5 @@
 //! `why`: explains in one paragraph why an object is not in the desired state. This module gathers
-//! the facts and prints the result. [`crate::why`] finds the explanation.
+//! the facts and prints the result. [`xebec_why`] finds the explanation.
 
 mod facts_query;
 mod kind_suggestion;
@@ -11,12 +11,12 @@ use clap::{Args, ValueEnum};
 use serde_json::Value;
 use xebec_api::resource::Resource;
 use xebec_client::{ApiError, Reason};
+use xebec_why::{ClusterFacts, Explanation};
 
 use crate::commands::get::{StructuredFormat, print_value};
 use crate::output::Output;
 use crate::printable::printable;
 use crate::session::Session;
-use crate::why::{self, ClusterFacts, Explanation};
 use crate::{resource_arg, wrap};
 
 /// The maximum number of logs to read for one object. A second log may be needed if the cause is in
@@ -83,13 +83,13 @@ async fn explain_object(session: &Session, row: &'static Resource, name: &str) -
     };
     let mut facts = new_facts(session);
     facts_query::add_related(session, &object, &mut facts).await?;
-    let mut answer = why::explain(&facts, &object);
+    let mut answer = xebec_why::explain(&facts, &object);
     for _ in 0..MAX_LOGS {
         let Some(wanted) = answer.missing_log.clone() else { break };
         // If the node cannot be reached, the explanation is complete without the log.
         let Ok(lines) = facts_query::log_tail(session, &wanted).await else { break };
         facts.add_log(wanted, lines);
-        answer = why::explain(&facts, &object);
+        answer = xebec_why::explain(&facts, &object);
     }
     Ok(answer)
 }
@@ -110,7 +110,7 @@ async fn explain_missing(
     let mut facts = new_facts(session);
     let namespace = session.namespace_of(row);
     facts_query::add_similar(session, row, namespace, &mut facts).await?;
-    let hints = why::explain_missing(&facts, row.kind, namespace, name);
+    let hints = xebec_why::explain_missing(&facts, row.kind, namespace, name);
     if hints.is_empty() {
         return Err(error.into());
     }

@@ -6,8 +6,10 @@ use xebec_api::time;
 use xebec_client::ListParams;
 
 use super::page::{DescriptionPage, scalar};
+use xebec_why::event_time;
+
+use crate::resource_arg;
 use crate::session::Session;
-use crate::{event_time, resource_arg};
 
 /// Lists the events of an object. Events of cluster-scoped objects are in the namespace `default`.
 pub(super) async fn list_events(session: &Session, object: &Object) -> Result<Vec<Object>> {

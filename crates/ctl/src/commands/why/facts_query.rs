@@ -10,9 +10,9 @@ use xebec_api::resource_table;
 use xebec_client::{ApiError, ListParams, Reason};
 use xebec_rpc::v1::LogsRequest;
 use xebec_rpc::v1::pods_client::PodsClient;
+use xebec_why::{ClusterFacts, LogKey};
 
 use crate::session::Session;
-use crate::why::{ClusterFacts, LogKey};
 
 /// The limits for a container's log.
 const LOG_LINES: u32 = 20;

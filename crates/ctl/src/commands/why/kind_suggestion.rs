@@ -2,10 +2,10 @@
 
 use anyhow::{Result, bail};
 use xebec_client::ListParams;
+use xebec_why::similar_name;
 
 use crate::resource_arg;
 use crate::session::Session;
-use crate::why::similar;
 
 /// The kinds to search. Owners come before the objects that they create.
 const KINDS: &[&str] = &[
@@ -43,7 +43,7 @@ pub(super) async fn check_words(session: &Session, words: &[String]) -> Result<(
         let names = || list.items.iter().map(|object| object.name());
         if names().any(|known| known == name) {
             exact.push(format!("{}/{name}", row.singular));
-        } else if let Some(near) = similar::similar_name(name, names()) {
+        } else if let Some(near) = similar_name(name, names()) {
             similar.push(format!("{}/{near}", row.singular));
         }
     }

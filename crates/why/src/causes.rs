@@ -1,0 +1,15 @@
+//! One file for each cause of a problem. Each recognizes its cause and suggests a fix.
+
+pub(crate) mod admission;
+pub(crate) mod failed_pod;
+pub(crate) mod image;
+pub(crate) mod log_clue;
+pub(crate) mod missing_reference;
+pub(crate) mod node_selection;
+pub(crate) mod probe;
+pub(crate) mod probe_kill;
+pub(crate) mod quantity_mistake;
+pub(crate) mod restart;
+pub(crate) mod service_dependency;
+pub(crate) mod terminating;
+pub(crate) mod unschedulable;

@@ -1,0 +1,43 @@
+//! Explains a container whose image is not available.
+
+use xebec_api::object::Object;
+
+use crate::evidence::container::ContainerInfo;
+use crate::evidence::json_fields::text;
+use crate::explanation::Explanation;
+use crate::wording::{named, quoted};
+
+/// Explains which image is missing on which node, and how to provide it.
+pub(crate) fn explain(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+    let (image, node) = (text(container.spec, "/image"), pod.text(&["spec", "nodeName"]));
+    let message = container.status_text("/state/waiting/message");
+    // Each node has its own image store in its data directory.
+    let import = format!(
+        "on {node} by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, \
+         which is /var/lib/xebec/node under `xebec up`)"
+    );
+    let missing =
+        message.contains("is not on this node") || container.waiting_reason() == "ErrImageNeverPull";
+    let summary = if missing {
+        format!(
+            "{} cannot start its {}: the image {image} is not on node {node}, and nodes pull none from registries.",
+            named(pod),
+            container.named()
+        )
+    } else {
+        // A back-off message contains the image and the reason before the cause.
+        let why = quoted(message.split_once("ErrImagePull: ").map_or(message, |(_, cause)| cause));
+        format!(
+            "{} cannot start its {}: the image {image} cannot be used ({why}).",
+            named(pod),
+            container.named()
+        )
+    };
+    Explanation::unhealthy(pod, summary).fix(if container.waiting_reason() == "InvalidImageName" {
+        "Write it as NAME:TAG or REGISTRY/NAME:TAG, in lower case.".to_owned()
+    } else if missing {
+        format!("Correct the name if it is misspelled, or import the image {import}.")
+    } else {
+        format!("Correct the name if another image is meant, or import a good one {import}.")
+    })
+}

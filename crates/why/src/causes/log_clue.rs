@@ -1,0 +1,290 @@
+//! Finds causes in a container's log: an unknown host name, a missing permission, a port that is in
+//! use. The newest line with a known pattern counts.
+
+use xebec_api::object::Object;
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::similar;
+
+/// A cause that was found in a log line.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct LogClue {
+    /// The end of a sentence about a container: `may not list pods …`.
+    pub(crate) cause: String,
+    pub(crate) fix: String,
+}
+
+/// Patterns in lower case, with cause and fix. `permission denied` only counts together with a
+/// path, since databases print it, too.
+const PHRASES: &[(&[&str], &str, &str)] = &[
+    (
+        &["exec format error"],
+        "has a program for another kind of processor than its node",
+        "Use an image that is built for the node's architecture.",
+    ),
+    (
+        &["address already in use"],
+        "finds the port that it listens on taken",
+        "Have the containers of the pod listen on different ports, as they share one address; with hostNetwork the node's \
+         own programs count, too.",
+    ),
+    (
+        &["read-only file system"],
+        "writes where it may only read",
+        "Mount an emptyDir where it writes, or take readOnlyRootFilesystem out of its securityContext.",
+    ),
+    (
+        &["no space left on device"],
+        "finds no space left on its disk",
+        "Have it write less, or give the volume or the node more space.",
+    ),
+    (
+        &["permission denied", "/"],
+        "is denied a file by its permissions",
+        "Run it as a user who may have the file (securityContext.runAsUser), or give its volumes to it by fsGroup.",
+    ),
+];
+
+/// Returns the newest clue of a log.
+pub(crate) fn find(facts: &ClusterFacts, pod: &Object, lines: &[String]) -> Option<LogClue> {
+    lines.iter().rev().find_map(|line| {
+        missing_right(facts, pod, line).or_else(|| unknown_name(facts, pod, line)).or_else(|| phrase(line))
+    })
+}
+
+fn phrase(line: &str) -> Option<LogClue> {
+    let line = line.to_lowercase();
+    let (_, cause, fix) = PHRASES.iter().find(|(words, ..)| words.iter().all(|word| line.contains(word)))?;
+    Some(LogClue { cause: (*cause).to_owned(), fix: (*fix).to_owned() })
+}
+
+fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
+    text.split_once(start)?.1.split_once(end).map(|(inner, _)| inner).filter(|inner| !inner.is_empty())
+}
+
+/// `… is forbidden: User "system:serviceaccount:shop:web" cannot list resource "pods" in API group "" in the namespace "shop"`.
+fn missing_right(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClue> {
+    // Log formats often escape quotation marks.
+    let line = line.replace('\\', "");
+    let (namespace, account) = between(&line, "system:serviceaccount:", "\"")?.split_once(':')?;
+    // A log can contain any text, so permissions are only suggested for the pod's own
+    // ServiceAccount.
+    let own =
+        Some(pod.text(&["spec", "serviceAccountName"])).filter(|own| !own.is_empty()).unwrap_or("default");
+    if (namespace, account) != (pod.namespace(), own) {
+        return None;
+    }
+    let verb = between(&line, "cannot ", " resource ")?;
+    let resource = between(&line, "resource \"", "\"")?;
+    let group = between(&line, "API group \"", "\"").unwrap_or_default();
+    let within = between(&line, "in the namespace \"", "\"");
+    let kind = if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") };
+    // Only plain words may become part of a suggested command.
+    let is_word =
+        |word: &str| word.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'/'));
+    let words = [namespace, account, verb, &kind, within.unwrap_or_default()];
+    if !words.into_iter().all(is_word) {
+        return None;
+    }
+    // Clients that read need all three verbs: they list first, then watch.
+    let verbs = if ["get", "list", "watch"].contains(&verb) { "get,list,watch" } else { verb };
+    let name = format!("{account}-{}", resource.replace('/', "-"));
+    let (role, place, scope) = match within {
+        Some(within) => ("role", within, format!("in namespace {within}")),
+        None => ("clusterrole", "", "in the whole cluster".to_owned()),
+    };
+    let create = facts.command(place, format!("create {role} {name} --verb {verbs} --resource {kind}"));
+    let bind = facts.command(
+        place,
+        format!("create {role}binding {name} --{role} {name} --serviceaccount {namespace}:{account}"),
+    );
+    Some(LogClue {
+        cause: format!("may not {verb} {kind} {scope} by its ServiceAccount {account}"),
+        fix: format!("Allow that by {create} and {bind}."),
+    })
+}
+
+/// The text before a host name in messages about failed name resolution.
+const BEFORE_NAMES: &[&str] = &[
+    "bad address ",
+    "lookup ",
+    "ENOTFOUND ",
+    "EAI_AGAIN ",
+    "resolve host: ",
+    "resolve host ",
+    "resolve ",
+    "translate host name ",
+    "UnknownHostException: ",
+    "unknown host ",
+];
+/// Phrases in lower case that indicate a failed name resolution.
+const UNRESOLVED: &[&str] = &[
+    "bad address",
+    "no such host",
+    "enotfound",
+    "eai_again",
+    "not resolve",
+    "to resolve",
+    "translate host name",
+    "unknownhost",
+    "unknown host",
+    "name or service not known",
+    "name resolution",
+    "name does not resolve",
+];
+
+fn unknown_name(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClue> {
+    let lower = line.to_lowercase();
+    if !UNRESOLVED.iter().any(|phrase| lower.contains(phrase)) {
+        return None;
+    }
+    let after = BEFORE_NAMES.iter().find_map(|before| line.split_once(before)).map(|(_, after)| after)?;
+    let is_name = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '.' | '_');
+    let host =
+        after.trim_start_matches(['\'', '"', '`', '‘', '“']).split(|letter| !is_name(letter)).next()?;
+    let host = host.trim_end_matches('.');
+    if host.is_empty() {
+        return None;
+    }
+    let cause = format!("finds no address for the name {host}");
+    let mut labels = host.split('.');
+    let (service, namespace) = (labels.next()?, labels.next().unwrap_or(pod.namespace()));
+    let all: Vec<&Object> = facts.objects("Service").collect();
+    // The second label is a namespace if one with this name exists.
+    let is_short = host.matches('.').count() == 1 && all.iter().any(|known| known.namespace() == namespace);
+    let is_inside = !host.contains('.') || is_short || host.ends_with(".svc") || host.contains(".svc.");
+    if all.iter().any(|known| known.name() == service && known.namespace() == namespace) {
+        return None;
+    }
+    let elsewhere: Vec<&&Object> = all.iter().filter(|known| known.name() == service).collect();
+    if let Some(known) = elsewhere.first().filter(|_| is_inside) {
+        let there = known.namespace();
+        return Some(LogClue {
+            cause: format!("{cause}: the Service {service} is in namespace {there}, not in {namespace}"),
+            fix: format!("Have it use the name {service}.{there}."),
+        });
+    }
+    if !is_inside {
+        return Some(LogClue {
+            cause,
+            fix: format!("Correct the name {host}, or see that the node itself can resolve it."),
+        });
+    }
+    let names = all.iter().filter(|known| known.namespace() == namespace).map(|known| known.name());
+    Some(match similar::similar_name(service, names) {
+        Some(near) => LogClue {
+            cause: format!("{cause}: the Service in namespace {namespace} is named {near}"),
+            fix: format!("Have it use the name {near}{}.", host.strip_prefix(service).unwrap_or_default()),
+        },
+        None => LogClue {
+            cause: format!("{cause}: namespace {namespace} has no Service {service}"),
+            fix: format!("Create the Service {service}, or correct the name that it uses."),
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn facts() -> (ClusterFacts, Object) {
+        let object = |kind: &str, name: &str, namespace: &str| {
+            let value = json!({"kind": kind, "metadata": {"name": name, "namespace": namespace}});
+            Object::from_json(value.to_string().as_bytes()).expect("an object")
+        };
+        let mut facts = ClusterFacts::new(0, Some("default".to_owned()));
+        facts.set_objects(
+            "Service",
+            vec![object("Service", "redis", "data"), object("Service", "api", "default")],
+        );
+        (facts, object("Pod", "web", "default"))
+    }
+
+    #[test]
+    fn the_host_is_found_however_a_program_says_it() {
+        let (facts, pod) = facts();
+        for line in [
+            "wget: bad address 'redis:6379'",
+            "dial tcp: lookup redis on 10.43.0.10:53: no such host",
+            "Error: getaddrinfo ENOTFOUND redis",
+            "curl: (6) Could not resolve host: redis",
+            "could not translate host name \"redis\" to address: Name or service not known",
+            "java.net.UnknownHostException: redis: Name or service not known",
+            "Failed to resolve 'redis' ([Errno -2] Name or service not known)",
+        ] {
+            let clue = find(&facts, &pod, &[line.to_owned(), "bye".to_owned()]).expect(line);
+            assert_eq!(
+                (clue.cause.as_str(), clue.fix.as_str()),
+                (
+                    "finds no address for the name redis: the Service redis is in namespace data, not in default",
+                    "Have it use the name redis.data."
+                ),
+                "{line}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_file_that_is_denied_is_not_a_table_that_is() {
+        let (facts, pod) = facts();
+        let clue_text = |line: &str| find(&facts, &pod, &[line.to_owned()]).map(|clue| clue.cause);
+        let denied = clue_text("open /data/log: Permission denied (os error 13)");
+        assert_eq!(denied.as_deref(), Some("is denied a file by its permissions"));
+        assert_eq!(clue_text("ERROR: permission denied for table orders"), None);
+        assert_eq!(
+            clue_text("bind: Address already in use").as_deref(),
+            Some("finds the port that it listens on taken")
+        );
+    }
+
+    #[test]
+    fn names_of_nobody_and_of_the_world_outside() {
+        let (facts, pod) = facts();
+        let clue = |line: &str| find(&facts, &pod, &[line.to_owned()]);
+        let clue_text = |line: &str| clue(line).map(|clue| clue.fix).unwrap_or_default();
+        assert_eq!(clue_text("bad address 'apii'"), "Have it use the name api.");
+        assert_eq!(clue_text("bad address 'reddis.data'"), "Have it use the name redis.data.");
+        assert_eq!(
+            clue_text("bad address 'queue'"),
+            "Create the Service queue, or correct the name that it uses."
+        );
+        assert_eq!(
+            clue_text("lookup db.example.com: no such host"),
+            "Correct the name db.example.com, or see that the node itself can resolve it."
+        );
+        assert_eq!(clue("bad address 'api'"), None, "it is there by now");
+        assert_eq!(clue("lookup of the price table is done"), None);
+    }
+
+    #[test]
+    fn a_right_is_given_by_commands_that_hold_nothing_else() {
+        let (facts, mut pod) = facts();
+        pod.set(&["metadata", "namespace"], "shop");
+        pod.set(&["spec", "serviceAccountName"], "web");
+        let line = |verb: &str, rest: &str| {
+            format!(
+                "pods is forbidden: User \"system:serviceaccount:shop:web\" cannot {verb} resource \"pods\" in API group \"\" {rest}"
+            )
+        };
+        let clue_text = |line: String| find(&facts, &pod, &[line]).map(|clue| clue.fix);
+        assert_eq!(
+            clue_text(line("list", "in the namespace \"shop\"")).as_deref(),
+            Some(
+                "Allow that by `xctl create role web-pods --verb get,list,watch --resource pods -n shop` and \
+                 `xctl create rolebinding web-pods --role web-pods --serviceaccount shop:web -n shop`."
+            )
+        );
+        assert_eq!(
+            clue_text(line("delete", "at the cluster scope")).as_deref(),
+            Some(
+                "Allow that by `xctl create clusterrole web-pods --verb delete --resource pods` and \
+                 `xctl create clusterrolebinding web-pods --clusterrole web-pods --serviceaccount shop:web`."
+            )
+        );
+        assert_eq!(clue_text(line("list`; rm -rf x; `", "at the cluster scope")), None);
+        let of_another = line("get", "at the cluster scope").replace(":shop:", ":evil:");
+        assert_eq!(clue_text(of_another), None, "a log may ask for anything");
+    }
+}

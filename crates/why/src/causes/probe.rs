@@ -1,0 +1,278 @@
+//! Explains a container that runs but is not ready: which probe fails, what it requests, and what
+//! the response is.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::time;
+
+use super::{log_clue, service_dependency};
+use crate::evidence::cluster_facts::{ClusterFacts, times};
+use crate::evidence::container::{ContainerInfo, port_words};
+use crate::evidence::json_fields::{items, text};
+use crate::evidence::{event_time, log_tail};
+use crate::explanation::Explanation;
+use crate::wording::{ago, count, either, named, quoted, since};
+
+/// The time after its start in which a container may not listen yet.
+const STARTING_SECONDS: i64 = 30;
+
+/// The result of a failed probe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ProbeResult {
+    /// There is no event about the probe.
+    Unknown,
+    /// The connection was refused.
+    Refused,
+    /// The application answered with this HTTP status.
+    Status(u16),
+    /// There was no answer in time.
+    Timeout,
+    /// Any other result, such as the output of a command.
+    Other(String),
+}
+
+impl ProbeResult {
+    pub(crate) fn from_event(event: &Object) -> Self {
+        let words = failure_text(event);
+        let lower = words.to_ascii_lowercase();
+        let after = lower.split_once("statuscode: ").or_else(|| lower.split_once("status code: "));
+        let code = after.and_then(|(_, code)| code.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
+        if let Some(code) = code {
+            return Self::Status(code);
+        }
+        if lower.contains("refused") {
+            return Self::Refused;
+        }
+        if ["no answer within", "timed out", "timeout", "deadline exceeded"]
+            .iter()
+            .any(|it| lower.contains(it))
+        {
+            return Self::Timeout;
+        }
+        Self::Other(words)
+    }
+}
+
+/// The message of a probe event, without the common prefix.
+fn failure_text(event: &Object) -> String {
+    let message = event.text(&["message"]);
+    quoted(message.split_once("probe failed: ").map_or(message, |(_, heard)| heard))
+}
+
+/// Explains why a running container is not ready.
+pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+    let starting = container.spec.get("startupProbe").filter(|_| !container.is_started());
+    let (kind, probe) = match (starting, container.spec.get("readinessProbe")) {
+        (Some(probe), _) => ("Startup", probe),
+        (None, Some(probe)) => ("Readiness", probe),
+        (None, None) => return just_started(facts, pod, container),
+    };
+    let words = log_tail::of_current_run(facts, pod, container);
+    let Some(event) = failure(facts, pod, container, kind) else {
+        let since = since(container.status_text("/state/running/startedAt"), facts.now);
+        let summary = format!(
+            "{} is not ready yet: its {} has been running{since} and has not passed its {} probe ({}).",
+            named(pod),
+            container.named(),
+            kind.to_ascii_lowercase(),
+            describe_request(probe)
+        );
+        return Explanation::unhealthy(pod, summary)
+            .fix("Ask again in a few seconds, as nothing has gone wrong so far.");
+    };
+    let what = ProbeResult::from_event(event);
+    // An application that answers with an error or not at all often waits for another service.
+    let may_wait =
+        matches!(what, ProbeResult::Status(500..=599) | ProbeResult::Timeout | ProbeResult::Other(_));
+    let waits = may_wait.then(|| service_dependency::explain(facts, pod, container, &words.lines)).flatten();
+    let explained = match waits {
+        Some(waits) => waits,
+        None => {
+            let clue = log_clue::find(facts, pod, &words.lines).filter(|_| may_wait);
+            let (cause, fix) = match clue {
+                Some(clue) => (clue.cause, clue.fix),
+                None => cause_and_fix(facts, pod, container, probe, &what),
+            };
+            let summary = format!("{} is not ready: its {} {cause}.", named(pod), container.named());
+            Explanation::unhealthy(pod, summary).fix(fix)
+        }
+    };
+    let which = format!("Its {} probe ({})", kind.to_ascii_lowercase(), describe_request(probe));
+    let explained = explained.reason(describe_failures(facts, &which, event));
+    if !may_wait {
+        return explained;
+    }
+    let last = words.last_line().map(|line| format!("The last it printed: {line}."));
+    words.request_log(explained.reason_if_some(last))
+}
+
+fn just_started(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+    let since = since(container.status_text("/state/running/startedAt"), facts.now);
+    let summary =
+        format!("{} is not ready yet: its {} has been running{since}.", named(pod), container.named());
+    Explanation::unhealthy(pod, summary).fix("Ask again in a few seconds, as nothing has gone wrong so far.")
+}
+
+/// Returns the cause, as the end of a sentence about the container, and the fix.
+fn cause_and_fix(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    probe: &Value,
+    what: &ProbeResult,
+) -> (String, String) {
+    if let Some(fix) = undeclared_port_fix(container, probe, what) {
+        return ("is probed on a port where nothing listens".to_owned(), fix);
+    }
+    let logs = facts.command(pod.namespace(), format!("logs {} -c {}", pod.name(), container.name()));
+    let port = port(probed_port(probe));
+    match what {
+        ProbeResult::Refused if is_starting(facts, container) => (
+            format!("has only just started, and does not listen on port {port} yet"),
+            "Ask again in a few seconds.".to_owned(),
+        ),
+        ProbeResult::Refused => (
+            format!("does not listen on port {port}"),
+            format!(
+                "Have it listen there on every address, not only on localhost, or correct the probe's port ({logs} shows \
+                 what it does)."
+            ),
+        ),
+        ProbeResult::Status(404) => (
+            "answers its probe with status 404, so it has no such path".to_owned(),
+            "Correct the probe's path.".to_owned(),
+        ),
+        ProbeResult::Status(code @ (401 | 403)) => (
+            format!("answers its probe with status {code}, as nobody is logged in there"),
+            "Have the probe ask a path that is open to all.".to_owned(),
+        ),
+        ProbeResult::Status(code @ 500..=599) => (
+            format!("answers its probe with status {code}, so the application itself is not ready"),
+            format!("Look in its log for what it waits for: {logs}."),
+        ),
+        ProbeResult::Status(code) => (
+            format!("answers its probe with status {code}"),
+            "Correct the probe's scheme, path or headers, so that the answer lies between 200 and 399."
+                .to_owned(),
+        ),
+        ProbeResult::Timeout => {
+            let timeout = probe.get("timeoutSeconds").and_then(Value::as_i64).unwrap_or(1);
+            (
+                format!("does not answer its probe within {timeout}s"),
+                format!(
+                    "Look in its log for what holds it up ({logs}), or raise the probe's timeoutSeconds."
+                ),
+            )
+        }
+        ProbeResult::Other(words) if probe.get("exec").is_some() => (
+            format!("fails the command of its probe: {words}"),
+            format!("Correct what the command finds, or the command ({logs} shows what the container does)."),
+        ),
+        ProbeResult::Other(words) => (
+            format!("fails its probe: {words}"),
+            format!("Correct the probe, or see what the container does by {logs}."),
+        ),
+        ProbeResult::Unknown => ("fails its probe".to_owned(), format!("See what it does by {logs}.")),
+    }
+}
+
+fn is_starting(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> bool {
+    let started = time::parse(container.status_text("/state/running/startedAt"));
+    started.is_some_and(|started| facts.now - started.as_second() < STARTING_SECONDS)
+}
+
+/// Whether the readiness probe has failed since the container started.
+pub(crate) fn fails_readiness(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
+    let started = time::parse(container.status_text("/state/running/startedAt"));
+    let event = failure(facts, pod, container, "Readiness");
+    container.is_running()
+        && event.is_some_and(|event| time::parse(event_time::last_observed_at(event)) >= started)
+}
+
+/// Whether an event is about this container. Events without a field path are about the whole pod.
+pub(crate) fn is_about(event: &Object, container: &ContainerInfo<'_>) -> bool {
+    let field = event.text(&["involvedObject", "fieldPath"]);
+    field.is_empty() || field.contains(&format!("{{{}}}", container.name()))
+}
+
+/// The newest failure event of a kind of probe.
+pub(crate) fn failure<'a>(
+    facts: &'a ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    kind: &str,
+) -> Option<&'a Object> {
+    let lead = format!("{kind} probe failed");
+    let events = facts.events(pod).filter(|event| {
+        event.text(&["reason"]) == "Unhealthy"
+            && event.text(&["message"]).starts_with(&lead)
+            && is_about(event, container)
+    });
+    events.max_by_key(|event| event_time::last_observed_at(event))
+}
+
+/// Formats failures as `The probe failed 12 times, last 2s ago: Connection refused.`
+pub(crate) fn describe_failures(facts: &ClusterFacts, which: &str, event: &Object) -> String {
+    let times = count(usize::try_from(times(event)).unwrap_or(1), "time");
+    let ago = ago(event_time::last_observed_at(event), facts.now)
+        .map(|ago| format!(", last {ago} ago"))
+        .unwrap_or_default();
+    format!("{which} failed {times}{ago}: {}.", failure_text(event))
+}
+
+/// Describes what a probe requests.
+pub(crate) fn describe_request(probe: &Value) -> String {
+    let port = port(probed_port(probe));
+    if let Some(get) = probe.get("httpGet") {
+        let path = Some(text(get, "/path")).filter(|path| !path.is_empty()).unwrap_or("/");
+        format!("HTTP GET {path} on port {port}")
+    } else if probe.get("tcpSocket").is_some() {
+        format!("a connection to port {port}")
+    } else if probe.get("grpc").is_some() {
+        format!("gRPC health on port {port}")
+    } else {
+        let words: Vec<&str> = items(probe, "/exec/command").filter_map(Value::as_str).collect();
+        format!("the command `{}`", words.join(" "))
+    }
+}
+
+fn probed_port(probe: &Value) -> Option<&Value> {
+    ["/httpGet/port", "/tcpSocket/port", "/grpc/port"].into_iter().find_map(|pointer| probe.pointer(pointer))
+}
+
+fn port(value: Option<&Value>) -> String {
+    match value {
+        Some(Value::String(name)) => name.clone(),
+        Some(other) => other.to_string(),
+        None => String::new(),
+    }
+}
+
+/// The fix for a probe that uses a port which the container does not declare and does not answer
+/// on.
+pub(crate) fn undeclared_port_fix(
+    container: &ContainerInfo<'_>,
+    probe: &Value,
+    what: &ProbeResult,
+) -> Option<String> {
+    let asked = probed_port(probe)?;
+    let declared = container.ports();
+    let is_known = match asked {
+        Value::Number(number) => declared.iter().any(|(port, _)| Some(*port) == number.as_i64()),
+        Value::String(name) => declared.iter().any(|(_, known)| known == name),
+        _ => true,
+    };
+    // An answer shows that the port is open, declared or not.
+    let is_silent = match what {
+        ProbeResult::Status(_) => false,
+        ProbeResult::Other(words) => words.contains("there is no port"),
+        ProbeResult::Refused | ProbeResult::Timeout | ProbeResult::Unknown => true,
+    };
+    (is_silent && !is_known && !declared.is_empty()).then(|| {
+        format!(
+            "Have the probe ask {}, which the container declares, and not {}.",
+            either(&port_words(&declared)),
+            port(Some(asked))
+        )
+    })
+}

@@ -1,0 +1,253 @@
+//! Explains a container that terminates repeatedly: how its last run ended, what it printed before,
+//! and when the next run starts. The pod's status is sufficient, so this also works after its
+//! events have expired.
+
+use jiff::SignedDuration;
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::phase;
+use xebec_api::time;
+
+use super::{log_clue, probe_kill, service_dependency};
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::container::ContainerInfo;
+use crate::evidence::json_fields::text;
+use crate::evidence::log_tail::{self, LogTail};
+use crate::explanation::Explanation;
+use crate::wording::{ago, count, list, named, quoted};
+
+/// The number of log lines to show.
+const LINES: usize = 3;
+/// A container that runs for this long counts as recovered. Its back-off is then reset.
+const RECOVERED_SECONDS: i64 = 600;
+/// A shorter run does not show that the container is stable.
+const FIRST_SECONDS: i64 = 60;
+
+/// Explains why a container does not keep running.
+pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+    let lead = match (phase(pod), container.restarts()) {
+        ("Failed", _) => format!("{} has failed", named(pod)),
+        (_, 0) => format!("{} does not stay up", named(pod)),
+        (_, 1) => format!("{} was restarted", named(pod)),
+        _ => format!("{} keeps restarting", named(pod)),
+    };
+    let explained = match (probe_kill::explain(facts, pod, container, &lead), container.last_termination()) {
+        (Some(killed), _) => killed,
+        (None, Some(ended)) => explain_termination(facts, pod, container, ended, &lead),
+        (None, None) => return never_ran(pod, container),
+    };
+    explained.reason_if_some(history(facts, container)).reason_if_some(next_try(facts, container))
+}
+
+fn explain_termination(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    ended: &Value,
+    lead: &str,
+) -> Explanation {
+    let words = log_tail::of_last_run(facts, pod, container);
+    let is_failure = code(ended) != 0 && !is_killed(ended) && text(ended, "/reason") != "StartError";
+    let explained =
+        match service_dependency::explain(facts, pod, container, &words.lines).filter(|_| is_failure) {
+            Some(waits) => waits,
+            None => {
+                let clue = log_clue::find(facts, pod, &words.lines).filter(|_| is_failure);
+                let (cause, fix) = match clue {
+                    Some(clue) => (clue.cause, clue.fix),
+                    None => cause_and_fix(facts, pod, container, ended, &words),
+                };
+                Explanation::unhealthy(pod, format!("{lead}: its {} {cause}.", container.named())).fix(fix)
+            }
+        };
+    if text(ended, "/reason") == "StartError" {
+        return explained;
+    }
+    let shown = &words.lines[words.lines.len().saturating_sub(LINES)..];
+    let is_said =
+        shown.len() == 1 && words.last_line().is_some_and(|last| explained.reasons[0].contains(&last));
+    let shown = (!shown.is_empty() && !is_said)
+        .then(|| format!("The last it printed: {}.", shown.join(" ⏎ ").trim_end_matches('.')));
+    words.request_log(explained.reason_if_some(shown))
+}
+
+/// Whether a running container will probably terminate again, since it has not yet run much longer
+/// than the last time.
+pub(crate) fn is_unstable(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
+    let second = |text: &str| time::parse(text).map(|time| time.as_second());
+    let Some(ended) = container.last_termination().filter(|_| container.restarts() > 0) else { return false };
+    let Some(started) = second(container.status_text("/state/running/startedAt")) else { return false };
+    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| second(text(ended, field)));
+    let lasted = end.zip(start).map_or(0, |(end, start)| end - start);
+    let enough = (2 * lasted).clamp(FIRST_SECONDS, RECOVERED_SECONDS);
+    // A container that was lost with its node did not fail.
+    let is_lost = text(ended, "/reason") == "ContainerStatusUnknown";
+    let is_killed = || is_killed(ended) || probe_kill::killing_probe(facts, pod, container).is_some();
+    facts.now - started < enough && !is_lost && (container.restarts() > 1 || is_killed())
+}
+
+/// Formats the last termination as `, last 5m ago, when it was killed …`. Empty if it is unknown.
+pub(crate) fn describe_last_termination(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+) -> String {
+    let Some(ended) = container.last_termination() else { return String::new() };
+    let how = probe_kill::killing_probe(facts, pod, container).map_or_else(
+        || format!("its run {}", describe_termination(ended)),
+        |probe| format!("its {probe} had it killed"),
+    );
+    let ago = ago(text(ended, "/finishedAt"), facts.now);
+    ago.map(|ago| format!(", last {ago} ago, when {how}")).unwrap_or_default()
+}
+
+fn code(ended: &Value) -> i64 {
+    ended.get("exitCode").and_then(Value::as_i64).unwrap_or_default()
+}
+
+/// Whether the container was killed, by the kernel's OOM killer or by `SIGKILL`.
+fn is_killed(ended: &Value) -> bool {
+    text(ended, "/reason") == "OOMKilled"
+        || signal(ended) == Some(9) && text(ended, "/reason") != "ContainerStatusUnknown"
+}
+
+/// The signal that ended a run. Shells report it as exit code 128 plus the signal number.
+fn signal(ended: &Value) -> Option<i64> {
+    let by_code = Some(code(ended)).filter(|code| (129..=192).contains(code)).map(|code| code - 128);
+    ended.get("signal").and_then(Value::as_i64).or(by_code)
+}
+
+/// Describes how a run ended.
+fn describe_termination(ended: &Value) -> String {
+    match (text(ended, "/reason"), code(ended), signal(ended)) {
+        ("OOMKilled", code, _) => {
+            format!("was killed for using more memory than its limit (OOMKilled, exit code {code})")
+        }
+        ("StartError", ..) => format!("could not begin: {}", quoted(text(ended, "/message"))),
+        ("ContainerStatusUnknown", ..) => "was lost with its node or its agent".to_owned(),
+        (_, 0, _) => "ended by itself, without an error (exit code 0)".to_owned(),
+        (_, code, Some(signal)) => format!("was ended by {} (exit code {code})", signal_name(signal)),
+        (_, code, None) => format!("ended with exit code {code}"),
+    }
+}
+
+fn signal_name(number: i64) -> String {
+    let signal =
+        i32::try_from(number).ok().and_then(|number| nix::sys::signal::Signal::try_from(number).ok());
+    signal.map_or_else(|| format!("signal {number}"), |signal| signal.as_str().to_owned())
+}
+
+/// Formats the history as `Its container web was restarted 3 times and last ran for 2s until 30s
+/// ago.`
+fn history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
+    let mut parts = Vec::new();
+    if container.restarts() > 0 {
+        parts.push(format!(
+            "was restarted {}",
+            count(usize::try_from(container.restarts()).unwrap_or_default(), "time")
+        ));
+    }
+    let ended = container.last_termination()?;
+    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| time::parse(text(ended, field)));
+    if let (Some(start), Some(end)) = (start, end) {
+        let lasted = time::human_duration(end.as_second() - start.as_second());
+        parts.push(format!(
+            "last ran for {lasted} until {} ago",
+            time::human_duration(facts.now - end.as_second())
+        ));
+    }
+    (!parts.is_empty()).then(|| format!("Its {} {}.", container.named(), list(&parts)))
+}
+
+/// When the next restart is due, from the back-off in the container's status.
+fn next_try(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
+    let message = container.status_text("/state/waiting/message");
+    let pause = message.strip_prefix("back-off ")?.split_whitespace().next()?;
+    let pause = pause.parse::<SignedDuration>().ok()?.as_secs();
+    let finished = time::parse(text(container.last_termination()?, "/finishedAt"))?.as_second();
+    let left = finished + pause - facts.now;
+    Some(match left {
+        ..=0 => "The next try is due now.".to_owned(),
+        left => format!("The next try is in {}.", time::human_duration(left)),
+    })
+}
+
+fn never_ran(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+    let message = quoted(container.status_text("/state/waiting/message"));
+    Explanation::unhealthy(pod, format!("{} cannot start its {}: {message}.", named(pod), container.named()))
+        .fix(format!("Correct what that names in the manifest of {}.", container.named()))
+}
+
+/// Returns the cause, as the end of a sentence about the container, and the fix.
+fn cause_and_fix(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    ended: &Value,
+    words: &LogTail,
+) -> (String, String) {
+    let limit = text(container.spec, "/resources/limits/memory");
+    let message = quoted(text(ended, "/message"));
+    let previous = if container.is_running() { " --previous" } else { "" };
+    let logs = format!("logs {} -c {}{previous}", pod.name(), container.name());
+    let logs = facts.command(pod.namespace(), logs);
+    match (text(ended, "/reason"), code(ended), signal(ended)) {
+        ("OOMKilled", ..) if limit.is_empty() => (
+            "is killed because the memory of its pod or its node is used up (OOMKilled)".to_owned(),
+            "Have it use less, or give it a request for the memory that it needs.".to_owned(),
+        ),
+        ("OOMKilled", ..) => (
+            format!("uses more memory than its limit of {limit} and is killed for it (OOMKilled)"),
+            "Raise its resources.limits.memory, or have it use less.".to_owned(),
+        ),
+        ("ContainerStatusUnknown", ..) => (
+            "was lost when its node or its agent went down".to_owned(),
+            "Wait for it to start again, as it needs nothing else.".to_owned(),
+        ),
+        ("StartError", ..) if message.to_lowercase().contains("exec format error") => (
+            format!("cannot begin ({message}), as its image is for another kind of processor"),
+            "Use an image that is built for the node's architecture.".to_owned(),
+        ),
+        ("StartError", ..) => (
+            format!("cannot begin: {message}"),
+            "Correct its command or args, which name what its image does not have or cannot run.".to_owned(),
+        ),
+        (_, 126 | 127, _) => (
+            format!(
+                "ends with exit code {}, as its command is not in its image or cannot be run",
+                code(ended)
+            ),
+            "Correct its command or args.".to_owned(),
+        ),
+        (_, 0, _) if pod.text(&["spec", "restartPolicy"]) == "Always" => (
+            "ends by itself without an error, and restartPolicy Always starts it again".to_owned(),
+            "Have it run something that goes on, or make it a Pod with restartPolicy OnFailure if it is meant to end.".to_owned(),
+        ),
+        (_, 0, _) => {
+            ("ended without an error".to_owned(), format!("See in its log whether it did its work: {logs}."))
+        }
+        (_, code, Some(9)) => (
+            format!("is killed from outside (SIGKILL, exit code {code})"),
+            if limit.is_empty() {
+                "See whether its node runs out of memory, or who else ends it.".to_owned()
+            } else {
+                format!("Raise its resources.limits.memory, which is {limit}, if it comes near to that.")
+            },
+        ),
+        (_, code, Some(signal)) => (
+            format!("is ended by {} (exit code {code})", signal_name(signal)),
+            format!("Look in its log for what came before: {logs}."),
+        ),
+        (_, code, None) if words.is_silent() => (
+            format!("ends with exit code {code} and prints nothing"),
+            "Try its command by hand, or have it print what it does.".to_owned(),
+        ),
+        (_, code, None) => match words.last_line() {
+            Some(last) => (
+                format!("ends with exit code {code}, and last says: {last}"),
+                format!("Correct what it complains of ({logs} shows all of its log)."),
+            ),
+            None => (format!("ends with exit code {code}"), format!("Look in its log for why: {logs}.")),
+        },
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds a Service that a container depends on and that is not available. The name of the Service
+//! is searched for in the container's command, environment and log.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::container::ContainerInfo;
+use crate::evidence::json_fields::{items, text};
+use crate::explanation::Explanation;
+use crate::kinds::service;
+use crate::wording::named;
+
+/// Explains a failing container by an unavailable Service in its namespace.
+pub(crate) fn explain(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    words: &[String],
+) -> Option<Explanation> {
+    let visited_facts = facts.visit(pod)?;
+    let mut texts = configured_texts(facts, pod, container);
+    texts.extend(words.iter().cloned());
+    let mut services = facts.in_namespace("Service", pod.namespace()).into_iter().filter(|service| {
+        !selects(service, pod)
+            && texts.iter().any(|text| hosts(text).any(|host| names_service(host, service)))
+    });
+    services.find_map(|needed| {
+        let cause_of = service::explain(&visited_facts, needed);
+        if cause_of.healthy {
+            return None;
+        }
+        let state = if service::is_ready(&visited_facts, needed) {
+            "does not answer"
+        } else {
+            "has no ready endpoints"
+        };
+        let own = format!("{} has no endpoints: ", named(needed));
+        let cause = cause_of.reasons[0].trim_end_matches('.');
+        let cause = cause.strip_prefix(&own).unwrap_or(cause);
+        let summary = format!("{} waits for {}, which {state} because {cause}.", named(pod), named(needed));
+        // Further reasons of the Service's explanation do not apply to this pod.
+        let explained =
+            cause_of.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
+        Some(Explanation { missing_log: cause_of.missing_log, ..explained })
+    })
+}
+
+/// Whether the Service selects this pod. A pod's texts often contain its own Service, which depends
+/// on the pod.
+fn selects(service: &Object, pod: &Object) -> bool {
+    let mut pairs = service.text_map(&["spec", "selector"]).peekable();
+    pairs.peek().is_some() && LabelSelector::from_pairs(pairs).matches(pod)
+}
+
+/// The texts of a container's command and environment.
+fn configured_texts(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Vec<String> {
+    let words = ["/command", "/args"].into_iter().flat_map(|field| items(container.spec, field));
+    let mut texts: Vec<String> = words.filter_map(Value::as_str).map(str::to_owned).collect();
+    let map = |name: &str| facts.find("ConfigMap", pod.namespace(), name);
+    for variable in items(container.spec, "/env") {
+        texts.push(text(variable, "/value").to_owned());
+        let source = |field: &str| text(variable, &format!("/valueFrom/configMapKeyRef/{field}"));
+        texts.extend(map(source("name")).map(|map| map.text(&["data", source("key")]).to_owned()));
+    }
+    for source in items(container.spec, "/envFrom") {
+        let maps = map(text(source, "/configMapRef/name")).into_iter();
+        texts.extend(maps.flat_map(|map| map.text_map(&["data"])).map(|(_, value)| value.to_owned()));
+    }
+    texts
+}
+
+/// The words of a text that may be host names: `db` in `postgres://me@db:5432/shop`, but not
+/// `shop`.
+fn hosts(text: &str) -> impl Iterator<Item = &str> {
+    let is_between = |letter: char| letter.is_whitespace() || "'\"`=,;()[]{}<>|&".contains(letter);
+    text.split(is_between).map(|word| {
+        let word = word.split_once("://").map_or(word, |(_, rest)| rest);
+        let word = word.split('/').next().unwrap_or_default();
+        let word = word.rsplit('@').next().unwrap_or_default();
+        word.split(':').next().unwrap_or_default().trim_end_matches('.')
+    })
+}
+
+/// Whether a host is the Service's name, qualified name or address.
+fn names_service(host: &str, service: &Object) -> bool {
+    let address = service.text(&["spec", "clusterIP"]);
+    if !address.is_empty() && address != "None" && host == address {
+        return true;
+    }
+    let mut labels = host.split('.');
+    labels.next() == Some(service.name())
+        && labels.next().is_none_or(|namespace| namespace == service.namespace())
+        && labels.next().is_none_or(|word| word == "svc")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_is_a_word_where_hosts_stand() {
+        let found = |text: &str| hosts(text).filter(|host| !host.is_empty()).collect::<Vec<_>>().join(" ");
+        assert_eq!(found("postgres://me:secret@db:5432/shop"), "db");
+        assert_eq!(
+            found("until nc -z redis 6379; do sleep 1; done"),
+            "until nc -z redis 6379 do sleep 1 done"
+        );
+        assert_eq!(found("--cache=redis.data:6379"), "--cache redis.data");
+        assert_eq!(found("http://api/v1/items"), "api");
+    }
+}

@@ -1,0 +1,378 @@
+//! Explains a pending pod. It runs the scheduler's filters for each node and describes their
+//! failures, with the numbers behind them.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::{Resources, is_ready, requests};
+use xebec_api::taint::Taint;
+use xebec_scheduler::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo, filter_failures, is_pending};
+
+use super::{node_selection, quantity_mistake};
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::json_fields::{items_of, text};
+use crate::explanation::Explanation;
+use crate::kinds::{node, workload};
+use crate::wording::{amount, bare_amount, count, list, named, quoted, since, uncapitalized, verb};
+
+/// Explains why the pod has no node.
+pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
+    let age = since(pod.text(&["metadata", "creationTimestamp"]), facts.now);
+    let lead = format!("{} has been Pending{age}: ", named(pod));
+    if !is_pending(pod) {
+        return explain_gates_or_scheduler(pod, &lead);
+    }
+    if !facts.has_kind("Node") {
+        return explain_by_condition(pod, &lead);
+    }
+    let nodes = NodeCheck::all(facts, pod);
+    if nodes.is_empty() {
+        let fix = "Add one by the command that `xctl token create` prints.";
+        return Explanation::unhealthy(pod, format!("{lead}the cluster has no node at all.")).fix(fix);
+    }
+    if let Some(free) = nodes.iter().find(|node| node.failures.is_empty()) {
+        let summary =
+            format!("{lead}node {} would take it, and the scheduler has not put it there yet.", free.name);
+        return Explanation::unhealthy(pod, summary).fix(workload::RETRY_SHORTLY);
+    }
+    // If the pod's affinity matches some nodes, the failures of other nodes are not relevant.
+    let (mut matching, others): (Vec<NodeCheck>, Vec<NodeCheck>) =
+        nodes.into_iter().partition(NodeCheck::matches_affinity);
+    let others_are_out = !matching.is_empty() && !others.is_empty();
+    if matching.is_empty() {
+        matching = others;
+    }
+    matching.sort_by(|a, b| a.name.cmp(&b.name));
+    let explained = explain_nodes(facts, pod, &matching, &lead);
+    if others_are_out {
+        return explained.reason("The other nodes are not what its nodeSelector or affinity asks for.");
+    }
+    explained
+}
+
+/// A cause that applies to one or more nodes, with its fixes.
+struct UnschedulableCause {
+    summary: String,
+    fixes: Vec<String>,
+    nodes: usize,
+}
+
+impl UnschedulableCause {
+    fn new(summary: String, fix: impl Into<String>, nodes: usize) -> Self {
+        Self { summary, fixes: vec![fix.into()], nodes }
+    }
+}
+
+/// Explains the failures, starting with the one that applies to most nodes.
+fn explain_nodes(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck], lead: &str) -> Explanation {
+    if let Some(lost) = all_lost(facts, nodes) {
+        let summary = format!("{} has no node that takes it.", named(pod));
+        return Explanation::unhealthy(pod, summary).caused_by(node::explain(facts, lost));
+    }
+    let mut causes = shortages(pod, nodes);
+    causes.extend(full(nodes));
+    causes.extend(ports(nodes));
+    causes.extend(affinity(facts, pod, nodes));
+    causes.extend(neighbours(nodes));
+    causes.extend(cordoned(nodes));
+    causes.extend(tainted(facts, nodes));
+    causes.sort_by_key(|cause| std::cmp::Reverse(cause.nodes));
+    let mut causes = causes.into_iter();
+    let Some(first) = causes.next() else { return explain_by_condition(pod, lead) };
+    let summary = format!("{lead}{}", uncapitalized(&first.summary));
+    let explained = first.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
+    causes.fold(explained, |explained, cause| {
+        cause.fixes.into_iter().fold(explained.reason(cause.summary), Explanation::fix)
+    })
+}
+
+/// Returns a lost node if all nodes are lost.
+fn all_lost<'a>(facts: &'a ClusterFacts, nodes: &[NodeCheck]) -> Option<&'a Object> {
+    let node = |check: &NodeCheck| facts.find("Node", "", &check.name).filter(|node| !is_ready(node));
+    let lost: Vec<&Object> = nodes.iter().filter_map(node).collect();
+    (lost.len() == nodes.len()).then(|| lost.first().copied()).flatten()
+}
+
+/// A node and the filters that failed for it.
+struct NodeCheck {
+    name: String,
+    failures: Vec<FilterFailure>,
+}
+
+impl NodeCheck {
+    /// Whether the node matches the pod's own affinity.
+    fn matches_affinity(&self) -> bool {
+        !self.failures.iter().any(is_affinity_failure)
+    }
+
+    fn all(facts: &ClusterFacts, pod: &Object) -> Vec<Self> {
+        let nodes =
+            facts.objects("Node").map(|node| NodeInfo::from_objects(node, &facts.pods_on(node.name())));
+        let nodes: Vec<NodeInfo> = nodes.collect();
+        let namespaces = NamespaceLabels::from_objects(facts.objects("Namespace"));
+        let failures = filter_failures(&PodInfo::from_object(pod), &nodes, &namespaces);
+        let check = nodes.into_iter().zip(failures);
+        check.map(|(node, failures)| Self { name: node.name, failures }).collect()
+    }
+}
+
+fn is_affinity_failure(failure: &FilterFailure) -> bool {
+    matches!(failure, FilterFailure::NodeAffinity | FilterFailure::NotInNodeNames | FilterFailure::OtherNode)
+}
+
+fn explain_gates_or_scheduler(pod: &Object, lead: &str) -> Explanation {
+    let gates: Vec<&str> =
+        items_of(pod, &["spec", "schedulingGates"]).map(|gate| text(gate, "/name")).collect();
+    if gates.is_empty() {
+        let scheduler = pod.text(&["spec", "schedulerName"]);
+        let summary =
+            format!("{lead}it asks for the scheduler {scheduler}, which is not part of this cluster.");
+        return Explanation::unhealthy(pod, summary).fix("Leave schedulerName out of its manifest.");
+    }
+    let summary = format!(
+        "{lead}it is held back by its scheduling {} {}.",
+        verb(gates.len(), "gate", "gates"),
+        list(&gates)
+    );
+    Explanation::unhealthy(pod, summary)
+        .fix("See that whoever set a gate runs, and takes it out of spec.schedulingGates.")
+}
+
+/// Uses the scheduler's condition, if the user may not read nodes.
+fn explain_by_condition(pod: &Object, lead: &str) -> Explanation {
+    let scheduled = xebec_api::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
+    let message = quoted(text(scheduled, "/message"));
+    let message =
+        if message.is_empty() { "the scheduler has not looked at it yet".to_owned() } else { message };
+    Explanation::unhealthy(pod, format!("{lead}{message}.")).fix("Ask somebody who may see nodes for more.")
+}
+
+fn shortages(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let all: Vec<ResourceShortage<'_>> =
+        short_of(nodes).into_iter().map(|resource| ResourceShortage::new(pod, nodes, resource)).collect();
+    let relief = if all.is_empty() { String::new() } else { relief(&all) };
+    let slip = quantity_mistake::cpu(pod).filter(|_| all.iter().any(ResourceShortage::is_larger_than_any));
+    let fixes: Vec<String> = slip.into_iter().chain([relief]).collect();
+    all.iter()
+        .map(|it| UnschedulableCause {
+            summary: it.describe(),
+            fixes: fixes.clone(),
+            nodes: it.free_by_node.len(),
+        })
+        .collect()
+}
+
+/// The insufficient resources, sorted by name.
+fn short_of(nodes: &[NodeCheck]) -> Vec<String> {
+    let all = nodes.iter().flat_map(|node| &node.failures).filter_map(|failure| match failure {
+        FilterFailure::Insufficient { resource, .. } => Some(resource.clone()),
+        _ => None,
+    });
+    let mut all: Vec<String> = all.collect();
+    all.sort();
+    all.dedup();
+    all
+}
+
+/// A resource of which no node has enough left.
+struct ResourceShortage<'a> {
+    resource: String,
+    requested_amount: i128,
+    /// Per node: its name, the free amount, and the allocatable amount. Sorted by the free amount,
+    /// largest first.
+    free_by_node: Vec<(&'a str, i128, i128)>,
+}
+
+impl<'a> ResourceShortage<'a> {
+    fn new(pod: &Object, nodes: &'a [NodeCheck], desired: String) -> Self {
+        let mut free_by_node: Vec<(&str, i128, i128)> = Vec::new();
+        for node in nodes {
+            for failure in &node.failures {
+                if let FilterFailure::Insufficient { resource, free, allocatable, .. } = failure
+                    && *resource == desired
+                {
+                    free_by_node.push((&node.name, *free, *allocatable));
+                }
+            }
+        }
+        free_by_node.sort_by_key(|(name, free, _)| (-free, (*name).to_owned()));
+        Self { requested_amount: requested(&requests(pod), &desired), resource: desired, free_by_node }
+    }
+
+    fn describe(&self) -> String {
+        let bare = |amount| bare_amount(&self.resource, amount);
+        let room = |(name, free, all): &(&str, i128, i128)| {
+            format!("{name} has {} free of {}", bare(*free), bare(*all))
+        };
+        let free_by_node: Vec<String> = self.free_by_node.iter().map(room).collect();
+        format!("It asks for {}, and {}.", amount(&self.resource, self.requested_amount), list(&free_by_node))
+    }
+
+    /// The largest allocatable amount of any node.
+    fn largest(&self) -> i128 {
+        self.free_by_node.iter().map(|(_, _, all)| *all).max().unwrap_or_default()
+    }
+
+    fn is_larger_than_any(&self) -> bool {
+        self.requested_amount > self.largest()
+    }
+
+    /// The largest request that could be scheduled: now, or on an empty node if the pod exceeds
+    /// every node.
+    fn schedulable_amount(&self) -> String {
+        let free = self.free_by_node.first().map_or(0, |(_, free, _)| *free).max(0);
+        amount(&self.resource, if self.is_larger_than_any() { self.largest() } else { free })
+    }
+}
+
+fn relief(shortages: &[ResourceShortage<'_>]) -> String {
+    let most: Vec<String> = shortages.iter().map(ResourceShortage::schedulable_amount).collect();
+    let most = list(&most);
+    if shortages.iter().any(ResourceShortage::is_larger_than_any) {
+        return format!("Have its containers ask for at most {most} together, or add a larger node.");
+    }
+    format!("Have its containers ask for at most {most} together, end or shrink other pods, or add a node.")
+}
+
+fn requested(resources: &Resources, name: &str) -> i128 {
+    match name {
+        "cpu" => resources.cpu_millis,
+        "memory" => resources.memory_bytes,
+        other => resources.other.get(other).copied().unwrap_or_default(),
+    }
+}
+
+/// Groups nodes by the value that `read` returns for their failures.
+fn group_by<T: PartialEq>(
+    nodes: &[NodeCheck],
+    read: impl Fn(&FilterFailure) -> Option<T>,
+) -> Vec<(T, Vec<&str>)> {
+    let mut groups: Vec<(T, Vec<&str>)> = Vec::new();
+    for node in nodes {
+        for summary in node.failures.iter().filter_map(&read) {
+            match groups.iter_mut().find(|(known, _)| *known == summary) {
+                Some((_, names)) => names.push(&node.name),
+                None => groups.push((summary, vec![&node.name])),
+            }
+        }
+    }
+    groups
+}
+
+fn full(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let found = group_by(nodes, |failure| match failure {
+        FilterFailure::TooManyPods { allowed } => Some(*allowed),
+        _ => None,
+    });
+    let cause = |(allowed, names): (i128, Vec<&str>)| {
+        let allowed = count(usize::try_from(allowed).unwrap_or_default(), "pod");
+        let run = verb(names.len(), "runs", "run");
+        let summary = format!("{} {run} the {allowed} that a node takes.", list(&names));
+        UnschedulableCause::new(summary, "End pods that are not needed, or add a node.", names.len())
+    };
+    found.into_iter().map(cause).collect()
+}
+
+fn ports(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let found = group_by(nodes, |failure| match failure {
+        FilterFailure::PortTaken { port, protocol } => Some(format!("{port}/{protocol}")),
+        _ => None,
+    });
+    let cause = |(port, names): (String, Vec<&str>)| {
+        let summary = format!("Its host port {port} is taken by another pod on {}.", list(&names));
+        let fix = "Leave hostPort out of its manifest and reach it through a Service, or add a node.";
+        UnschedulableCause::new(summary, fix, names.len())
+    };
+    found.into_iter().map(cause).collect()
+}
+
+fn affinity(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck]) -> Option<UnschedulableCause> {
+    let refused = nodes.iter().filter(|node| !node.matches_affinity()).count();
+    (refused > 0).then(|| {
+        let free = nodes.iter().filter(|node| node.failures.iter().all(is_affinity_failure));
+        let free: Vec<&str> = free.map(|node| node.name.as_str()).collect();
+        let (summary, fix) = node_selection::explain(facts, pod, &free);
+        UnschedulableCause::new(format!("{summary}."), fix, refused)
+    })
+}
+
+/// Failures that depend on other pods, with their description and fix.
+const NEIGHBOURS: [(FilterFailure, &str, &str); 5] = [
+    (
+        FilterFailure::PodAffinity,
+        "The pods that its pod affinity asks for are not near NODES.",
+        "Start those pods first, or change its podAffinity.",
+    ),
+    (
+        FilterFailure::PodAntiAffinity,
+        "Pods near NODES are such as its pod anti-affinity forbids.",
+        "Add a node, or change its podAntiAffinity.",
+    ),
+    (
+        FilterFailure::ExistingAntiAffinity,
+        "The anti-affinity of pods near NODES forbids it.",
+        "Add a node, or change the podAntiAffinity of those pods.",
+    ),
+    (
+        FilterFailure::TopologySpread,
+        "On NODES it would break its topology spread constraints.",
+        "Add a node where there are fewest of its like, or raise maxSkew.",
+    ),
+    (
+        FilterFailure::TopologyLabel,
+        "A label that its topology spread constraints go by is not on NODES.",
+        "Label the nodes, or change the topologyKey.",
+    ),
+];
+
+fn neighbours(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let causes = NEIGHBOURS.iter().flat_map(|(matching, summary, fix)| {
+        let found = group_by(nodes, |failure| (failure == matching).then_some(()));
+        found.into_iter().map(|((), names)| {
+            UnschedulableCause::new(summary.replace("NODES", &list(&names)), *fix, names.len())
+        })
+    });
+    causes.collect()
+}
+
+fn cordoned(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let found = group_by(nodes, |failure| matches!(failure, FilterFailure::Unschedulable).then_some(()));
+    let cause = |((), names): ((), Vec<&str>)| {
+        let summary = format!("{} {} cordoned.", list(&names), verb(names.len(), "is", "are"));
+        let fix = format!("Let pods onto it again by `xctl uncordon {}`.", names[0]);
+        UnschedulableCause::new(summary, fix, names.len())
+    };
+    found.into_iter().map(cause).collect()
+}
+
+fn tainted(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let found = group_by(nodes, |failure| match failure {
+        FilterFailure::Untolerated(taint) => Some(written(taint)),
+        _ => None,
+    });
+    let cause = |(taint, names): (String, Vec<&str>)| {
+        // Taints that the cluster sets disappear with their cause. Users should not remove them.
+        let node = facts.find("Node", "", names[0]).filter(|_| taint.starts_with("node.kubernetes.io/"));
+        if let Some(cause_of_failure) =
+            node.map(|node| node::explain(facts, node)).filter(|cause_of_failure| !cause_of_failure.healthy)
+        {
+            return UnschedulableCause {
+                summary: cause_of_failure.reasons[0].clone(),
+                fixes: cause_of_failure.fixes,
+                nodes: names.len(),
+            };
+        }
+        let has = verb(names.len(), "has", "have");
+        let summary = format!("{} {has} the taint {taint}, which it does not tolerate.", list(&names));
+        let fix = format!(
+            "Give the pod a toleration for {taint}, or take the taint away by `xctl taint nodes {} {taint}-`.",
+            names.join(" ")
+        );
+        UnschedulableCause::new(summary, fix, names.len())
+    };
+    found.into_iter().map(cause).collect()
+}
+
+fn written(taint: &Taint) -> String {
+    let value = if taint.value.is_empty() { String::new() } else { format!("={}", taint.value) };
+    format!("{}{value}:{}", taint.key, taint.effect)
+}

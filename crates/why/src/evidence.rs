@@ -1,0 +1,9 @@
+//! The input of an explanation: objects, events and logs, and the functions that read them.
+
+pub(crate) mod cluster_facts;
+pub mod condition_health;
+pub(crate) mod container;
+pub mod event_time;
+pub(crate) mod json_fields;
+pub(crate) mod log_tail;
+pub(crate) mod pod_references;

@@ -1,0 +1,162 @@
+//! The facts for an explanation: API objects and container logs at one point in time.
+//!
+//! A kind is unknown if the user may not read it. In that case, a missing object does not mean that
+//! it does not exist.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::node_name;
+use xebec_api::selector::LabelSelector;
+
+use super::event_time;
+
+/// Identifies the log of one container run.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogKey {
+    /// The namespace of the pod.
+    pub namespace: String,
+    /// The name of the pod.
+    pub pod: String,
+    /// The uid of the pod, since another pod may have the same name.
+    pub uid: String,
+    /// The name of the container.
+    pub container: String,
+    /// Whether to read the log of the previous run.
+    pub previous: bool,
+}
+
+/// The known objects and logs.
+#[derive(Clone)]
+pub struct ClusterFacts {
+    /// Unix seconds.
+    pub(crate) now: i64,
+    /// The namespace that commands use without `-n`, if it is known.
+    default_namespace: Option<String>,
+    objects: Arc<BTreeMap<&'static str, Vec<Object>>>,
+    logs: Arc<BTreeMap<LogKey, Vec<String>>>,
+    /// The uids of objects that were already visited while following causes.
+    visited: Vec<String>,
+}
+
+impl ClusterFacts {
+    /// Creates facts without objects.
+    pub fn new(now: i64, default_namespace: Option<String>) -> Self {
+        Self { now, default_namespace, objects: Arc::default(), logs: Arc::default(), visited: Vec::new() }
+    }
+
+    /// Sets all objects of a kind, and replaces previous ones.
+    pub fn set_objects(&mut self, kind: &'static str, objects: Vec<Object>) {
+        Arc::make_mut(&mut self.objects).insert(kind, objects);
+    }
+
+    /// Marks a kind as unknown.
+    pub fn remove_kind(&mut self, kind: &str) {
+        Arc::make_mut(&mut self.objects).remove(kind);
+    }
+
+    /// Adds the last lines of a container's log.
+    pub fn add_log(&mut self, of: LogKey, lines: Vec<String>) {
+        Arc::make_mut(&mut self.logs).insert(of, lines);
+    }
+
+    /// Formats a command that can be pasted. It has `-n` unless the namespace is the user's
+    /// default.
+    pub(crate) fn command(&self, namespace: &str, words: impl Display) -> String {
+        if namespace.is_empty() || self.default_namespace.as_deref() == Some(namespace) {
+            return format!("`xctl {words}`");
+        }
+        format!("`xctl {words} -n {namespace}`")
+    }
+
+    /// The same facts with `object` marked as visited. `None` if it was visited before, which
+    /// prevents cycles.
+    pub(crate) fn visit(&self, object: &Object) -> Option<Self> {
+        if self.visited.iter().any(|uid| uid == object.uid()) {
+            return None;
+        }
+        let mut visited_facts = self.clone();
+        visited_facts.visited.push(object.uid().to_owned());
+        Some(visited_facts)
+    }
+
+    /// All objects of a kind.
+    pub fn objects(&self, kind: &str) -> impl Iterator<Item = &Object> {
+        self.objects.get(kind).into_iter().flatten()
+    }
+
+    /// Whether a kind is known. Only then does a missing object not exist.
+    pub(crate) fn has_kind(&self, kind: &str) -> bool {
+        self.objects.contains_key(kind)
+    }
+
+    /// All objects of a kind in a namespace.
+    pub(crate) fn in_namespace(&self, kind: &str, namespace: &str) -> Vec<&Object> {
+        self.objects(kind).filter(|object| object.namespace() == namespace).collect()
+    }
+
+    /// Returns one object.
+    pub(crate) fn find(&self, kind: &str, namespace: &str, name: &str) -> Option<&Object> {
+        self.objects(kind).find(|object| object.name() == name && object.namespace() == namespace)
+    }
+
+    /// Whether an object certainly does not exist.
+    pub(crate) fn is_missing(&self, kind: &str, namespace: &str, name: &str) -> bool {
+        self.has_kind(kind) && self.find(kind, namespace, name).is_none()
+    }
+
+    /// The pods in a namespace that match a selector.
+    pub(crate) fn pods_matching(&self, namespace: &str, selector: &LabelSelector) -> Vec<&Object> {
+        let mut pods = self.in_namespace("Pod", namespace);
+        pods.retain(|pod| selector.matches(pod));
+        pods
+    }
+
+    /// Objects of a kind that are controlled by `owner`.
+    pub(crate) fn owned(&self, kind: &str, owner: &Object) -> Vec<&Object> {
+        self.objects(kind).filter(|object| object.controller_uid() == Some(owner.uid())).collect()
+    }
+
+    /// The pods that are bound to a node.
+    pub(crate) fn pods_on(&self, node: &str) -> Vec<Object> {
+        self.objects("Pod").filter(|pod| node_name(pod) == Some(node)).cloned().collect()
+    }
+
+    /// The newest event of an object with this reason.
+    pub(crate) fn latest_event(&self, object: &Object, reason: &str) -> Option<&Object> {
+        let events = self.events(object).filter(|event| event.text(&["reason"]) == reason);
+        events.max_by_key(|event| event_time::last_observed_at(event))
+    }
+
+    /// The newest warning event of an object.
+    pub(crate) fn latest_warning(&self, object: &Object) -> Option<&Object> {
+        let warnings = self.events(object).filter(|event| event.text(&["type"]) == "Warning");
+        warnings.max_by_key(|event| event_time::last_observed_at(event))
+    }
+
+    /// The events of an object, without those of earlier objects with the same name. Agents use a
+    /// node's name as its uid.
+    pub(crate) fn events(&self, object: &Object) -> impl Iterator<Item = &Object> {
+        self.objects("Event").filter(move |event| {
+            let of = |field: &str| event.text(&["involvedObject", field]);
+            of("kind") == object.kind()
+                && of("name") == object.name()
+                && (object.namespace().is_empty() || of("namespace") == object.namespace())
+                && (of("uid").is_empty() || of("uid") == object.uid() || of("uid") == object.name())
+        })
+    }
+
+    /// The last lines of a container run, if they are known.
+    pub(crate) fn log(&self, of: &LogKey) -> Option<&[String]> {
+        self.logs.get(of).map(Vec::as_slice)
+    }
+}
+
+/// How often an event occurred.
+pub(crate) fn times(event: &Object) -> i64 {
+    let paths: [&[&str]; 2] = [&["series", "count"], &["count"]];
+    paths.into_iter().find_map(|path| event.get(path)).and_then(Value::as_i64).unwrap_or(1)
+}

@@ -1,0 +1,67 @@
+//! The last lines of a container's log. If the log is not among the facts, the termination message
+//! is used instead, and the explanation requests the log.
+
+use xebec_api::object::Object;
+
+use super::cluster_facts::{ClusterFacts, LogKey};
+use super::container::ContainerInfo;
+use super::json_fields::text;
+use crate::explanation::Explanation;
+use crate::wording::quoted;
+
+/// The last lines of one container run.
+pub(crate) struct LogTail {
+    /// Empty if the container printed nothing.
+    pub(crate) lines: Vec<String>,
+    /// Whether the lines come from the log, not from the termination message.
+    is_known: bool,
+    run: LogKey,
+}
+
+/// The log of the run that ended last.
+pub(crate) fn of_last_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
+    let message = container.last_termination().map_or("", |ended| text(ended, "/message"));
+    read(facts, pod, container, container.is_running(), message)
+}
+
+/// The log of the current run.
+pub(crate) fn of_current_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
+    read(facts, pod, container, false, "")
+}
+
+fn read(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    previous: bool,
+    left: &str,
+) -> LogTail {
+    let run = LogKey {
+        namespace: pod.namespace().to_owned(),
+        pod: pod.name().to_owned(),
+        uid: pod.uid().to_owned(),
+        container: container.name().to_owned(),
+        previous,
+    };
+    let known = facts.log(&run);
+    let lines = known.map_or_else(|| left.lines().map(str::to_owned).collect(), <[String]>::to_vec);
+    LogTail { lines, is_known: known.is_some(), run }
+}
+
+impl LogTail {
+    /// Whether the container certainly printed nothing.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.is_known && self.lines.is_empty()
+    }
+
+    /// The last line, formatted as part of a sentence.
+    pub(crate) fn last_line(&self) -> Option<String> {
+        self.lines.last().map(|line| quoted(line)).filter(|line| !line.is_empty())
+    }
+
+    /// Requests the log if it is unknown.
+    pub(crate) fn request_log(self, explained: Explanation) -> Explanation {
+        let wanted = (!self.is_known).then_some(self.run);
+        Explanation { missing_log: explained.missing_log.clone().or(wanted), ..explained }
+    }
+}

@@ -1,0 +1,13 @@
+//! One file for each kind of object. Each finds the first problem of an object, or reports it as healthy.
+
+pub(crate) mod config_map;
+pub(crate) mod disruption_budget;
+pub(crate) mod generic;
+pub(crate) mod ingress;
+pub(crate) mod job;
+pub(crate) mod namespace;
+pub(crate) mod node;
+pub(crate) mod pod;
+pub(crate) mod service;
+pub(crate) mod volume_claim;
+pub(crate) mod workload;

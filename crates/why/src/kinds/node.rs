@@ -1,0 +1,143 @@
+//! Explains a node: whether its agent is connected, and whether it accepts pods.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::{Resources, condition, is_active, requests};
+use xebec_api::taint::taints;
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::json_fields::{items_of, text};
+use crate::explanation::Explanation;
+use crate::wording::{ago, amount, bare_amount, list, named, quoted, since, verb};
+
+/// Pressure conditions with the affected resource and the fix.
+const PRESSURES: [(&str, &str, &str); 4] = [
+    ("MemoryPressure", "memory", "End pods there, give them memory limits, or add a node."),
+    (
+        "DiskPressure",
+        "disk",
+        "Free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs.",
+    ),
+    ("PIDPressure", "process ids", "End pods there that start very many processes."),
+    ("NetworkUnavailable", "a network", "See its agent's log for why the pod network is not set up."),
+];
+
+/// Explains the state of a node.
+pub(crate) fn explain(facts: &ClusterFacts, node: &Object) -> Explanation {
+    let ready = condition(node, "Ready").unwrap_or(&Value::Null);
+    let changed = text(ready, "/lastTransitionTime");
+    match text(ready, "/status") {
+        "True" => takes_pods(facts, node, changed),
+        "False" => {
+            let why = quoted(text(ready, "/message"));
+            let summary = format!("{} has not been ready{}: {why}.", named(node), since(changed, facts.now));
+            Explanation::unhealthy(node, summary)
+                .fix(format!("Look in its agent's log on {} for more.", node.name()))
+        }
+        "" => {
+            let summary = format!("{} was registered but its agent has never said how it is.", named(node));
+            Explanation::unhealthy(node, summary).fix(start(node))
+        }
+        _ => unheard(facts, node, ready),
+    }
+}
+
+fn start(node: &Object) -> String {
+    format!("See that `xebec node` runs on {} and reaches a master.", node.name())
+}
+
+fn unheard(facts: &ClusterFacts, node: &Object, ready: &Value) -> Explanation {
+    let seen = text(ready, "/lastHeartbeatTime");
+    let last = ago(seen, facts.now).filter(|_| !seen.is_empty());
+    let last = last.map(|ago| format!(", and last wrote its status {ago} ago")).unwrap_or_default();
+    let gone = since(text(ready, "/lastTransitionTime"), facts.now);
+    let summary =
+        format!("{} has not been heard of{gone}: no master has a session with its agent{last}.", named(node));
+    Explanation::unhealthy(node, summary)
+        .reason_if_some(left_behind(facts, node))
+        .fix(start(node))
+        .fix(format!("If {0} is gone for good, `xctl delete node {0}` gives it up.", node.name()))
+}
+
+/// Describes the pods of a lost node that are not replaced. Pods of a DaemonSet do not count, since
+/// they belong to this node. Pods without an owner are never replaced.
+fn left_behind(facts: &ClusterFacts, node: &Object) -> Option<String> {
+    let mut pods = facts.pods_on(node.name());
+    pods.retain(|pod| is_active(pod) && owner_kind(pod) != "DaemonSet" && owner_kind(pod) != "Node");
+    let (owned, unowned): (Vec<&Object>, Vec<&Object>) =
+        pods.iter().partition(|pod| !owner_kind(pod).is_empty());
+    let owned = (!owned.is_empty()).then(|| {
+        let is = verb(owned.len(), "is", "are");
+        format!("{} of its pods {is} not replaced elsewhere yet.", owned.len())
+    });
+    let unowned = (!unowned.is_empty()).then(|| {
+        let names: Vec<&str> = unowned.iter().map(|pod| pod.name()).collect();
+        format!("Nothing owns {}, so nothing replaces {}.", list(&names), verb(unowned.len(), "it", "them"))
+    });
+    let summary: Vec<String> = owned.into_iter().chain(unowned).collect();
+    (!summary.is_empty()).then(|| summary.join(" "))
+}
+
+/// The kind of a pod's controller. Empty if it has none.
+fn owner_kind(pod: &Object) -> &str {
+    let mut owners = items_of(pod, &["metadata", "ownerReferences"]);
+    owners
+        .find(|owner| owner.get("controller") == Some(&Value::Bool(true)))
+        .map_or("", |owner| text(owner, "/kind"))
+}
+
+fn takes_pods(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Explanation {
+    let short = PRESSURES.into_iter().filter(|(kind, ..)| {
+        condition(node, kind).is_some_and(|condition| text(condition, "/status") == "True")
+    });
+    let (words, fixes): (Vec<&str>, Vec<&str>) = short.map(|(_, word, fix)| (word, fix)).unzip();
+    if !words.is_empty() {
+        let summary =
+            format!("{} is ready but short of {}, and takes no new pods.", named(node), list(&words));
+        return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
+    }
+    if node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)) {
+        return Explanation::unhealthy(
+            node,
+            format!("{} is ready but cordoned: its pods stay, and no new ones come.", named(node)),
+        )
+        .fix(format!("Let pods onto it again with `xctl uncordon {}`.", node.name()));
+    }
+    let hard = taints(node).into_iter().filter(|taint| taint.effect != "PreferNoSchedule");
+    let hard: Vec<String> = hard.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
+    let only = (!hard.is_empty()).then(|| {
+        format!(
+            "It takes only pods that tolerate its {} {}.",
+            if hard.len() == 1 { "taint" } else { "taints" },
+            list(&hard)
+        )
+    });
+    let summary = format!(
+        "{} is well: it has been ready{}, and {}.",
+        named(node),
+        since(ready_since, facts.now),
+        load(facts, node)
+    );
+    Explanation::healthy(node, summary).reason_if_some(only)
+}
+
+/// Describes the requested share of the node's resources.
+fn load(facts: &ClusterFacts, node: &Object) -> String {
+    let has = Resources::from_quantities(node.get(&["status", "allocatable"]));
+    if !facts.has_kind("Pod") {
+        return "takes pods".to_owned();
+    }
+    let pods = facts.pods_on(node.name());
+    let mut requested = Resources::default();
+    let active: Vec<&Object> = pods.iter().filter(|pod| is_active(pod)).collect();
+    active.iter().for_each(|pod| requested.add(&requests(pod)));
+    format!(
+        "its {} of {} pods ask for {} of {} and {} of {} of memory",
+        active.len(),
+        has.other.get("pods").copied().unwrap_or_default(),
+        bare_amount("cpu", requested.cpu_millis),
+        amount("cpu", has.cpu_millis),
+        bare_amount("memory", requested.memory_bytes),
+        bare_amount("memory", has.memory_bytes),
+    )
+}

@@ -1,0 +1,249 @@
+//! Explains a Service: which pods it selects, and whether they are ready.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::{is_ready as is_ready_pod, is_terminal};
+use xebec_api::selector::LabelSelector;
+use xebec_api::well_known::SERVICE_NAME;
+
+use super::{pod, workload};
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::container::{self, port_words, ports};
+use crate::evidence::json_fields::{items, items_of, text};
+use crate::explanation::Explanation;
+use crate::similar;
+use crate::wording::{count, either, list, named, verb};
+
+/// Explains the state of a Service.
+pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
+    if service.text(&["spec", "type"]) == "ExternalName" {
+        let host = service.text(&["spec", "externalName"]);
+        return Explanation::healthy(
+            service,
+            format!("{} is another name for {host}, outside the cluster.", named(service)),
+        );
+    }
+    let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
+    if selector.is_empty() {
+        return by_hand(facts, service);
+    }
+    let pods = facts.pods_matching(service.namespace(), &LabelSelector::from_pairs(selector.iter().copied()));
+    let pods: Vec<&Object> = pods.into_iter().filter(|pod| !is_terminal(pod)).collect();
+    if pods.is_empty() {
+        return selects_nothing(facts, service, &selector);
+    }
+    if let Some(explained) = wrong_name(service, &pods) {
+        return explained;
+    }
+    let ready = pods.iter().filter(|pod| is_ready_pod(pod) && !pod.is_terminating()).count();
+    if ready == 0 {
+        return none_ready(facts, service, &pods);
+    }
+    undeclared(service, &pods).unwrap_or_else(|| well(facts, service, ready, pods.len()))
+}
+
+/// Formats a selector as `app=web,tier=front`.
+fn pairs(selector: &[(&str, &str)]) -> String {
+    let pairs: Vec<String> = selector.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    pairs.join(",")
+}
+
+fn selects_nothing(facts: &ClusterFacts, service: &Object, selector: &[(&str, &str)]) -> Explanation {
+    let (namespace, desired) = (service.namespace(), pairs(selector));
+    let summary = format!(
+        "{} has no endpoints: its selector {desired} matches no pod in namespace {namespace}.",
+        named(service)
+    );
+    let explained = Explanation::unhealthy(service, summary);
+    let pods = facts.in_namespace("Pod", namespace);
+    if let Some((nearest, names)) = similar::similar_labels(selector, &pods) {
+        let has = verb(names.len(), "has", "have");
+        return explained.fix(format!(
+            "Set spec.selector of the Service to {nearest}, which {} {has}, or label the pods that are meant with \
+             {desired}.",
+            list(&names)
+        ));
+    }
+    // If a workload's template has the selected labels, the cause is that it has no pods.
+    let matcher = LabelSelector::from_pairs(selector.iter().copied());
+    let makers = ["Deployment", "DaemonSet", "StatefulSet"]
+        .into_iter()
+        .flat_map(|kind| facts.in_namespace(kind, namespace));
+    let maker = makers.into_iter().find(|maker| {
+        let labels = maker.text_map(&["spec", "template", "metadata", "labels"]);
+        matcher.matches_labels(labels)
+    });
+    match maker {
+        Some(maker) => explained.caused_by(workload::explain(facts, maker)),
+        None => explained.reason("No pod there has labels like these.").fix(format!(
+            "Correct its spec.selector, or apply the workload whose pods have the labels {desired}."
+        )),
+    }
+}
+
+fn none_ready(facts: &ClusterFacts, service: &Object, pods: &[&Object]) -> Explanation {
+    let summary = format!(
+        "{} has no ready endpoints: {} its selector, and {} ready.",
+        named(service),
+        match pods.len() {
+            1 => "1 pod matches".to_owned(),
+            many => format!("{many} pods match"),
+        },
+        if pods.len() == 1 { "it is not" } else { "none of them is" },
+    );
+    let worst = workload::worst_pod(pods).unwrap_or(pods[0]);
+    Explanation::unhealthy(service, summary).caused_by(pod::explain(facts, worst))
+}
+
+/// Finds a named targetPort that no container declares.
+fn wrong_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
+    let declared = declared(pods);
+    let names: Vec<&str> = declared.iter().map(|(_, name)| *name).filter(|name| !name.is_empty()).collect();
+    for port in items_of(service, &["spec", "ports"]) {
+        let target = text(port, "/targetPort");
+        if target.is_empty() || names.contains(&target) {
+            continue;
+        }
+        let summary = format!(
+            "{} has no endpoints for its port {}: that leads to the container port named {target}, and no container of \
+             {} that it selects has one of that name.",
+            named(service),
+            number(port, "port"),
+            if pods.len() == 1 { "the pod".to_owned() } else { format!("the {} pods", pods.len()) },
+        );
+        let declare = if declared.is_empty() { "none".to_owned() } else { list(&port_words(&declared)) };
+        let meant = similar::similar_name(target, names.iter().copied()).or(names.first().copied());
+        let fix = match meant {
+            Some(name) => format!("Set its targetPort to {name}, or name the container's port {target}."),
+            None => format!("Set its targetPort to a number, or name the container's port {target}."),
+        };
+        return Some(
+            Explanation::unhealthy(service, summary).reason(format!("Declared are {declare}.")).fix(fix),
+        );
+    }
+    None
+}
+
+/// Finds a numeric targetPort that no container declares, if the containers declare any ports.
+fn undeclared(service: &Object, pods: &[&Object]) -> Option<Explanation> {
+    let declared = declared(pods);
+    let target = |port: &Value| port.get("targetPort").and_then(Value::as_i64);
+    let known = |number: i64| declared.iter().any(|(port, _)| *port == number);
+    let port =
+        items_of(service, &["spec", "ports"]).find(|port| target(port).is_some_and(|it| !known(it)))?;
+    if declared.is_empty() {
+        return None;
+    }
+    let wrong = target(port)?;
+    let words = port_words(&declared);
+    let summary = format!(
+        "{} has ready endpoints, but its port {} leads to port {wrong} of its pods, which none of their containers \
+         declares: they declare {}.",
+        named(service),
+        number(port, "port"),
+        list(&words),
+    );
+    Some(
+        Explanation::unhealthy(service, summary)
+            .reason("Unless something listens there nevertheless, connections are refused.")
+            .fix(format!("Set its targetPort to {}, or declare port {wrong}.", either(&words))),
+    )
+}
+
+/// All distinct ports that the containers of these pods declare.
+fn declared<'a>(pods: &[&'a Object]) -> Vec<(i64, &'a str)> {
+    let mut all: Vec<(i64, &str)> = Vec::new();
+    for container in pods.iter().flat_map(|pod| container::all(pod)) {
+        for port in ports(container.spec) {
+            if !all.contains(&port) {
+                all.push(port);
+            }
+        }
+    }
+    all
+}
+
+fn number(port: &Value, field: &str) -> i64 {
+    port.get(field).and_then(Value::as_i64).unwrap_or_default()
+}
+
+/// The number of ready endpoints in the Service's EndpointSlices.
+fn endpoints(facts: &ClusterFacts, service: &Object) -> usize {
+    let of = |slice: &&Object| {
+        slice.namespace() == service.namespace()
+            && slice.labels().any(|label| label == (SERVICE_NAME, service.name()))
+    };
+    let endpoints =
+        facts.objects("EndpointSlice").filter(of).flat_map(|slice| items_of(slice, &["endpoints"]));
+    endpoints.filter(|endpoint| endpoint.pointer("/conditions/ready") != Some(&Value::Bool(false))).count()
+}
+
+/// Whether the Service has ready pods or endpoints, regardless of its ports.
+pub(crate) fn is_ready(facts: &ClusterFacts, service: &Object) -> bool {
+    let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
+    if selector.is_empty() {
+        return endpoints(facts, service) > 0;
+    }
+    let pods = facts.pods_matching(service.namespace(), &LabelSelector::from_pairs(selector));
+    pods.iter().any(|pod| is_ready_pod(pod) && !pod.is_terminating())
+}
+
+fn by_hand(facts: &ClusterFacts, service: &Object) -> Explanation {
+    let found = endpoints(facts, service);
+    if found == 0 {
+        let summary = format!(
+            "{} has no endpoints: it has no selector, and nobody has made an EndpointSlice for it.",
+            named(service)
+        );
+        let fix = format!(
+            "Give it a selector, or make an EndpointSlice with the label {SERVICE_NAME}={}.",
+            service.name()
+        );
+        return Explanation::unhealthy(service, summary).fix(fix);
+    }
+    let is = verb(found, "is", "are");
+    Explanation::healthy(
+        service,
+        format!(
+            "{} is well: it has no selector, and {} {is} given to it by hand.",
+            named(service),
+            count(found, "endpoint")
+        ),
+    )
+}
+
+fn well(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Explanation {
+    if facts.has_kind("EndpointSlice") && endpoints(facts, service) == 0 {
+        let summary = format!("{} has ready pods, which its EndpointSlices do not list yet.", named(service));
+        return Explanation::unhealthy(service, summary).fix(workload::RETRY_SHORTLY);
+    }
+    let address = match service.text(&["spec", "clusterIP"]) {
+        "None" | "" => "its name".to_owned(),
+        address => address.to_owned(),
+    };
+    let ports: Vec<String> =
+        items_of(service, &["spec", "ports"]).map(|port| number(port, "port").to_string()).collect();
+    let node_ports =
+        items_of(service, &["spec", "ports"]).map(|port| number(port, "nodePort")).filter(|port| *port > 0);
+    let node_ports: Vec<String> = node_ports.map(|port| port.to_string()).collect();
+    let outside = match node_ports.as_slice() {
+        [] => String::new(),
+        ports => format!(", and port {} of every node,", list(ports)),
+    };
+    let summary = format!(
+        "{} is well: {address} on port {}{outside} reaches {ready} ready {} of {all}.",
+        named(service),
+        list(&ports),
+        verb(ready, "pod", "pods"),
+    );
+    let summary = if outside.is_empty() { summary } else { summary.replace("reaches", "reach") };
+    let waits = service.text(&["spec", "type"]) == "LoadBalancer"
+        && items(service.get(&["status", "loadBalancer"]).unwrap_or(&Value::Null), "/ingress")
+            .next()
+            .is_none();
+    let explained = Explanation::healthy(service, summary);
+    if waits {
+        return explained.reason("Nobody gives load balancers in this cluster, so its external address stays pending: use the node port.");
+    }
+    explained
+}

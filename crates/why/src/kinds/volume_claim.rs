@@ -1,0 +1,26 @@
+//! Explains a PersistentVolumeClaim: whether it is bound, and which pods wait for it.
+
+use xebec_api::object::Object;
+
+use super::generic;
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::pod_references::references;
+use crate::explanation::Explanation;
+use crate::wording::{list, named};
+
+/// Explains the state of a PersistentVolumeClaim.
+pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
+    if claim.text(&["status", "phase"]) == "Bound" {
+        let volume = claim.text(&["spec", "volumeName"]);
+        return Explanation::healthy(
+            claim,
+            format!("{} is well: it is bound to the volume {volume}.", named(claim)),
+        );
+    }
+    let users = facts.in_namespace("Pod", claim.namespace()).into_iter().filter(|pod| {
+        references(pod).iter().any(|it| it.kind == "PersistentVolumeClaim" && it.name == claim.name())
+    });
+    let users: Vec<&str> = users.map(Object::name).collect();
+    let waiting = (!users.is_empty()).then(|| format!("Waiting for it: {}.", list(&users)));
+    generic::explain(facts, claim).reason_if_some(waiting)
+}

@@ -1,0 +1,233 @@
+//! Explains Deployments, ReplicaSets, DaemonSets and StatefulSets: how many replicas are ready, and
+//! which pod shows why others are not.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::{condition, is_active, is_ready};
+use xebec_api::well_known::REVISION;
+
+use super::{generic, pod};
+use crate::causes::{admission, restart};
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::container;
+use crate::evidence::json_fields::text;
+use crate::explanation::Explanation;
+use crate::wording::{count, named, quoted, since};
+
+/// Explains the state of a workload.
+pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
+    if number(object, &["status", "observedGeneration"]) < object.generation() {
+        return not_observed(object);
+    }
+    match object.kind() {
+        "Deployment" => deployment(facts, object),
+        "DaemonSet" => daemon_set(facts, object),
+        _ => replicas(facts, object, object, "readyReplicas"),
+    }
+}
+
+fn number(object: &Object, path: &[&str]) -> i64 {
+    object.get(path).and_then(Value::as_i64).unwrap_or_default()
+}
+
+fn desired_replicas(object: &Object) -> i64 {
+    object.get(&["spec", "replicas"]).and_then(Value::as_i64).unwrap_or(1)
+}
+
+fn not_observed(object: &Object) -> Explanation {
+    generic::without_effect(object).unwrap_or_else(|| {
+        let summary = format!("{} was changed, and no controller has taken that up yet.", named(object));
+        Explanation::unhealthy(object, summary).fix(RETRY_SHORTLY)
+    })
+}
+
+/// The fix if a controller only needs more time.
+pub(crate) const RETRY_SHORTLY: &str =
+    "Ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`.";
+
+fn deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
+    let mut sets = facts.owned("ReplicaSet", object);
+    let revision =
+        |set: &&Object| set.annotation(REVISION).and_then(|text| text.parse::<i64>().ok()).unwrap_or(0);
+    sets.sort_by_key(revision);
+    let newest = sets.last().copied();
+    if object.get(&["spec", "paused"]) == Some(&Value::Bool(true)) && is_behind(object) {
+        let summary = format!("{} is paused: what was changed in its template waits.", named(object));
+        return Explanation::unhealthy(object, summary)
+            .fix(format!("Let it go on by {}.", rollout(facts, object, "resume")));
+    }
+    let explained = replicas(facts, object, newest.unwrap_or(object), "availableReplicas");
+    if explained.healthy && is_behind(object) {
+        return rolling_out(facts, object);
+    }
+    let progressing = condition(object, "Progressing").unwrap_or(&Value::Null);
+    if explained.healthy || text(progressing, "/reason") != "ProgressDeadlineExceeded" {
+        return explained;
+    }
+    let deadline = object.get(&["spec", "progressDeadlineSeconds"]).and_then(Value::as_i64).unwrap_or(600);
+    explained
+        .reason(format!("The rollout got no further within its progressDeadlineSeconds of {deadline}."))
+        .fix(format!("Or go back to the revision before by {}.", rollout(facts, object, "undo")))
+}
+
+fn rollout(facts: &ClusterFacts, object: &Object, verb: &str) -> String {
+    let kind = object.kind().to_ascii_lowercase();
+    facts.command(object.namespace(), format!("rollout {verb} {kind}/{}", object.name()))
+}
+
+/// Whether some replicas have an old template, or there are surplus replicas.
+fn is_behind(object: &Object) -> bool {
+    number(object, &["status", "updatedReplicas"]) < desired_replicas(object)
+        || number(object, &["status", "replicas"]) > number(object, &["status", "updatedReplicas"])
+}
+
+fn rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
+    let (desired, updated) = (desired_replicas(object), number(object, &["status", "updatedReplicas"]));
+    let summary = format!(
+        "{} is rolling out: {updated} of {desired} replicas are of its present template, and nothing stands in its way.",
+        named(object)
+    );
+    Explanation::unhealthy(object, summary).fix(format!("Follow it by {}.", rollout(facts, object, "status")))
+}
+
+/// `owner` is the object that creates the pods: `object` itself, or its newest ReplicaSet.
+fn replicas(facts: &ClusterFacts, object: &Object, owner: &Object, field: &str) -> Explanation {
+    let (desired, ready) = (desired_replicas(object), number(object, &["status", field]));
+    let word = if field == "availableReplicas" { "available" } else { "ready" };
+    if desired == 0 {
+        let kind = object.kind().to_ascii_lowercase();
+        let scale = facts.command(object.namespace(), format!("scale {kind}/{} --replicas 1", object.name()));
+        return Explanation::healthy(object, format!("{} is scaled to 0, so it has no pods.", named(object)))
+            .fix(format!("Give it one by {scale}."));
+    }
+    let pods = facts.owned("Pod", owner);
+    let worst = worst_pod(&pods);
+    if ready >= desired
+        && worst.is_none()
+        && let Some(unstable) = unstable(facts, &pods)
+    {
+        let summary =
+            format!("{} has {ready} of {desired} replicas {word} only while that pod is up.", named(object));
+        return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
+    }
+    if ready >= desired && (worst.is_none() || !is_behind(object)) {
+        let since = available_since(object, facts.now);
+        return Explanation::healthy(
+            object,
+            format!("{} is well: {ready} of {desired} replicas are {word}{since}.", named(object)),
+        );
+    }
+    let summary = if ready >= desired {
+        format!("{} goes on with its old template.", named(object))
+    } else {
+        format!("{} has {ready} of {desired} replicas {word}.", named(object))
+    };
+    explain_pods(facts, object, owner, &pods, Explanation::unhealthy(object, summary), desired)
+}
+
+fn available_since(object: &Object, now: i64) -> String {
+    let available = condition(object, "Available").unwrap_or(&Value::Null);
+    let since = since(text(available, "/lastTransitionTime"), now);
+    if since.is_empty() { since } else { format!(", as they have been{since}") }
+}
+
+/// Adds the explanation of the most severe pod, or of the error that prevents new pods.
+fn explain_pods(
+    facts: &ClusterFacts,
+    object: &Object,
+    owner: &Object,
+    pods: &[&Object],
+    explained: Explanation,
+    desired: i64,
+) -> Explanation {
+    if let Some(message) = creation_error(facts, owner).filter(|_| (pods.len() as i64) < desired) {
+        return explained.caused_by(admission::explain(facts, object, &message));
+    }
+    let Some(worst) = worst_pod(pods) else {
+        let left = desired - pods.iter().filter(|pod| is_active(pod)).count() as i64;
+        if left > 0 {
+            return explained
+                .append_clause(&format!("{left} of its pods {} still to be made", verb_of(left)))
+                .fix(RETRY_SHORTLY);
+        }
+        return explained
+            .append_clause(&min_ready(object))
+            .fix("Ask again in a few seconds, as nothing has gone wrong so far.");
+    };
+    let unwell = pods.iter().filter(|pod| pod::severity(pod) > 0).count();
+    let others = (unwell > 1).then(|| format!("{unwell} of its pods are not ready."));
+    explained.reason_if_some(others).caused_by(pod::explain(facts, worst))
+}
+
+fn verb_of(number: i64) -> &'static str {
+    if number == 1 { "is" } else { "are" }
+}
+
+/// Finds a pod that counts as available only between restarts.
+fn unstable<'a>(facts: &ClusterFacts, pods: &[&'a Object]) -> Option<&'a Object> {
+    let restarts = |pod: &&Object| {
+        is_active(pod)
+            && container::all(pod).iter().any(|container| restart::is_unstable(facts, pod, container))
+    };
+    pods.iter().copied().find(restarts)
+}
+
+fn min_ready(object: &Object) -> String {
+    match number(object, &["spec", "minReadySeconds"]) {
+        0 => "its status does not say yet that its pods are ready".to_owned(),
+        seconds => {
+            format!("its ready pods count once they have been so for {seconds}s (minReadySeconds)")
+        }
+    }
+}
+
+/// The pod with the most severe problem.
+pub(crate) fn worst_pod<'a>(pods: &[&'a Object]) -> Option<&'a Object> {
+    let ill = pods.iter().copied().filter(|pod| !is_ready(pod) && pod::severity(pod) > 0);
+    ill.max_by(|a, b| (pod::severity(a), b.name()).cmp(&(pod::severity(b), a.name())))
+}
+
+fn creation_error(facts: &ClusterFacts, owner: &Object) -> Option<String> {
+    let failure = condition(owner, "ReplicaFailure").filter(|it| text(it, "/status") == "True");
+    let message = failure.map(|it| text(it, "/message").to_owned());
+    let told = || Some(facts.latest_event(owner, "FailedCreate")?.text(&["message"]).to_owned());
+    message.or_else(told).map(|message| quoted(&message))
+}
+
+fn daemon_set(facts: &ClusterFacts, object: &Object) -> Explanation {
+    let status = |field: &str| number(object, &["status", field]);
+    let [desired, ready, updated] =
+        ["desiredNumberScheduled", "numberAvailable", "updatedNumberScheduled"].map(status);
+    let pods = facts.owned("Pod", object);
+    if desired == 0 {
+        let summary = format!(
+            "{} runs nowhere: no node fits its nodeSelector, affinity and tolerations.",
+            named(object)
+        );
+        let fix = "Change those in the template, or label a node so that it fits.";
+        return Explanation::unhealthy(object, summary).fix(fix);
+    }
+    let nodes = count(usize::try_from(desired).unwrap_or_default(), "node");
+    if ready >= desired
+        && let Some(unstable) = unstable(facts, &pods)
+    {
+        let summary = format!("{} has its pod on each of {nodes} only while that one is up.", named(object));
+        return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
+    }
+    if ready >= desired && updated >= desired {
+        return Explanation::healthy(
+            object,
+            format!("{} is well: its pod is available on each of {nodes}.", named(object)),
+        );
+    }
+    if ready >= desired {
+        let summary = format!(
+            "{} is rolling out: the pods of {updated} of {nodes} are of its present template.",
+            named(object)
+        );
+        return Explanation::unhealthy(object, summary)
+            .fix(format!("Follow it by {}.", rollout(facts, object, "status")));
+    }
+    let summary = format!("{} has its pod available on {ready} of {nodes}.", named(object));
+    explain_pods(facts, object, object, &pods, Explanation::unhealthy(object, summary), desired)
+}

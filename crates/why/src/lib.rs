@@ -1,0 +1,56 @@
+//! Explains why an object is not in the desired state, and what would fix it.
+//!
+//! This crate is pure: `xctl why` gathers the [`ClusterFacts`], calls [`explain`] and prints the result.
+//!
+//! - `kinds/` has one file for each kind of object, `causes/` one for each cause. `evidence/` reads the facts.
+//! - If the cause is in another object, the explanation of that object comes first: a Deployment refers to
+//!   its pods, an Ingress to its Service.
+//! - The first sentence always contains the cause and its fix. Commands in the text can be pasted as they are.
+
+mod causes;
+mod evidence;
+mod explanation;
+mod kinds;
+mod similar;
+#[cfg(test)]
+mod tests;
+mod wording;
+
+use xebec_api::object::Object;
+
+use causes::terminating;
+pub use evidence::cluster_facts::{ClusterFacts, LogKey};
+pub use evidence::{condition_health, event_time};
+pub use explanation::Explanation;
+use kinds::{
+    config_map, disruption_budget, generic, ingress, job, namespace, node, pod, service, volume_claim,
+    workload,
+};
+pub use similar::similar_name;
+
+/// Explains the state of an object.
+pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
+    match object.kind() {
+        "Pod" => pod::explain(facts, object),
+        "Namespace" => namespace::explain(facts, object),
+        _ if object.is_terminating() => terminating::any(facts, object),
+        "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" => workload::explain(facts, object),
+        "Job" => job::job(facts, object),
+        "CronJob" => job::cron_job(facts, object),
+        "Service" => service::explain(facts, object),
+        "Ingress" => ingress::explain(facts, object),
+        "Node" => node::explain(facts, object),
+        "PersistentVolumeClaim" => volume_claim::explain(facts, object),
+        "PodDisruptionBudget" => disruption_budget::explain(facts, object),
+        "ConfigMap" | "Secret" => config_map::explain(facts, object),
+        _ => generic::explain(facts, object),
+    }
+}
+
+/// For an object that does not exist: suggests a similar name, and lists the objects that refer to
+/// it.
+pub fn explain_missing(facts: &ClusterFacts, kind: &str, namespace: &str, name: &str) -> Vec<String> {
+    let names = facts.objects(kind).filter(|object| object.namespace() == namespace).map(Object::name);
+    let near = similar_name(name, names).map(|near| format!("There is one named {near}."));
+    near.into_iter().chain(config_map::users_of_missing(facts, kind, namespace, name)).collect()
+}

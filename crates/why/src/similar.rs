@@ -1,0 +1,95 @@
+//! Finds the name or labels that are most similar to the given ones, for suggestions.
+
+use xebec_api::object::Object;
+
+/// The minimum similarity, from 0 to 1, of a suggestion.
+const MIN_SIMILARITY: f64 = 0.6;
+
+/// Returns the most similar name, if any is similar enough.
+pub fn similar_name<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let scored = names.into_iter().map(|name| (similarity(written, name), name));
+    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(a.1)))?;
+    (best.0 >= MIN_SIMILARITY).then_some(best.1)
+}
+
+/// The similarity of two words, from 0 to 1. A prefix counts as similar.
+fn similarity(a: &str, b: &str) -> f64 {
+    let (short, long) = if a.len() < b.len() { (a, b) } else { (b, a) };
+    let begins = if !short.is_empty() && long.starts_with(short) { MIN_SIMILARITY } else { 0.0 };
+    strsim::normalized_damerau_levenshtein(a, b).max(begins)
+}
+
+/// Returns the labels that are most similar to a selector, formatted as `app=web`, and the names of
+/// the objects that have them. `None` if there are no similar labels.
+pub(crate) fn similar_labels(
+    selector: &[(&str, &str)],
+    objects: &[&Object],
+) -> Option<(String, Vec<String>)> {
+    let scored = objects.iter().map(|object| (score(selector, object), object));
+    let scored = scored.filter(|(score, _)| *score > 0.0);
+    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.name().cmp(a.1.name())))?;
+    let nearest = nearest_pairs(selector, best.1);
+    let has = |object: &&Object| nearest.iter().all(|pair| object.labels().any(|label| label == *pair));
+    let names = objects.iter().copied().filter(has).map(|object| object.name().to_owned()).collect();
+    let pairs: Vec<String> = nearest.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    Some((pairs.join(","), names))
+}
+
+/// The summed similarity of an object's labels to each pair of a selector.
+fn score(selector: &[(&str, &str)], object: &Object) -> f64 {
+    let pair = |(key, value): &(&str, &str)| best_pair(key, value, object).map_or(0.0, |(score, _)| score);
+    let scores = selector.iter().map(pair);
+    let scores: Vec<f64> = scores.collect();
+    if scores.iter().all(|score| *score < MIN_SIMILARITY) { 0.0 } else { scores.iter().sum() }
+}
+
+fn best_pair<'a>(key: &str, value: &str, object: &'a Object) -> Option<(f64, (&'a str, &'a str))> {
+    let scored = object.labels().map(|label| (similarity(key, label.0) * similarity(value, label.1), label));
+    scored.max_by(|a, b| a.0.total_cmp(&b.0))
+}
+
+/// The most similar label for each pair of the selector.
+fn nearest_pairs<'a>(selector: &[(&str, &str)], object: &'a Object) -> Vec<(&'a str, &'a str)> {
+    let nearest = selector.iter().filter_map(|(key, value)| best_pair(key, value, object));
+    let mut pairs: Vec<(&str, &str)> = Vec::new();
+    for (_, pair) in nearest {
+        if !pairs.contains(&pair) {
+            pairs.push(pair);
+        }
+    }
+    pairs
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn pod(name: &str, labels: &serde_json::Value) -> Object {
+        let mut pod = Object::default();
+        pod.set(&["metadata"], json!({"name": name, "labels": labels}));
+        pod
+    }
+
+    #[test]
+    fn the_nearest_is_found_and_what_is_not_near_is_not() {
+        assert_eq!(similar_name("websiet", ["webshop", "website", "api"]), Some("website"));
+        assert_eq!(similar_name("web", ["website", "db"]), Some("website"));
+        assert_eq!(similar_name("shop", ["db"]), None);
+        let pods = [
+            pod("w1", &json!({"app": "web", "tier": "front"})),
+            pod("w2", &json!({"app": "web", "tier": "back"})),
+            pod("db", &json!({"role": "db"})),
+        ];
+        let pods: Vec<&Object> = pods.iter().collect();
+        let found = |selector: &[(&str, &str)]| similar_labels(selector, &pods);
+        assert_eq!(found(&[("app", "wbe")]), Some(("app=web".into(), vec!["w1".into(), "w2".into()])));
+        assert_eq!(
+            found(&[("app", "web"), ("tier", "bakc")]),
+            Some(("app=web,tier=back".into(), vec!["w2".into()]))
+        );
+        assert_eq!(found(&[("ap", "web")]), Some(("app=web".into(), vec!["w1".into(), "w2".into()])));
+        assert_eq!(found(&[("example.com/x", "y")]), None);
+    }
+}
