@@ -1,14 +1,20 @@
 //! The command line's definition: the global options and the list of commands. Doc comments of fields and
 //! variants are the help texts.
 
+pub(crate) mod bool_flags;
+pub(crate) mod completion;
+pub(crate) mod dry_run;
+pub(crate) mod dry_run_output;
+pub(crate) mod durations;
+pub(crate) mod help;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 
 use crate::commands::*;
-use crate::container_process::ProcessArgs;
-use crate::durations;
+use crate::session::container_process::ProcessArgs;
 
 /// Talks to a Xebec cluster.
 #[derive(Parser)]

@@ -45,7 +45,7 @@ use anyhow::{Result, bail};
 
 use crate::cli::{Cli, Command};
 use crate::output::Output;
-use crate::session::Session;
+use crate::session::{Session, connection};
 
 /// Runs a command against the cluster of the kubeconfig.
 pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
@@ -57,7 +57,7 @@ pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
         Command::Complete(args) => return Box::pin(complete::run(&cli.global, args, out)).await,
         _ => {}
     }
-    let (session, remark) = crate::connection::open_session_with_warning(&cli.global)?;
+    let (session, remark) = connection::open_session_with_warning(&cli.global)?;
     if let Some(remark) = remark {
         crate::output::warning(&remark);
     }

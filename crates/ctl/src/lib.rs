@@ -1,39 +1,19 @@
 //! The command-line client `xctl`.
 //!
 //! - `commands/` holds one file for each command.
+//! - `cli/` parses the command line, `selection/` resolves its arguments, and `manifest/` reads `-f`.
+//! - `session/` talks to the cluster.
 //! - Only `output` prints.
-//! - Every error ends as one line on stderr with a hint, formatted by `error_hints`.
+//! - Every error ends as one line on stderr with a hint, formatted by `output::error_hints`.
 
-mod bool_flags;
-mod certificate_expiry;
 mod cli;
 mod commands;
-mod completion;
-mod connection;
-mod container_process;
-mod dry_run;
-mod dry_run_output;
-mod durations;
-mod error_hints;
-mod go_template;
-mod help;
-mod jsonpath;
 mod manifest;
-mod merge;
-mod object_selector;
 mod output;
-mod pod_lookup;
-mod printable;
-mod resource_arg;
-mod server_fields;
-mod server_warnings;
+mod selection;
 mod session;
-mod terminal;
 #[cfg(test)]
 mod tests;
-mod text_table;
-mod update;
-mod wrap;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -42,8 +22,8 @@ use anyhow::Result;
 use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
 
-use cli::{Cli, Command};
-use output::Output;
+use cli::{Cli, Command, bool_flags, help};
+use output::{Output, error_hints};
 
 /// The exit code for errors.
 const EXIT_FAILURE: u8 = 1;

@@ -3,6 +3,8 @@
 
 mod documents;
 mod download;
+pub(crate) mod merge;
+pub(crate) mod server_fields;
 
 use std::fs;
 use std::io::Read as _;

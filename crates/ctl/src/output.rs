@@ -1,5 +1,13 @@
 //! The only module that prints. It uses colours and a live progress line only on a terminal.
 
+pub(crate) mod error_hints;
+pub(crate) mod go_template;
+pub(crate) mod jsonpath;
+pub(crate) mod printable;
+pub(crate) mod terminal;
+pub(crate) mod text_table;
+pub(crate) mod wrap;
+
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write};
 
@@ -7,8 +15,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use owo_colors::{OwoColorize as _, Style};
 use std::time::Duration;
 
-use crate::printable::printable;
-use crate::terminal;
+use self::printable::printable;
 
 /// Creates the draw target of the live progress line.
 type DrawTargetFactory = Box<dyn Fn() -> ProgressDrawTarget>;

@@ -1,5 +1,11 @@
 //! The connection and the namespace that every command uses.
 
+mod certificate_expiry;
+pub(crate) mod connection;
+pub(crate) mod container_process;
+mod server_warnings;
+pub(crate) mod update;
+
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_client::Client;

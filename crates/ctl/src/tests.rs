@@ -24,9 +24,9 @@ use xebec_api::object::Object;
 use xebec_client::Client;
 use xebec_client::fake::{Fake, client_of};
 
-use crate::output::Output;
+use crate::output::{Output, error_hints};
 use crate::session::Session;
-use crate::{commands, error_exit_code, error_hints, parse, print_parse_error};
+use crate::{commands, error_exit_code, parse, print_parse_error};
 
 #[derive(Clone, Default)]
 pub(crate) struct CapturedOutput(Arc<Mutex<Vec<u8>>>);

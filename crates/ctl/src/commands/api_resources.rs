@@ -4,9 +4,8 @@ use anyhow::Result;
 use clap::{ArgAction, Args};
 
 use crate::commands::delete::NameFormat;
-use crate::output::Output;
+use crate::output::{Output, text_table};
 use crate::session::Session;
-use crate::text_table;
 
 /// Arguments of `api-resources`.
 #[derive(Args)]

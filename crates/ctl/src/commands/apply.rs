@@ -15,13 +15,12 @@ use xebec_api::resource::Resource;
 use xebec_api::selector::LabelSelector;
 use xebec_client::{ApiError, Reason};
 
-use crate::dry_run::DryRunArgs;
-use crate::dry_run_output::{ChangePrinter, DryRunOutputArgs};
-use crate::manifest::{self, ManifestArgs};
-use crate::output::Output;
+use crate::cli::dry_run::DryRunArgs;
+use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
+use crate::manifest::{self, ManifestArgs, merge};
+use crate::output::{Output, error_hints};
+use crate::session::update::is_unchanged;
 use crate::session::{Session, reference};
-use crate::update::is_unchanged;
-use crate::{error_hints, merge};
 
 /// Number of retries after a write conflict.
 const MAX_CONFLICTS: usize = 5;

@@ -7,10 +7,10 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{AttachRequest, attach_request};
 
-use crate::container_process::{self, ProcessArgs, ProcessInput, StreamOptions};
 use crate::output::Output;
-use crate::pod_lookup;
+use crate::selection::pod_lookup;
 use crate::session::Session;
+use crate::session::container_process::{self, ProcessArgs, ProcessInput, StreamOptions};
 
 /// Attaches until the container exits. Standard input needs `stdin: true` in the container's spec, a terminal
 /// needs `tty: true`.

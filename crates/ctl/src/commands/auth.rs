@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::resource_table::find_review;
 
-use crate::output::Output;
+use crate::output::{Output, text_table};
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::{resource_arg, text_table};
 
 #[derive(Subcommand)]
 pub(crate) enum AuthCommand {

@@ -8,9 +8,8 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, RemoveMasterRequest};
 
 use crate::commands::get::{StructuredFormat, print_value};
-use crate::output::Output;
+use crate::output::{Output, text_table};
 use crate::session::Session;
-use crate::text_table;
 
 #[derive(Subcommand)]
 pub(crate) enum ClusterCommand {

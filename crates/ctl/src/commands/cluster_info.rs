@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_client::{ListParams, Reason};
 
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The namespace of the cluster's own services.

@@ -11,10 +11,10 @@ use serde_json::Value;
 use xebec_client::ListParams;
 
 use crate::cli::GlobalArgs;
-use crate::completion::{self, Candidates, Shell};
+use crate::cli::completion::{self, Candidates, Shell};
 use crate::output::Output;
-use crate::session::Session;
-use crate::{connection, pod_lookup, resource_arg};
+use crate::selection::{pod_lookup, resource_arg};
+use crate::session::{Session, connection};
 
 /// Completion gives up after this time, so that the shell does not hang.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);

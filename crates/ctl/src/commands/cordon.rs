@@ -5,9 +5,9 @@ use clap::Args;
 use serde_json::{Value, json};
 use xebec_client::{ListParams, Patch};
 
-use crate::dry_run::DryRunArgs;
+use crate::cli::dry_run::DryRunArgs;
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Selects nodes by name or by label.

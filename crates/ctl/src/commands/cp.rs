@@ -20,10 +20,10 @@ use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_request, exec_response};
 use self::archive::{pack, unpack};
 use self::location::{ContainerPath, CopyLocation, copied_name, normalize_path, split_target};
 use super::exec;
-use crate::container_process::StreamOptions;
 use crate::output::Output;
-use crate::pod_lookup;
+use crate::selection::pod_lookup;
 use crate::session::Session;
+use crate::session::container_process::StreamOptions;
 
 /// Maximum number of chunks that wait for the network or the disk.
 const MAX_QUEUED_CHUNKS: usize = 16;

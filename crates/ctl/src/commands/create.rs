@@ -22,11 +22,11 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
 
+use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::apply::describe_error;
-use crate::dry_run_output::{ChangePrinter, DryRunOutputArgs};
+use crate::manifest::server_fields::without_server_fields;
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;
-use crate::server_fields::without_server_fields;
 use crate::session::Session;
 use binding::BindingArgs;
 use budget::BudgetArgs;

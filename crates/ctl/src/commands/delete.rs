@@ -10,11 +10,11 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_client::{ApiError, Cache, DeleteParams, Propagation, Reason, Selection};
 
-use crate::dry_run::DryRunArgs;
-use crate::object_selector::{self, ObjectSelector};
-use crate::output::Output;
+use crate::cli::dry_run::DryRunArgs;
+use crate::cli::durations;
+use crate::output::{Output, error_hints};
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::{Session, reference};
-use crate::{durations, error_hints};
 
 /// Arguments of `delete`.
 #[derive(Args)]

@@ -21,7 +21,7 @@ use xebec_client::{ListParams, Reason};
 
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 use page::DescriptionPage;
 

@@ -11,8 +11,7 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_api::text_format::yaml;
 
-use crate::manifest::{self, ManifestArgs};
-use crate::merge;
+use crate::manifest::{self, ManifestArgs, merge};
 use crate::output::Output;
 use crate::session::{Session, without_managed_fields};
 

@@ -13,11 +13,12 @@ use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, ListParams, Reason};
 
+use crate::cli::dry_run::DryRunArgs;
+use crate::cli::durations;
 use crate::commands::cordon::{self, NodeArgs};
-use crate::dry_run::DryRunArgs;
 use crate::output::Output;
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::{durations, resource_arg};
 
 /// Delay before a refused eviction is retried, as in kubectl.
 const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(5);

@@ -14,7 +14,7 @@ use xebec_client::ApiError;
 
 use crate::manifest;
 use crate::output::{Output, warning};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::{Session, reference, without_managed_fields};
 
 /// The comment at the top of the edited file.

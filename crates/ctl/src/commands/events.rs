@@ -8,9 +8,9 @@ use xebec_api::table_view;
 use xebec_client::{Cache, Change, ListParams, Selection};
 use xebec_why::event_time;
 
-use crate::output::Output;
+use crate::output::{Output, text_table};
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::{resource_arg, text_table};
 
 /// Arguments of `events`.
 #[derive(Args)]

@@ -11,10 +11,10 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_request};
 
-use crate::container_process::{self, ProcessArgs, ProcessInput, StreamOptions};
-use crate::output::Output;
+use crate::output::{Output, terminal};
+use crate::selection::pod_lookup;
 use crate::session::Session;
-use crate::{pod_lookup, terminal};
+use crate::session::container_process::{self, ProcessArgs, ProcessInput, StreamOptions};
 
 /// Arguments of `exec`.
 #[derive(Args)]

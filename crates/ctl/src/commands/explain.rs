@@ -9,8 +9,8 @@ use serde_json::Value;
 use xebec_api::openapi;
 use xebec_why::similar_name;
 
-use crate::output::Output;
-use crate::{resource_arg, wrap};
+use crate::output::{Output, wrap};
+use crate::selection::resource_arg;
 
 /// Maximum depth of `--recursive`: some types contain themselves.
 const MAX_DEPTH: usize = 12;

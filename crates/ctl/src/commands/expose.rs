@@ -6,10 +6,10 @@ use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 
+use crate::cli::dry_run::DryRunArgs;
 use crate::commands::get::{StructuredFormat, print_value};
-use crate::dry_run::DryRunArgs;
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::{Session, reference};
 
 /// Arguments of `expose`.

@@ -10,11 +10,10 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_client::ListParams;
 
-use crate::error_hints;
-use crate::jsonpath::JsonPath;
 use crate::manifest::{self, ManifestArgs};
-use crate::output::Output;
-use crate::resource_arg::{self, ResourceArg};
+use crate::output::jsonpath::JsonPath;
+use crate::output::{Output, error_hints};
+use crate::selection::resource_arg::{self, ResourceArg};
 use crate::session::Session;
 pub(crate) use output_format::OutputFormat;
 pub(crate) use print::{full_value, print_value};

@@ -7,9 +7,9 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_client::Patch;
 
-use crate::object_selector::{self, ObjectSelector};
 use crate::output::Output;
-use crate::printable::printable;
+use crate::output::printable::printable;
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::{Session, reference};
 
 /// Arguments of `label` and `annotate`.

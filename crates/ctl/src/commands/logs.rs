@@ -12,9 +12,10 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
 use xebec_rpc::v1::pods_client::PodsClient;
 
-use crate::output::Output;
+use crate::cli::durations;
+use crate::output::{Output, error_hints};
+use crate::selection::pod_lookup;
 use crate::session::Session;
-use crate::{durations, error_hints, pod_lookup};
 
 /// Default maximum number of containers that are read at the same time.
 const MAX_STREAMS: usize = 20;

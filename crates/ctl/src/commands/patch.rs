@@ -9,13 +9,13 @@ use xebec_api::text_file;
 use xebec_api::text_format::ParsedValue;
 use xebec_client::Patch;
 
-use crate::dry_run_output::{ChangePrinter, DryRunOutputArgs};
+use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::manifest::{self, ManifestArgs};
-use crate::object_selector::{self, ObjectSelector};
 use crate::output::{Output, warning};
-use crate::resource_arg;
+use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::update::is_unchanged;
+use crate::session::update::is_unchanged;
 
 /// Arguments of `patch`.
 #[derive(Args)]

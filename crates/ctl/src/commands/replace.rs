@@ -10,8 +10,8 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_client::ApiError;
 
+use crate::cli::dry_run::DryRunArgs;
 use crate::commands::apply::describe_error;
-use crate::dry_run::DryRunArgs;
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;
 use crate::session::{Session, reference};

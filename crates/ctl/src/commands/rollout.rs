@@ -14,10 +14,11 @@ use tokio::time::timeout;
 use xebec_api::resource::Resource;
 use xebec_client::{Cache, ListParams, Patch, Selection};
 
+use crate::cli::durations;
 use crate::output::Output;
+use crate::selection::resource_arg;
+use crate::session::update::update_with_retry;
 use crate::session::{Session, reference};
-use crate::update::update_with_retry;
-use crate::{durations, resource_arg};
 use progress::RolloutProgress;
 
 /// The annotation that `kubectl rollout restart` sets.

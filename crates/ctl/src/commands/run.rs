@@ -15,12 +15,12 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
 use xebec_rpc::v1::pods_client::PodsClient;
 
+use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::attach::attach;
-use crate::container_process::StreamOptions;
-use crate::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
+use crate::session::container_process::StreamOptions;
 
 /// How long to wait until the pod runs.
 const START_TIMEOUT: Duration = Duration::from_secs(60);

@@ -5,8 +5,8 @@ use clap::Args;
 use serde_json::{Value, json};
 use xebec_client::Patch;
 
-use crate::object_selector::{self, ObjectSelector};
 use crate::output::Output;
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::{Session, reference};
 
 /// Arguments of `scale`.

@@ -10,11 +10,11 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 
-use crate::dry_run_output::{ChangePrinter, DryRunOutputArgs};
-use crate::object_selector::{self, ObjectSelector};
+use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::output::Output;
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::Session;
-use crate::update::update_with_retry;
+use crate::session::update::update_with_retry;
 
 #[derive(Subcommand)]
 pub(crate) enum SetCommand {

@@ -6,10 +6,10 @@ use clap::Args;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use crate::object_selector::{self, ObjectSelector};
 use crate::output::Output;
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::Session;
-use crate::update::update_with_retry;
+use crate::session::update::update_with_retry;
 
 const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 

@@ -10,11 +10,10 @@ use xebec_rpc::v1::{
     CreateTokenRequest, DeleteTokenRequest, JoinToken, ListTokensRequest, create_token_request::Use,
 };
 
+use crate::cli::durations;
 use crate::commands::get::{StructuredFormat, print_value};
-use crate::durations;
-use crate::output::Output;
+use crate::output::{Output, text_table};
 use crate::session::Session;
-use crate::text_table;
 
 #[derive(Subcommand)]
 pub(crate) enum TokenCommand {

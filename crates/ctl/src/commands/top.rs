@@ -7,9 +7,9 @@ use xebec_client::ListParams;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
-use crate::output::Output;
+use crate::output::{Output, text_table};
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::{resource_arg, text_table};
 
 const MIB: u64 = 1 << 20;
 

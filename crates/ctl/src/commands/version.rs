@@ -10,6 +10,7 @@ use crate::cli::GlobalArgs;
 use crate::commands::get::print_value;
 use crate::commands::why::DataFormat;
 use crate::output::Output;
+use crate::session::connection;
 
 /// Arguments of `version`.
 #[derive(Args)]
@@ -28,7 +29,7 @@ pub(crate) async fn run(global: &GlobalArgs, args: &VersionArgs, out: &mut Outpu
     if let Some(form) = args.output {
         let mut value = json!({"clientVersion": {"gitVersion": client}});
         if !args.client {
-            let answer = crate::connection::open_session(global)?.client.discover().await?;
+            let answer = connection::open_session(global)?.client.discover().await?;
             value["serverVersion"] = json!({"gitVersion": format!("v{}", answer.version)});
         }
         print_value(&value, Some(form.into()), out)?;
@@ -36,7 +37,7 @@ pub(crate) async fn run(global: &GlobalArgs, args: &VersionArgs, out: &mut Outpu
     }
     out.line(format!("Client Version: {client}"))?;
     if !args.client {
-        let answer = crate::connection::open_session(global)?.client.discover().await?;
+        let answer = connection::open_session(global)?.client.discover().await?;
         out.line(format!("Server Version: v{}", answer.version))?;
     }
     Ok(ExitCode::SUCCESS)

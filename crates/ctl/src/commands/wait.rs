@@ -11,9 +11,9 @@ use tokio::time::timeout;
 use xebec_api::resource::Resource;
 use xebec_client::{Cache, Selection};
 
-use crate::durations;
-use crate::object_selector::{self, ObjectSelector};
+use crate::cli::durations;
 use crate::output::Output;
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::{Session, reference};
 use condition::WaitCondition;
 

@@ -14,10 +14,10 @@ use xebec_client::{ApiError, Reason};
 use xebec_why::{ClusterFacts, Explanation};
 
 use crate::commands::get::{StructuredFormat, print_value};
-use crate::output::Output;
-use crate::printable::printable;
+use crate::output::printable::printable;
+use crate::output::{Output, wrap};
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::{resource_arg, wrap};
 
 /// The maximum number of logs to read for one object. A second log may be needed if the cause is in
 /// another pod.

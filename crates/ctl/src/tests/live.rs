@@ -12,7 +12,7 @@ use xebec_client::Patch;
 use super::verbs::TestCluster;
 use super::{CapturedOutput, typed_on};
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 
 /// A terminal with one line.
 #[derive(Clone, Debug, Default)]

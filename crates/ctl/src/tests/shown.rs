@@ -6,7 +6,7 @@ use xebec_client::{Client, Patch};
 
 use super::real::cluster;
 use super::typed;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 
 async fn applied(client: &Client, text: &str) {
     let folder = tempfile::tempdir().expect("a folder");

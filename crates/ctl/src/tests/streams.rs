@@ -14,7 +14,7 @@ use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
 use super::real::cluster_with;
 use super::{CapturedOutput, object, typed, typed_to};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 
 /// Reports the requested pod and ends every stream immediately.
 #[derive(Clone)]

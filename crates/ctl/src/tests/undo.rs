@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::object;
 use super::verbs::TestCluster;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 
 const LOG: &str = "
 apiVersion: apps/v1

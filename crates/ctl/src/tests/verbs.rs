@@ -6,7 +6,7 @@ use xebec_client::Patch;
 
 use super::real::cluster;
 use super::typed;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 
 const WEB: &str = "
 apiVersion: apps/v1

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::help;
+use crate::cli::help;
 
 /// The concatenated text of all files below a path.
 fn read_tree(path: &Path) -> String {

@@ -10,8 +10,8 @@ use xebec_api::resource::Resource;
 use xebec_api::resource_table;
 use xebec_client::{DeleteParams, ListParams, Reason};
 
-use crate::dry_run::DryRunArgs;
-use crate::merge::LAST_APPLIED;
+use crate::cli::dry_run::DryRunArgs;
+use crate::manifest::merge::LAST_APPLIED;
 use crate::output::warning;
 use crate::session::Session;
 

@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 
 use super::new_object;
 use super::role::RBAC_API_VERSION;
-use crate::dry_run_output::DryRunOutputArgs;
+use crate::cli::dry_run_output::DryRunOutputArgs;
 use crate::session::Session;
 
 const GROUP: &str = "rbac.authorization.k8s.io";

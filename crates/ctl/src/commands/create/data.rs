@@ -13,7 +13,7 @@ use xebec_api::object::Object;
 use xebec_api::text_file;
 
 use super::new_object;
-use crate::dry_run_output::DryRunOutputArgs;
+use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct DataArgs {

@@ -5,7 +5,7 @@ use serde_json::json;
 use xebec_api::object::Object;
 
 use super::new_object;
-use crate::dry_run_output::DryRunOutputArgs;
+use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct DeploymentArgs {

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::new_object;
-use crate::dry_run_output::DryRunOutputArgs;
-use crate::resource_arg;
+use crate::cli::dry_run_output::DryRunOutputArgs;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Marks a Job that a user created from a CronJob.

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 
 use super::new_object;
-use crate::dry_run_output::DryRunOutputArgs;
+use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct QuotaArgs {

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::new_object;
-use crate::dry_run_output::DryRunOutputArgs;
-use crate::resource_arg;
+use crate::cli::dry_run_output::DryRunOutputArgs;
+use crate::selection::resource_arg;
 
 /// The API version of roles and bindings.
 pub(super) const RBAC_API_VERSION: &str = "rbac.authorization.k8s.io/v1";

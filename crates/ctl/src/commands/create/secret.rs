@@ -16,7 +16,7 @@ use xebec_api::text_file;
 
 use super::data::{DataArgs, read_entries};
 use super::new_object;
-use crate::dry_run_output::DryRunOutputArgs;
+use crate::cli::dry_run_output::DryRunOutputArgs;
 
 /// The advice for a damaged PEM file.
 const COPY_AGAIN: &str = "copy it anew from where it came";

@@ -8,9 +8,10 @@ use clap::Args;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
+use crate::cli::durations;
 use crate::output::Output;
+use crate::selection::resource_arg;
 use crate::session::Session;
-use crate::{durations, resource_arg};
 
 #[derive(Args)]
 pub(crate) struct TokenArgs {

@@ -7,7 +7,7 @@ use xebec_client::ListParams;
 
 use super::generic;
 use super::page::DescriptionPage;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The names of the pods that mount the claim.

@@ -8,7 +8,7 @@ use xebec_client::ListParams;
 use super::page::{DescriptionPage, scalar};
 use xebec_why::event_time;
 
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the events of an object. Events of cluster-scoped objects are in the namespace `default`.

@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 
 use super::page::{DescriptionPage, scalar};
 use super::service;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The Services of an Ingress by name, with their EndpointSlices. `None` for a missing Service.

@@ -7,7 +7,7 @@ use xebec_client::{ListParams, Reason};
 
 use super::generic;
 use super::page::{DescriptionPage, scalar};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the ResourceQuotas and LimitRanges. The list is empty without permission to read them.

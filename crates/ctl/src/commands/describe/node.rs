@@ -8,7 +8,7 @@ use xebec_api::taint;
 use xebec_client::ListParams;
 
 use super::page::{DescriptionPage, scalar};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the pods that are bound to the node.

@@ -3,9 +3,9 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 
-use crate::merge::LAST_APPLIED;
-use crate::printable::printable;
-use crate::text_table;
+use crate::manifest::merge::LAST_APPLIED;
+use crate::output::printable::printable;
+use crate::output::text_table;
 
 /// Width of the column of field names.
 const NAME_WIDTH: usize = 24;

@@ -7,7 +7,7 @@ use xebec_api::well_known::SERVICE_NAME;
 use xebec_client::ListParams;
 
 use super::page::{DescriptionPage, pairs, scalar};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the EndpointSlices of a Service.

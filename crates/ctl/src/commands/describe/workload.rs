@@ -8,7 +8,7 @@ use xebec_client::ListParams;
 
 use super::page::{DescriptionPage, pairs, scalar};
 use super::{generic, pod};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the ReplicaSets of a Deployment. Other kinds have none.

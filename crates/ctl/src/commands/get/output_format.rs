@@ -8,8 +8,8 @@ use xebec_api::text_file;
 use xebec_api::text_format::yaml;
 
 use super::print::json_lines;
-use crate::go_template::GoTemplate;
-use crate::jsonpath::{JsonPath, JsonPathTemplate};
+use crate::output::go_template::GoTemplate;
+use crate::output::jsonpath::{JsonPath, JsonPathTemplate};
 
 /// How objects are printed.
 #[derive(Clone, Debug, PartialEq)]

@@ -11,10 +11,9 @@ use xebec_api::table_view;
 use xebec_api::text_format::yaml;
 
 use super::{GetArgs, OutputFormat, StructuredFormat};
-use crate::jsonpath::{JsonPath, scalar};
-use crate::output::Output;
+use crate::output::jsonpath::{JsonPath, scalar};
+use crate::output::{Output, text_table};
 use crate::session::{Session, reference, without_managed_fields};
-use crate::text_table;
 
 type KindObjects<'a> = (&'a Resource, Vec<Object>);
 

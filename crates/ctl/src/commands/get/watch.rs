@@ -13,9 +13,9 @@ use xebec_client::{Cache, Change, ListParams, Selection};
 use super::print::{cells, column_cells, full_value, headers, headings};
 use super::{GetArgs, OutputFormat, StructuredFormat, print_value};
 use crate::output::Output;
-use crate::resource_arg::ResourceArg;
+use crate::output::text_table::TextTable;
+use crate::selection::resource_arg::ResourceArg;
 use crate::session::{Session, reference};
-use crate::text_table::TextTable;
 
 /// Prints the objects and then their changes.
 pub(super) async fn run(

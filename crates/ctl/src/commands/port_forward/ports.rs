@@ -5,8 +5,8 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use serde_json::Value;
 use xebec_api::object::Object;
 
+use crate::selection::{pod_lookup, resource_arg};
 use crate::session::Session;
-use crate::{pod_lookup, resource_arg};
 
 /// A local port and the pod's port behind it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

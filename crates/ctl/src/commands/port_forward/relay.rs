@@ -15,8 +15,7 @@ use xebec_rpc::v1::port_forward_request::{Message as Outgoing, Start};
 use xebec_rpc::v1::port_forward_response::Message as Incoming;
 use xebec_rpc::v1::{PortForwardRequest, PortForwardResponse};
 
-use crate::container_process;
-use crate::session::Session;
+use crate::session::{Session, container_process};
 
 /// Read size for local connections.
 const CHUNK_BYTES: usize = 64 << 10;

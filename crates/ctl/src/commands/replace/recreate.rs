@@ -10,9 +10,9 @@ use xebec_api::resource::Resource;
 use xebec_api::text_format::yaml;
 use xebec_client::{ApiError, DeleteParams, Reason};
 
+use crate::cli::dry_run::{DryRunArgs, DryRunMode};
 use crate::commands::delete::{delete_found, wait_until_gone};
-use crate::dry_run::{DryRunArgs, DryRunMode};
-use crate::server_fields::without_server_fields;
+use crate::manifest::server_fields::without_server_fields;
 use crate::session::{Session, without_managed_fields};
 
 /// Replaces the object of this name by a new one. Creates it if there is none.

@@ -8,10 +8,9 @@ use xebec_api::text_format::yaml;
 use xebec_api::well_known::{CHANGE_CAUSE, REVISION};
 use xebec_client::ListParams;
 
-use crate::output::Output;
-use crate::resource_arg;
+use crate::output::{Output, text_table};
+use crate::selection::resource_arg;
 use crate::session::{Session, reference};
-use crate::text_table;
 
 /// The label that distinguishes ReplicaSets. It is not part of the user's template.
 pub(super) const TEMPLATE_HASH: &str = "pod-template-hash";

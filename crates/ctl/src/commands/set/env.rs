@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::containers_mut;
-use crate::object_selector::{self, ObjectSelector};
 use crate::output::Output;
-use crate::printable::printable;
-use crate::resource_arg;
+use crate::output::printable::printable;
+use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::resource_arg;
 use crate::session::{Session, reference};
 
 pub(super) fn is_change(word: &str) -> bool {

@@ -4,7 +4,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::condition;
 
-use crate::jsonpath::{JsonPath, scalar};
+use crate::output::jsonpath::{JsonPath, scalar};
 
 /// What to wait for.
 #[derive(Clone, Debug, PartialEq)]

@@ -103,7 +103,7 @@ async fn add_namespace_content(session: &Session, namespace: &str, facts: &mut C
 }
 
 fn row(word: &str) -> Result<&'static Resource> {
-    crate::resource_arg::resolve_kind(word)
+    crate::selection::resource_arg::resolve_kind(word)
 }
 
 /// Reads all objects of a kind. Returns whether the user may read them.

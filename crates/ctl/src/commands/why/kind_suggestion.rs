@@ -4,7 +4,7 @@ use anyhow::{Result, bail};
 use xebec_client::ListParams;
 use xebec_why::similar_name;
 
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The kinds to search. Owners come before the objects that they create.

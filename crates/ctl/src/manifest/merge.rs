@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use xebec_api::facts::{self, Field, List, Shape, Type};
 use xebec_api::object::Object;
 
-use crate::server_fields::without_server_fields;
+use crate::manifest::server_fields::without_server_fields;
 
 /// The annotation that stores the last applied manifest.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

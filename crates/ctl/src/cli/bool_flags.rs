@@ -5,7 +5,7 @@ use std::ffi::{OsStr, OsString};
 
 use clap::{ArgAction, Command};
 
-use crate::completion;
+use crate::cli::completion;
 
 /// Returns the command line with normalized boolean flags. The first word is the program's name.
 pub(crate) fn normalize_bool_flags(
@@ -82,7 +82,7 @@ mod tests {
         ];
         for (words, wanted) in cases {
             let words = std::iter::once("xctl").chain(words.split(' ')).map(OsString::from);
-            let read = normalize_bool_flags(crate::help::command(), words);
+            let read = normalize_bool_flags(crate::cli::help::command(), words);
             let read: Vec<&str> = read.iter().skip(1).filter_map(|word| word.to_str()).collect();
             assert_eq!(read.join(" "), wanted);
         }

@@ -6,8 +6,8 @@ use clap::Args;
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 
+use crate::cli::dry_run::DryRunArgs;
 use crate::commands::get::{OutputFormat, full_value};
-use crate::dry_run::DryRunArgs;
 use crate::output::Output;
 use crate::session::reference;
 

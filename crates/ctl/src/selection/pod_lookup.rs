@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 use xebec_client::ListParams;
 
 use crate::output::Output;
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The annotation that names a pod's default container.

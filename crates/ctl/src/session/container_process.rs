@@ -13,8 +13,7 @@ use tonic::Streaming;
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecResponse, TerminalSize, exec_response};
 
-use crate::output::Output;
-use crate::terminal;
+use crate::output::{Output, terminal};
 
 /// Maximum number of messages that wait for the network.
 const MAX_QUEUED_CHUNKS: usize = 16;

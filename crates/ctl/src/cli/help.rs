@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::{Command, CommandFactory as _};
 
 use crate::cli::Cli;
-use crate::{terminal, wrap};
+use crate::output::{terminal, wrap};
 
 /// The groups. Every command is in exactly one.
 const COMMAND_GROUPS: &[(&str, &[&str])] = &[

@@ -7,7 +7,7 @@ use xebec_api::resource::Resource;
 use xebec_client::ListParams;
 
 use crate::manifest::{self, ManifestArgs};
-use crate::resource_arg;
+use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The options that select objects without naming them.

@@ -7,9 +7,9 @@ use anyhow::{Context as _, Result, anyhow};
 use xebec_client::{Client, Identity, Kubeconfig, Settings};
 
 use crate::cli::GlobalArgs;
-use crate::server_warnings::deduplicated;
-use crate::session::Session;
-use crate::{certificate_expiry, output};
+use crate::output;
+use crate::session::server_warnings::deduplicated;
+use crate::session::{Session, certificate_expiry};
 
 /// The path where a master writes the administrator's kubeconfig.
 const SYSTEM_KUBECONFIG: &str = "/etc/xebec/admin.kubeconfig";

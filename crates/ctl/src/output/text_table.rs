@@ -4,7 +4,7 @@
 use owo_colors::{OwoColorize as _, Style};
 use xebec_why::condition_health;
 
-use crate::printable::printable_cell;
+use crate::output::printable::printable_cell;
 
 /// Formats the rows of a table, below the headers if there are any. A cell shows only its first line.
 pub(crate) fn format_rows(headers: &[&str], rows: &[Vec<String>]) -> Vec<String> {

@@ -1,0 +1,186 @@
+//! The `config` subcommands on a temporary kubeconfig.
+
+use clap::Parser as _;
+use expect_test::expect;
+
+use super::*;
+use crate::tests::CapturedOutput;
+
+const CONFIG: &str = "
+apiVersion: v1
+kind: Config
+current-context: here
+clusters:
+- name: here
+  cluster: {server: 'https://10.0.0.1:6443', certificate-authority-data: YQ==}
+contexts:
+- name: here
+  context: {cluster: here, user: me}
+- name: there
+  context: {cluster: there, user: me, namespace: shop}
+users:
+- name: me
+  user: {token: secret, client-key-data: Yg==}
+";
+
+fn typed(folder: &Path, words: &str) -> String {
+    let path = folder.join("config");
+    let words = format!("xctl --kubeconfig {} config {words}", path.display());
+    let cli = crate::cli::Cli::try_parse_from(words.split_whitespace()).expect("a command");
+    let crate::cli::Command::Config(command) = cli.command else { panic!("config") };
+    let sink = CapturedOutput::default();
+    let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
+    match run(&cli.global, &command, &mut out) {
+        Ok(_) => sink.text(),
+        Err(error) => format!("error: {error}\n"),
+    }
+}
+
+#[test]
+fn shows_and_changes_contexts() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("config"), CONFIG).expect("written");
+    let typed = |words: &str| typed(folder.path(), words);
+    expect![[r#"
+        CURRENT   NAME    CLUSTER   AUTHINFO   NAMESPACE
+        *         here    here      me         
+                  there   there     me         shop
+    "#]]
+    .assert_eq(&typed("get-contexts"));
+    assert_eq!(typed("use-context there"), "Switched to context \"there\".\n");
+    assert_eq!(typed("current-context"), "there\n");
+    assert_eq!(typed("use-context nowhere"), "error: no context exists with the name: \"nowhere\"\n");
+    assert_eq!(typed("set-context --current -n blue"), "Context \"there\" modified.\n");
+    expect![[r#"
+        apiVersion: v1
+        kind: Config
+        current-context: there
+        clusters:
+        - name: here
+          cluster:
+            server: https://10.0.0.1:6443
+            certificate-authority-data: DATA+OMITTED
+        contexts:
+        - name: here
+          context:
+            cluster: here
+            user: me
+        - name: there
+          context:
+            cluster: there
+            user: me
+            namespace: blue
+        users:
+        - name: me
+          user:
+            token: REDACTED
+            client-key-data: DATA+OMITTED
+    "#]]
+    .assert_eq(&typed("view"));
+    let lines = "
+        get-contexts -o name
+        get-contexts there --no-headers
+        get-clusters
+        get-users
+        set-context blue --cluster here --user me -n sky
+        rename-context blue azure
+        rename-context azure here
+        delete-context azure
+        delete-context azure
+        view --minify -o jsonpath={..namespace}
+        view --minify --context here -o jsonpath={.users[0].user}
+        view --raw -o jsonpath={.users[0].user.token}
+        view -o name
+        delete-context there
+        view --minify
+    ";
+    let mut text = String::new();
+    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        text.push_str(&format!("$ {line}\n{}\n", typed(line).trim_end()));
+    }
+    let file = folder.path().join("config").display().to_string();
+    expect![[r#"
+        $ get-contexts -o name
+        here
+        there
+        $ get-contexts there --no-headers
+        *   there   there   me   blue
+        $ get-clusters
+        NAME
+        here
+        $ get-users
+        NAME
+        me
+        $ set-context blue --cluster here --user me -n sky
+        Context "blue" created.
+        $ rename-context blue azure
+        Context "blue" renamed to "azure".
+        $ rename-context azure here
+        error: there is a context named "here" already
+        $ delete-context azure
+        deleted context azure from FILE
+        $ delete-context azure
+        error: no context exists with the name: "azure"
+        $ view --minify -o jsonpath={..namespace}
+        blue
+        $ view --minify --context here -o jsonpath={.users[0].user}
+        {"client-key-data":"DATA+OMITTED","token":"REDACTED"}
+        $ view --raw -o jsonpath={.users[0].user.token}
+        secret
+        $ view -o name
+        error: it is shown as yaml, json, jsonpath=… or go-template=…
+        $ delete-context there
+        warning: this removed the context in use: name another by `xctl config use-context`
+        deleted context there from FILE
+        $ view --minify
+        error: no context exists with the name: "there"
+    "#]]
+    .assert_eq(&text.replace(&file, "FILE"));
+}
+
+#[test]
+fn creates_and_updates_clusters_and_users() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("config"), CONFIG).expect("written");
+    std::fs::write(folder.path().join("ca.crt"), "ca").expect("written");
+    let typed = |words: &str| typed(folder.path(), words);
+    let ca = folder.path().join("ca.crt").display().to_string();
+    assert_eq!(typed("set-cluster dev --server https://10.0.0.9:6443"), "Cluster \"dev\" set.\n");
+    assert_eq!(
+        typed(&format!("set-cluster dev --certificate-authority {ca} --embed-certs")),
+        "Cluster \"dev\" set.\n"
+    );
+    assert_eq!(typed("set-credentials ann --token first"), "User \"ann\" set.\n");
+    assert_eq!(
+        typed(&format!("set-credentials ann --client-certificate {ca} --client-key {ca}")),
+        "User \"ann\" set.\n"
+    );
+    assert_eq!(typed("set-context dev --cluster dev --user ann"), "Context \"dev\" created.\n");
+    assert_eq!(
+        typed("set-credentials ann --embed-certs"),
+        "error: --embed-certs: name files by --client-certificate and --client-key\n"
+    );
+    expect![[r#"
+        apiVersion: v1
+        kind: Config
+        current-context: dev
+        clusters:
+        - name: dev
+          cluster:
+            server: https://10.0.0.9:6443
+            certificate-authority-data: Y2E=
+        contexts:
+        - name: dev
+          context:
+            cluster: dev
+            user: ann
+        users:
+        - name: ann
+          user:
+            client-certificate: FOLDER/ca.crt
+            client-key: FOLDER/ca.crt
+    "#]]
+    .assert_eq(
+        &typed("view --minify --raw --context dev").replace(&folder.path().display().to_string(), "FOLDER"),
+    );
+}
