@@ -12,7 +12,7 @@ use xebec_client::Patch;
 use xebec_rpc::v1::pods_server::Pods;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
-use super::real::cluster_with;
+use super::test_cluster::cluster_with;
 use super::{CapturedOutput, object, typed, typed_to};
 use crate::selection::resource_arg;
 

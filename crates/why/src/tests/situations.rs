@@ -2,11 +2,11 @@
 //! object that a user would ask about first. The first sentence must contain the cause and its fix.
 
 mod configuration;
-mod deleting;
+mod deletion;
+mod networking;
 mod nodes;
-mod reaching;
 mod running;
-mod starting;
+mod startup;
 
 use serde_json::{Value, json};
 

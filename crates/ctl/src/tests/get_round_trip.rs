@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 
-use super::verbs::TestCluster;
+use super::test_cluster::TestCluster;
 
 /// Saves the output of `get` to a file.
 async fn save(cluster: &TestCluster, name: &str, words: &str) {

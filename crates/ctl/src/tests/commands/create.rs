@@ -6,7 +6,7 @@ use expect_test::expect;
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
 
-use super::verbs::TestCluster;
+use crate::tests::test_cluster::TestCluster;
 
 async fn got(cluster: &TestCluster, what: &str) -> Value {
     let text = cluster.xctl(&format!("get {what} -o json")).await;

@@ -3,7 +3,7 @@
 
 use expect_test::expect;
 
-use super::verbs::TestCluster;
+use crate::tests::test_cluster::TestCluster;
 
 fn config_map(name: &str, labels: &str) -> String {
     format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, labels: {{{labels}}}}}\n---\n")

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use xebec_client::Patch;
 
-use super::verbs::TestCluster;
+use super::test_cluster::TestCluster;
 use super::{CapturedOutput, typed_on};
 use crate::output::Output;
 use crate::selection::resource_arg;

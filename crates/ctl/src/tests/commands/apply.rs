@@ -1,0 +1,99 @@
+//! `apply`: each document has its own result.
+
+use expect_test::expect;
+use xebec_client::fake::Fake;
+
+use crate::tests::test_cluster::cluster;
+use crate::tests::{typed, xctl};
+
+const MANIFEST: &str = "
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: greeting}
+data: {text: hello}
+---
+apiVersion: v1
+kind: Ship
+metadata: {name: x}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: broken
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: password}
+stringData: {password: three-masts}
+";
+
+#[tokio::test]
+async fn apply_reports_every_document() {
+    let fake = Fake::start().await;
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("all.yaml");
+    std::fs::write(&path, MANIFEST).expect("written");
+    let words = format!("apply -f {}", path.display());
+    let told = |text: String| text.replace(&path.display().to_string(), "all.yaml");
+    expect![[r#"
+        configmap/greeting created
+        error: all.yaml: document 2 (line 7): there is no kind "Ship" in "v1": `xctl api-resources` lists the kinds there are
+        error: all.yaml: document 3 (line 14): did not find expected ',' or '}'
+        secret/password created
+        [failed]
+    "#]]
+    .assert_eq(&told(xctl(&fake, &words).await));
+    let text =
+        MANIFEST.replace("hello", "welcome").replace("Ship", "Namespace").replace("broken\n", "broken}\n");
+    std::fs::write(&path, text).expect("written");
+    expect![[r"
+        configmap/greeting configured
+        namespace/x created
+        configmap/broken created
+        secret/password unchanged
+    "]]
+    .assert_eq(&told(xctl(&fake, &words).await));
+    let greeting = fake.store.get("configmaps", "default", "greeting").expect("applied");
+    assert_eq!(greeting.text(&["data", "text"]), "welcome");
+    let words = format!("delete -f {} --timeout 5s", path.display());
+    expect![[r"
+        configmap/greeting deleted
+        namespace/x deleted
+        configmap/broken deleted
+        secret/password deleted
+    "]]
+    .assert_eq(&told(xctl(&fake, &words).await));
+}
+
+#[tokio::test]
+async fn validation_errors_name_the_field() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("broken.yaml");
+    let text = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replcas: 2
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: x}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: Web}
+spec: {ports: [{port: 99999}]}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: fine, namespace: nowhere}
+";
+    std::fs::write(&path, text).expect("written");
+    let told = typed(cluster().await, &format!("apply -f {}", path.display())).await;
+    expect![[r#"
+        error: deployment.apps/web: Deployment.apps "web" is invalid: spec.replcas: unknown field (did you mean "replicas"?)
+        error: service/Web: Service "Web" is invalid: metadata.name: Invalid value: "Web": a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?'); spec.ports[0].port: Invalid value: 99999: must be between 1 and 65535, inclusive; spec.ports[0].targetPort: Invalid value: 99999: must be between 1 and 65535, inclusive
+        error: configmap/fine: namespaces "nowhere" not found; `xctl get namespaces` shows what there is
+        [failed]
+    "#]].assert_eq(&told);
+}

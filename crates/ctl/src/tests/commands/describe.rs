@@ -1,0 +1,123 @@
+//! `describe`: selecting objects, and related objects in the output.
+
+use expect_test::expect;
+use serde_json::json;
+use xebec_client::Patch;
+
+use crate::selection::resource_arg;
+use crate::tests::test_cluster::{applied, cluster};
+use crate::tests::typed;
+
+const BUSY: &str = "
+apiVersion: v1
+kind: Node
+metadata: {name: n1}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: web-1}
+spec:
+  nodeName: n1
+  containers:
+    - {name: web, image: 'web:1', resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 2Gi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: web-2}
+spec: {containers: [{name: web, image: 'web:1'}]}
+---
+apiVersion: v1
+kind: Event
+metadata: {name: web.1, namespace: default}
+involvedObject: {kind: Pod, name: web-2, namespace: default, apiVersion: v1}
+type: Warning
+reason: BackOff
+message: Back-off
+firstTimestamp: '2026-11-24T09:58:05Z'
+lastTimestamp: '2026-11-24T10:00:00Z'
+count: 3
+";
+
+#[tokio::test]
+async fn describes_objects_by_name_prefix_or_manifest() {
+    let client = cluster().await;
+    applied(&client, BUSY).await;
+    let has = Patch::Merge(json!({"status": {"allocatable": {"cpu": "2", "memory": "4Gi", "pods": "110"}}}));
+    let nodes = resource_arg::resolve_kind("nodes").expect("a kind");
+    client.patch_subresource(nodes, "", "n1", "status", &has).await.expect("patched");
+    let xctl = async |words: &str| typed(client.clone(), words).await;
+    let names = |text: &str| {
+        let named = text.lines().filter_map(|line| line.strip_prefix("Name:"));
+        named.map(|name| name.trim().to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(names(&xctl("describe pod web").await), ["web-1", "web-2"]);
+    assert_eq!(names(&xctl("describe pod web-2").await), ["web-2"]);
+    let none = "error: pods \"shop\" not found; `xctl get pods` shows what there is\n[failed]\n";
+    assert_eq!(xctl("describe pod shop").await, none);
+    let told = xctl("describe pod web-2").await;
+    assert!(told.contains("BackOff   5s (x3 over 2m)"), "{told}");
+    assert!(!xctl("describe pod web-2 --show-events=false").await.contains("Events"));
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("busy.yaml");
+    std::fs::write(&path, BUSY.split("---").take(2).collect::<Vec<_>>().join("---")).expect("written");
+    let told = xctl(&format!("describe -f {}", path.display())).await;
+    assert_eq!(names(&told), ["n1", "web-1"]);
+    let allocated = told.lines().skip_while(|line| *line != "Allocated:").take(4);
+    expect![[r"
+        Allocated:
+          RESOURCE   REQUESTS       LIMITS
+          cpu        500m (25%)     0m (0%)
+          memory     1024Mi (25%)   2048Mi (50%)"]]
+    .assert_eq(&allocated.collect::<Vec<_>>().join("\n"));
+}
+
+#[tokio::test]
+async fn describes_the_endpoints_of_an_ingress() {
+    let client = cluster().await;
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("ingress.yaml");
+    let text = "
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {ports: [{name: http, port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: web-1, labels: {kubernetes.io/service-name: web}}
+addressType: IPv4
+ports: [{name: http, port: 8080}]
+endpoints: [{addresses: [10.42.0.7]}]
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: site}
+spec:
+  ingressClassName: xebec
+  tls: [{hosts: [a.com], secretName: site}]
+  rules:
+    - host: a.com
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: web, port: {number: 80}}}}
+          - {path: /gone, pathType: Exact, backend: {service: {name: gone, port: {name: http}}}}
+          - {path: /port, pathType: Exact, backend: {service: {name: web, port: {name: grpc}}}}
+";
+    std::fs::write(&path, text).expect("written");
+    let applied = typed(client.clone(), &format!("apply -f {}", path.display())).await;
+    assert!(applied.contains("ingress.networking.k8s.io/site created"), "{applied}");
+    let page = typed(client, "describe ingress site").await;
+    let lines: Vec<String> =
+        page.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    for wanted in [
+        "Ingress Class: xebec",
+        "Default Backend: <default>",
+        "TLS: site terminates a.com",
+        "a.com / Prefix web:80 (10.42.0.7:8080)",
+        "/gone Exact gone:http (<error: services \"gone\" not found>)",
+        "/port Exact web:grpc (<error: the service has no such port>)",
+        "Events: <none>",
+    ] {
+        assert!(lines.iter().any(|line| line == wanted), "{wanted} is not in\n{page}");
+    }
+}

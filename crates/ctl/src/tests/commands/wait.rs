@@ -1,0 +1,43 @@
+//! `wait`: conditions and timeouts.
+
+use expect_test::expect;
+
+use crate::tests::test_cluster::TestCluster;
+
+#[tokio::test]
+async fn wait_ends_when_the_condition_is_met() {
+    let cluster = TestCluster::open().await;
+    let lines = r#"
+        wait deploy/web --for jsonpath={.spec.replicas}=2
+        wait cm/paint --for create
+        wait cm/none --for delete
+        wait deploy/web --for condition=Available --timeout 0
+        wait cm/none --for condition=Ready
+        wait cm/paint --for create --timeout=-1s
+    "#;
+    expect![[r#"
+        $ xctl wait deploy/web --for jsonpath={.spec.replicas}=2
+        deployment.apps/web condition met
+        $ xctl wait cm/paint --for create
+        configmap/paint condition met
+        $ xctl wait cm/none --for delete
+        configmap/none condition met
+        $ xctl wait deploy/web --for condition=Available --timeout 0
+        error: timed out waiting for the condition on deployments/web
+        [failed]
+        $ xctl wait cm/none --for condition=Ready
+        error: configmaps "none" not found; `xctl get configmaps` shows what there is
+        [failed]
+        $ xctl wait cm/paint --for create --timeout=-1s
+        configmap/paint condition met
+    "#]]
+    .assert_eq(&cluster.session(lines).await);
+    let (waited, deleted) = tokio::join!(
+        cluster.xctl("wait cm/paint --for delete --timeout 20s"),
+        cluster.xctl("delete cm paint")
+    );
+    assert_eq!(
+        (waited.as_str(), deleted.as_str()),
+        ("configmap/paint condition met\n", "configmap/paint deleted\n")
+    );
+}

@@ -1,0 +1,71 @@
+//! `why`: arguments and suggested commands. `xebec-why` tests the explanations.
+
+use std::path::Path;
+
+use expect_test::expect;
+
+use crate::cli::help;
+use crate::tests::test_cluster::{HELD, TestCluster, applied, cluster};
+use crate::tests::typed;
+
+#[tokio::test]
+async fn explains_objects_of_the_cluster() {
+    let cluster = TestCluster::open().await;
+    let lines = "
+        why cm paint
+        why deployment/web
+    ";
+    expect![[r#"
+        $ xctl why cm paint
+        ConfigMap paint has 1 key, and nothing in namespace default uses it.
+        $ xctl why deployment/web
+        Deployment web was changed, and no controller has taken that up yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`.
+    "#]]
+.assert_eq(&cluster.session(lines).await);
+}
+
+#[tokio::test]
+async fn why_suggests_objects_for_a_plain_name() {
+    let client = cluster().await;
+    applied(&client, HELD).await;
+    let xctl = async |words: &str| typed(client.clone(), words).await;
+    expect![[r#"
+        error: write the kind of "shop", too: `xctl why deployment/shop`
+        [failed]
+    "#]]
+    .assert_eq(&xctl("why shop").await);
+    expect![[r#"
+        error: write the kind of "ledgr", too: `xctl why configmap/ledger`
+        [failed]
+    "#]]
+    .assert_eq(&xctl("why ledgr").await);
+    expect![[r#"
+        error: there is no kind "zebra": `xctl api-resources` lists them
+        [failed]
+    "#]]
+    .assert_eq(&xctl("why zebra").await);
+    let told = xctl("describe deployment shop").await;
+    assert!(told.contains("Environment From: configmap \"ledger\""), "{told}");
+}
+
+/// The concatenated text of all files below a path.
+fn read_tree(path: &Path) -> String {
+    if path.is_file() {
+        return std::fs::read_to_string(path).expect("file is readable");
+    }
+    let entries = std::fs::read_dir(path).expect("directory is readable");
+    entries.map(|entry| read_tree(&entry.expect("entry is readable").path())).collect()
+}
+
+/// `xebec-why` cannot depend on the parser, so this test reads the explanations that its tests expect.
+#[test]
+fn every_suggested_command_parses() {
+    let explanations = read_tree(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../why/src/tests"));
+    let commands: Vec<&str> = explanations.split('`').filter(|span| span.starts_with("xctl ")).collect();
+    assert!(commands.len() > 50, "too few commands found: {commands:?}");
+    for command in commands {
+        if let Err(error) = help::command().try_get_matches_from(command.split_whitespace()) {
+            panic!("{command}: {error}");
+        }
+    }
+}
