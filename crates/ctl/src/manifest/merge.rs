@@ -120,7 +120,7 @@ fn merge_lists(
     live: Vec<Value>,
     field: Option<&'static Field>,
 ) -> Vec<Value> {
-    let keys: Vec<&str> = field.map(merge_keys).unwrap_or_default();
+    let keys = field.map(merge_keys).unwrap_or_default();
     let find = |list: &[Value], like: &Value| list.iter().position(|item| is_same_item(item, like, &keys));
     let mut merged: Vec<Value> = Vec::new();
     for item in modified {
@@ -134,24 +134,28 @@ fn merge_lists(
 }
 
 /// Compares the merge keys of two items, or the values if they are not objects.
-fn is_same_item(a: &Value, b: &Value, keys: &[&str]) -> bool {
+fn is_same_item(a: &Value, b: &Value, keys: &[MergeKey]) -> bool {
     if keys.is_empty() || !a.is_object() {
         return a == b;
     }
-    keys.iter().all(|key| {
-        let value = |item: &Value| item.get(*key).cloned().unwrap_or_else(|| default_key_value(key));
-        value(a) == value(b)
-    })
+    keys.iter().all(|key| a.get(key.name).unwrap_or(&key.default) == b.get(key.name).unwrap_or(&key.default))
 }
 
-fn default_key_value(key: &str) -> Value {
-    if key == "protocol" { "TCP".into() } else { Value::Null }
+/// A field that identifies the items of a list.
+struct MergeKey {
+    name: &'static str,
+    /// The value for items that omit the field, such as `TCP` for the protocol of a port.
+    default: Value,
 }
 
-/// The merge keys of a list. Lists of plain values have none.
-fn merge_keys(field: &'static Field) -> Vec<&'static str> {
-    let keys: Vec<&str> = field.list.into_iter().flat_map(List::keys).collect();
-    if keys.contains(&field.merge_key) || field.merge_key.is_empty() { keys } else { vec![field.merge_key] }
+/// The merge keys of a list, from its schema. Lists of plain values have none.
+fn merge_keys(field: &'static Field) -> Vec<MergeKey> {
+    let mut names: Vec<&str> = field.list.into_iter().flat_map(List::keys).collect();
+    if !field.merge_key.is_empty() && !names.contains(&field.merge_key) {
+        names = vec![field.merge_key];
+    }
+    let default = |name| serde_json::from_str(element_type(field)?.field(name)?.default?).ok();
+    names.into_iter().map(|name| MergeKey { name, default: default(name).unwrap_or_default() }).collect()
 }
 
 #[cfg(test)]

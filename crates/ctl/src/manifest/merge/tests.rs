@@ -125,3 +125,22 @@ fn ignores_server_fields_in_manifests() {
         assert_eq!((merged.uid(), merged.resource_version()), ("new", "9"));
     }
 }
+
+#[test]
+fn merges_webhooks_by_name() {
+    for kind in ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"] {
+        let manifest = |webhooks: Value| {
+            object(json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind,
+                "metadata": {"name": "x"}, "webhooks": webhooks}))
+        };
+        let mut live = with_last_applied(&manifest(json!([{"name": "a"}, {"name": "dropped"}])));
+        live.set(
+            &["webhooks"],
+            json!([{"name": "a", "failurePolicy": "Fail"}, {"name": "dropped"}, {"name": "foreign"}]),
+        );
+        let merged = three_way_merge(&manifest(json!([{"name": "a", "timeoutSeconds": 5}])), &live);
+        let expected =
+            json!([{"name": "a", "failurePolicy": "Fail", "timeoutSeconds": 5}, {"name": "foreign"}]);
+        assert_eq!(merged.get(&["webhooks"]), Some(&expected), "{kind}");
+    }
+}
