@@ -97,11 +97,7 @@ pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
 
 /// Returns whether the words differ by one letter or by two swapped letters.
 fn is_near(a: &str, b: &str) -> bool {
-    let common_start = a.chars().zip(b.chars()).take_while(|(x, y)| x == y).count();
-    let (a, b): (Vec<char>, Vec<char>) =
-        (a.chars().skip(common_start).collect(), b.chars().skip(common_start).collect());
-    let common_end = a.iter().rev().zip(b.iter().rev()).take_while(|(x, y)| x == y).count();
-    a.len().max(b.len()) - common_end <= 1 + usize::from(a.len() == b.len() && a.len() - common_end == 2)
+    strsim::osa_distance(a, b) <= 1
 }
 
 #[cfg(test)]
