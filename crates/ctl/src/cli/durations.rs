@@ -1,32 +1,29 @@
-//! Parses durations in Go's format: `90s`, `10m`, `1h30m`. A plain number means seconds.
+//! Parses durations in Go's format: `90s`, `10m`, `1h30m`. A plain number means seconds, and `d` 24 hours.
 
 use std::time::Duration;
 
+use jiff::fmt::friendly::SpanParser;
+
 /// Parses a duration.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is no duration: write it as 30s, 10m or 1h30m");
     if let Ok(seconds) = text.parse() {
         return Ok(Duration::from_secs(seconds));
     }
-    let mut total = 0_u64;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-        let number: u64 = rest[..digits].parse().map_err(|_| wrong())?;
-        let after = &rest[digits..];
-        let letters = after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len());
-        let unit_ms = match &after[..letters] {
-            "ms" => 1,
-            "s" => 1000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return Err(wrong()),
-        };
-        total = number.checked_mul(unit_ms).and_then(|ms| total.checked_add(ms)).ok_or_else(wrong)?;
-        rest = &after[letters..];
+    // Go accepts units in any order and jiff does not, so the text is split after each unit.
+    let mut terms = text.as_bytes().chunk_by(|a, b| !a.is_ascii_alphabetic() || b.is_ascii_alphabetic());
+    terms
+        .try_fold(Duration::ZERO, |total, term| total.checked_add(parse_term(str::from_utf8(term).ok()?)?))
+        .filter(|_| !text.is_empty())
+        .ok_or_else(|| format!("invalid duration {text:?}: expected a value such as 30s, 10m or 1h30m"))
+}
+
+/// Parses one number with its unit.
+fn parse_term(term: &str) -> Option<Duration> {
+    match term.strip_suffix('d') {
+        // jiff has no days of a fixed length.
+        Some(days) => parse_term(&format!("{days}h"))?.checked_mul(24),
+        None => SpanParser::new().parse_unsigned_duration(term).ok(),
     }
-    if text.is_empty() { Err(wrong()) } else { Ok(Duration::from_millis(total)) }
 }
 
 #[cfg(test)]
@@ -35,10 +32,22 @@ mod tests {
 
     #[test]
     fn parses_go_durations() {
-        for (text, ms) in [("5", 5000), ("90s", 90_000), ("1h30m", 5_400_000), ("250ms", 250)] {
+        for (text, ms) in [
+            ("5", 5000),
+            ("90s", 90_000),
+            ("1h30m", 5_400_000),
+            ("250ms", 250),
+            ("0s", 0),
+            ("2d", 172_800_000),
+            ("30m1h", 5_400_000),
+            ("1s1d1s", 86_402_000),
+            ("007s", 7000),
+            ("1.5h", 5_400_000),
+            ("18446744073709551615ms", u64::MAX),
+        ] {
             assert_eq!(parse(text), Ok(Duration::from_millis(ms)));
         }
-        for text in ["", "soon", "1w", "m", "-1s", "99999999999999999d"] {
+        for text in ["", "soon", "1w", "m", "d", "1h30", "-1s", "99999999999999999d"] {
             assert!(parse(text).is_err(), "{text}");
         }
     }
