@@ -6,24 +6,21 @@ mod prune;
 
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use clap::Args;
 use prune::{PruneArgs, Pruner};
 use xebec_api::metadata::MAX_ANNOTATIONS_BYTES;
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_api::selector::LabelSelector;
-use xebec_client::{ApiError, Reason};
+use xebec_client::ApiError;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::manifest::{self, ManifestArgs, merge};
 use crate::output::{Output, error_hints};
-use crate::session::update::is_unchanged;
+use crate::session::update::{is_unchanged, retry_on_conflict};
 use crate::session::{Session, reference};
-
-/// Number of retries after a write conflict.
-const MAX_CONFLICTS: usize = 5;
 
 /// Arguments of `apply`.
 #[derive(Args)]
@@ -65,9 +62,9 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
             Ok((_, object)) if !selector.matches(&object) => continue,
             Ok((resource, object)) => {
                 let applied = apply_object(session, args.output_args.dry_run, resource, &object).await;
-                applied
-                    .map(|applied| (resource, applied))
-                    .map_err(|error| describe_error(resource, &object, &error))
+                applied.map(|applied| (resource, applied)).map_err(|error| {
+                    error_hints::format_error(&error.context(reference(resource, object.name())))
+                })
             }
             Err(error) => Err(error),
         };
@@ -103,42 +100,29 @@ async fn apply_object(
     dry_run: DryRunArgs,
     resource: &'static Resource,
     manifest: &Object,
-) -> Result<(Object, ApplyOutcome), ApiError> {
+) -> Result<(Object, ApplyOutcome)> {
     if manifest.name().is_empty() {
-        return Err(ApiError::new(
-            Reason::BadRequest,
-            "metadata.name: missing: `xctl create` takes generateName",
-        ));
+        bail!("metadata.name: missing: `xctl create` takes generateName");
     }
     let manifest = &encode_string_data(resource, manifest);
     let bytes = manifest.to_json().len();
     if bytes > MAX_ANNOTATIONS_BYTES {
-        let why = format!(
+        bail!(
             "the manifest has {bytes} bytes, more than the {MAX_ANNOTATIONS_BYTES} that `xctl apply` can keep \
              in an annotation for the next time: use `xctl create -f`"
         );
-        return Err(ApiError::new(Reason::Invalid, why));
     }
-    let mut conflicts = 0;
-    loop {
-        let outcome = match session.client.find(resource, manifest.namespace(), manifest.name()).await? {
+    retry_on_conflict(async || {
+        match session.client.find(resource, manifest.namespace(), manifest.name()).await? {
             None if dry_run.is_client() => Ok((manifest.clone(), ApplyOutcome::Created)),
             None => {
-                let made = session.client.create(resource, &merge::with_last_applied(manifest)).await;
-                made.map(|made| (made, ApplyOutcome::Created))
+                let created = session.client.create(resource, &merge::with_last_applied(manifest)).await?;
+                Ok((created, ApplyOutcome::Created))
             }
             Some(live) => update_object(session, dry_run, resource, manifest, &live).await,
-        };
-        match outcome {
-            Err(error)
-                if matches!(error.reason, Reason::Conflict | Reason::AlreadyExists)
-                    && conflicts < MAX_CONFLICTS =>
-            {
-                conflicts += 1;
-            }
-            outcome => return outcome,
         }
-    }
+    })
+    .await
 }
 
 async fn update_object(
@@ -147,7 +131,7 @@ async fn update_object(
     resource: &'static Resource,
     manifest: &Object,
     live: &Object,
-) -> Result<(Object, ApplyOutcome), ApiError> {
+) -> Result<(Object, ApplyOutcome)> {
     let merged = merge::three_way_merge(manifest, live);
     if merged == *live {
         return Ok((merged, ApplyOutcome::Unchanged));

@@ -1,12 +1,12 @@
 //! Updates an object by read, modify and write. A write conflict restarts the sequence with the latest
 //! version.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
-use xebec_client::Reason;
+use xebec_client::{ApiError, Reason};
 
-use crate::session::{Session, reference};
+use crate::session::Session;
 
 /// Returns whether a write left the object unchanged. Removing the last finalizer does not change the
 /// resource version, so the finalizers are compared too.
@@ -15,8 +15,26 @@ pub(crate) fn is_unchanged(before: &Object, after: &Object) -> bool {
     after.resource_version() == before.resource_version() && after.get(&finalizers) == before.get(&finalizers)
 }
 
-/// Maximum number of attempts.
-const MAX_CONFLICTS: usize = 5;
+/// Maximum number of retries after a write conflict.
+const MAX_RETRIES: usize = 5;
+
+/// Runs a read-modify-write sequence, and repeats it if another client changed or created the object first.
+///
+/// # Errors
+/// The error of the last attempt.
+pub(crate) async fn retry_on_conflict<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
+    for _ in 0..MAX_RETRIES {
+        match attempt().await {
+            Err(error) if error.downcast_ref().is_some_and(is_conflict) => {}
+            outcome => return outcome,
+        }
+    }
+    attempt().await
+}
+
+fn is_conflict(error: &ApiError) -> bool {
+    matches!(error.reason, Reason::Conflict | Reason::AlreadyExists)
+}
 
 /// Applies `edit` to an object. Returns `None` if nothing changed.
 ///
@@ -28,18 +46,38 @@ pub(crate) async fn update_with_retry(
     name: &str,
     edit: impl Fn(&mut Object) -> Result<()>,
 ) -> Result<Option<Object>> {
-    for _ in 0..MAX_CONFLICTS {
+    retry_on_conflict(async || {
         let present = session.client.get(resource, session.namespace_of(resource), name).await?;
         let mut edited = present.clone();
         edit(&mut edited)?;
         if edited == present {
             return Ok(None);
         }
-        match session.client.update(resource, &edited).await {
-            Ok(changed) => return Ok(Some(changed)),
-            Err(error) if error.reason == Reason::Conflict => {}
-            Err(error) => return Err(error.into()),
+        Ok(Some(session.client.update(resource, &edited).await?))
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn retries_only_conflicts_and_only_up_to_the_limit() {
+        for (reason, failures, expected) in [
+            (Reason::Conflict, 2, (true, 3)),
+            (Reason::AlreadyExists, 1, (true, 2)),
+            (Reason::Conflict, usize::MAX, (false, MAX_RETRIES + 1)),
+            (Reason::Forbidden, 1, (false, 1)),
+        ] {
+            let attempts = Cell::new(0);
+            let outcome = retry_on_conflict(async || {
+                attempts.set(attempts.get() + 1);
+                if attempts.get() > failures { Ok(()) } else { Err(ApiError::new(reason, "failed").into()) }
+            });
+            assert_eq!((outcome.await.is_ok(), attempts.get()), expected, "{reason:?}");
         }
     }
-    bail!("{} changes all the time: try again", reference(resource, name))
 }

@@ -1,15 +1,14 @@
 //! `rollout undo`: restores the pod template of an older revision. A Deployment keeps it in a ReplicaSet, a
 //! DaemonSet in the patch of a ControllerRevision.
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow};
 use xebec_api::object::Object;
 use xebec_api::resource::Resource;
-use xebec_client::{Patch, Reason};
+use xebec_client::Patch;
 
 use super::history;
 use crate::session::Session;
-
-const MAX_CONFLICTS: usize = 5;
+use crate::session::update::retry_on_conflict;
 
 /// Restores a revision. Returns the message to print.
 pub(super) async fn run(
@@ -18,7 +17,7 @@ pub(super) async fn run(
     name: &str,
     to: i64,
 ) -> Result<&'static str> {
-    for _ in 0..MAX_CONFLICTS {
+    retry_on_conflict(async || {
         let mut object = session.client.get(resource, &session.namespace, name).await?;
         let revisions = history::revisions(session, resource, &object).await?;
         let stored = find_revision(&revisions, to)?;
@@ -33,13 +32,10 @@ pub(super) async fn run(
             return Ok("rolled back");
         }
         object.set(&["spec", "template"], template);
-        match session.client.update(resource, &object).await {
-            Ok(_) => return Ok("rolled back"),
-            Err(error) if error.reason == Reason::Conflict => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    bail!("{name} changes all the time: try again")
+        session.client.update(resource, &object).await?;
+        Ok("rolled back")
+    })
+    .await
 }
 
 /// Finds a revision by number. 0 selects the revision before the newest. The list is sorted by number.
