@@ -91,8 +91,7 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
 
 /// Formats an error with the object's name and a hint.
 pub(crate) fn describe_error(resource: &Resource, object: &Object, error: &ApiError) -> String {
-    let next = error_hints::hint_for(error).map(|next| format!("; {next}")).unwrap_or_default();
-    format!("{}: {error}{next}", reference(resource, object.name()))
+    format!("{}: {}", reference(resource, object.name()), error_hints::format_api_error(error))
 }
 
 async fn apply_object(

@@ -146,7 +146,7 @@ async fn delete_object(
     match deleted {
         Ok(object) => Ok(Some(object)),
         Err(error) if error.reason == Reason::NotFound && args.ignore_not_found => Ok(None),
-        Err(error) => Err(error_with_hint(&error)),
+        Err(error) => Err(error_hints::format_api_error(&error)),
     }
 }
 
@@ -163,11 +163,6 @@ pub(super) async fn delete_found(
         Err(error) if error.reason == Reason::NotFound => Ok(object.clone()),
         outcome => outcome,
     }
-}
-
-fn error_with_hint(error: &ApiError) -> String {
-    let next = error_hints::hint_for(error).map(|next| format!("; {next}")).unwrap_or_default();
-    format!("{error}{next}")
 }
 
 async fn wait_for_deletion(

@@ -159,9 +159,7 @@ async fn fetch_objects(
             Ok(object) => found.push(object),
             Err(error) if error.reason == xebec_client::Reason::NotFound => {
                 if !args.ignore_not_found {
-                    let next =
-                        error_hints::hint_for(&error).map(|next| format!("; {next}")).unwrap_or_default();
-                    missing.push(format!("{error}{next}"));
+                    missing.push(error_hints::format_api_error(&error));
                 }
             }
             Err(error) => return Err(error.into()),

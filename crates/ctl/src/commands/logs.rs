@@ -6,11 +6,12 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
+use tonic::Streaming;
 use xebec_api::object::Object;
 use xebec_client::ApiError;
 use xebec_rpc::error::from_status;
-use xebec_rpc::v1::LogsRequest;
 use xebec_rpc::v1::pods_client::PodsClient;
+use xebec_rpc::v1::{LogsRequest, LogsResponse};
 
 use crate::cli::durations;
 use crate::output::{Output, error_hints};
@@ -164,11 +165,7 @@ async fn open_stream(
         since_time: args.since_time.clone().unwrap_or_default(),
         pod_uid: pod.uid().to_owned(),
     };
-    let answer = session.client.ask(true, |channel| {
-        let request = request.clone();
-        async move { Ok(PodsClient::new(channel).logs(request).await?.into_inner()) }
-    });
-    let answer = answer.await?;
+    let answer = request_logs(session, &request).await?;
     let prefix = if args.prefix || args.all_pods {
         format!("[pod/{}/{container}] ", pod.name())
     } else {
@@ -180,6 +177,17 @@ async fn open_stream(
             Ok((prefix.clone(), chunk.data.into()))
         })
         .boxed())
+}
+
+/// Opens the log stream of a container.
+pub(super) async fn request_logs(
+    session: &Session,
+    request: &LogsRequest,
+) -> Result<Streaming<LogsResponse>, ApiError> {
+    let response = session.client.ask(true, |channel| async move {
+        Ok(PodsClient::new(channel).logs(request.clone()).await?.into_inner())
+    });
+    response.await
 }
 
 /// Adds the prefix to each line. Chunks end at line ends.

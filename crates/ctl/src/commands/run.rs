@@ -13,10 +13,10 @@ use xebec_api::resource::Resource;
 use xebec_client::DeleteParams;
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
-use xebec_rpc::v1::pods_client::PodsClient;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::attach::attach;
+use crate::commands::logs::request_logs;
 use crate::output::Output;
 use crate::selection::resource_arg;
 use crate::session::Session;
@@ -221,11 +221,7 @@ async fn print_logs(session: &Session, pod: &Object, container: &str, out: &mut 
         container: container.to_owned(),
         ..LogsRequest::default()
     };
-    let answer = session.client.ask(true, |channel| {
-        let request = request.clone();
-        async move { Ok(PodsClient::new(channel).logs(request).await?.into_inner()) }
-    });
-    let mut chunks = answer.await?;
+    let mut chunks = request_logs(session, &request).await?;
     while let Some(chunk) = chunks.message().await.map_err(|status| from_status(&status))? {
         out.write_bytes(&chunk.data)?;
     }

@@ -14,6 +14,11 @@ pub(crate) fn format_error(error: &anyhow::Error) -> String {
     line.split('\n').map(str::trim).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
+/// Formats an error of the server with its hint.
+pub(crate) fn format_api_error(error: &ApiError) -> String {
+    hint_for(error).map_or_else(|| error.to_string(), |hint| format!("{error}; {hint}"))
+}
+
 /// kubectl features that this program does not have, as clap quotes them, with their alternatives.
 const KUBECTL_ALTERNATIVES: &[(&str, &str)] = &[
     ("argument '-k'", KUSTOMIZE),
@@ -69,7 +74,7 @@ fn alternative_for(text: &str, command: &str) -> Option<&'static str> {
 }
 
 /// Returns a hint for an error of the server, unless the message already contains one.
-pub(crate) fn hint_for(error: &ApiError) -> Option<String> {
+fn hint_for(error: &ApiError) -> Option<String> {
     let detail = |key: &str| error.details.get(key).and_then(|value| value.as_str()).unwrap_or_default();
     match error.reason {
         Reason::NotFound if !detail("kind").is_empty() => {

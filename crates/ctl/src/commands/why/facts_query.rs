@@ -9,7 +9,8 @@ use xebec_api::resource::Resource;
 use xebec_api::resource_table;
 use xebec_client::{ApiError, ListParams, Reason};
 use xebec_rpc::v1::LogsRequest;
-use xebec_rpc::v1::pods_client::PodsClient;
+
+use crate::commands::logs::request_logs;
 use xebec_why::{ClusterFacts, LogKey};
 
 use crate::session::Session;
@@ -146,11 +147,7 @@ pub(super) async fn log_tail(session: &Session, of: &LogKey) -> Result<Vec<Strin
         tail_lines: Some(LOG_LINES),
         ..LogsRequest::default()
     };
-    let answer = session.client.ask(true, |channel| {
-        let request = request.clone();
-        async move { Ok(PodsClient::new(channel).logs(request).await?.into_inner()) }
-    });
-    let mut chunks = answer.await?;
+    let mut chunks = request_logs(session, &request).await?;
     let mut text = Vec::new();
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.map_err(|status| xebec_rpc::error::from_status(&status))?;
