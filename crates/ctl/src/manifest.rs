@@ -4,6 +4,7 @@
 mod documents;
 mod download;
 pub(crate) mod merge;
+pub(crate) mod private_dir;
 pub(crate) mod server_fields;
 
 use std::fs;

@@ -11,7 +11,7 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_api::text_format::yaml;
 
-use crate::manifest::{self, ManifestArgs, merge};
+use crate::manifest::{self, ManifestArgs, merge, private_dir};
 use crate::output::Output;
 use crate::session::{Session, without_managed_fields};
 
@@ -24,8 +24,7 @@ pub(crate) struct DiffArgs {
 
 /// Writes the live and the merged objects to temporary files and compares them.
 pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) -> Result<ExitCode> {
-    let folder =
-        tempfile::Builder::new().prefix("xctl-diff-").tempdir().context("make a temporary folder")?;
+    let folder = private_dir::create("xctl-diff-")?;
     let (live, merged) = (folder.path().join("LIVE"), folder.path().join("MERGED"));
     for side in [&live, &merged] {
         std::fs::create_dir(side).context("make a temporary folder")?;

@@ -12,7 +12,7 @@ use xebec_api::text_file;
 use xebec_api::text_format::yaml;
 use xebec_client::ApiError;
 
-use crate::manifest;
+use crate::manifest::{self, private_dir};
 use crate::output::{Output, warning};
 use crate::selection::resource_arg;
 use crate::session::{Session, reference, without_managed_fields};
@@ -48,8 +48,7 @@ pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) ->
 
 async fn edit_object(session: &Session, resource: &'static Resource, object: &Object) -> Result<bool> {
     let original = yaml::to_string(&without_managed_fields(object.clone()).into_value());
-    let folder =
-        tempfile::Builder::new().prefix("xctl-edit-").tempdir().context("make a temporary folder")?;
+    let folder = private_dir::create("xctl-edit-")?;
     let file = format!("{}.yaml", object.name());
     let path = folder.path().join(&file);
     let mut text = original.clone();

@@ -12,6 +12,7 @@ use xebec_client::{ApiError, DeleteParams, Reason};
 
 use crate::cli::dry_run::{DryRunArgs, DryRunMode};
 use crate::commands::delete::{delete_found, wait_until_gone};
+use crate::manifest::private_dir;
 use crate::manifest::server_fields::without_server_fields;
 use crate::session::{Session, without_managed_fields};
 
@@ -90,8 +91,7 @@ struct SavedObject {
 impl SavedObject {
     fn write(old: &Object) -> Result<Self, ApiError> {
         let write = || -> anyhow::Result<Self> {
-            // The directory is readable by the user only: the object may be a Secret.
-            let folder = tempfile::Builder::new().prefix("xctl-replace-").tempdir()?;
+            let folder = private_dir::create("xctl-replace-")?;
             let name = format!("{}.yaml", old.name().replace(['/', ':'], "-"));
             let text = yaml::to_string(&without_managed_fields(old.clone()).into_value());
             std::fs::write(folder.path().join(&name), text)?;
