@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use xebec_api::resource::Resource;
 use xebec_client::{Cache, Selection};
 
@@ -50,33 +50,30 @@ pub(crate) async fn run(session: &Session, args: &WaitArgs, out: &mut Output) ->
         bail!("no matching resources found");
     }
     let mut timeouts = Vec::new();
-    let deadline = tokio::time::Instant::now() + args.timeout;
+    let deadline = Instant::now() + args.timeout;
     for target in targets {
         let (resource, namespace, name) = target.map_err(|error| anyhow!(error))?;
-        let left = deadline.saturating_duration_since(tokio::time::Instant::now());
-        match timeout(left, wait_for_object(session, &args.r#for, resource, &namespace, &name)).await {
-            Ok(outcome) => {
-                outcome?;
-                out.line(format!("{} condition met", reference(resource, &name)))?;
-            }
-            Err(_) => {
-                timeouts.push(format!("timed out waiting for the condition on {}/{name}", resource.plural))
-            }
+        if wait_for_object(session, &args.r#for, resource, &namespace, &name, deadline).await? {
+            out.line(format!("{} condition met", reference(resource, &name)))?;
+        } else {
+            timeouts.push(format!("timed out waiting for the condition on {}/{name}", resource.plural));
         }
     }
     if timeouts.is_empty() { Ok(()) } else { bail!("{}", timeouts.join("; ")) }
 }
 
+/// Returns whether the object meets the condition by the deadline. It is always checked at least once.
 async fn wait_for_object(
     session: &Session,
     condition: &WaitCondition,
     resource: &'static Resource,
     namespace: &str,
     name: &str,
-) -> Result<()> {
+    deadline: Instant,
+) -> Result<bool> {
     let present = session.client.find(resource, namespace, name).await?;
     if condition.is_met(present.as_ref()) {
-        return Ok(());
+        return Ok(true);
     }
     if present.is_none() && !condition.allows_missing_object() {
         return Err(session.client.get(resource, namespace, name).await.map(drop).err().map_or_else(
@@ -90,15 +87,18 @@ async fn wait_for_object(
         ..Selection::all(resource)
     };
     let (cache, mut changes) = Cache::start(session.client.clone(), selection);
-    cache.synced().await;
-    let outcome = loop {
-        if condition.is_met(cache.get(namespace, name).as_deref()) {
-            break Ok(());
-        }
-        if let Err(RecvError::Closed) = changes.recv().await {
-            break Err(anyhow!("the watch ended: run it again"));
+    let watch = async {
+        cache.synced().await;
+        loop {
+            if condition.is_met(cache.get(namespace, name).as_deref()) {
+                break Ok(true);
+            }
+            if let Err(RecvError::Closed) = changes.recv().await {
+                break Err(anyhow!("the watch ended: run it again"));
+            }
         }
     };
+    let outcome = timeout_at(deadline, watch).await.unwrap_or(Ok(false));
     cache.stop().await;
     outcome
 }

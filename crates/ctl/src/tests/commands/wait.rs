@@ -41,3 +41,12 @@ async fn wait_ends_when_the_condition_is_met() {
         ("configmap/paint condition met\n", "configmap/paint deleted\n")
     );
 }
+
+#[tokio::test]
+async fn a_timeout_of_zero_checks_every_object_once() {
+    let cluster = TestCluster::open().await;
+    assert_eq!(
+        cluster.xctl("wait -f DIR/web.yaml --for create --timeout 0").await,
+        "deployment.apps/web condition met\nconfigmap/paint condition met\nnode/n1 condition met\n"
+    );
+}
