@@ -145,7 +145,7 @@ async fn update_object(
 
 /// Moves a Secret's `stringData` into `data`, as the server does. Otherwise an unchanged Secret would look
 /// changed.
-fn encode_string_data(resource: &Resource, manifest: &Object) -> Object {
+pub(super) fn encode_string_data(resource: &Resource, manifest: &Object) -> Object {
     use base64::Engine as _;
     let mut manifest = manifest.clone();
     if resource.kind != "Secret" || !resource.group.is_empty() {

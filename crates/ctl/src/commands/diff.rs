@@ -11,6 +11,7 @@ use xebec_api::object::Object;
 use xebec_api::resource::Resource;
 use xebec_api::text_format::yaml;
 
+use crate::commands::apply::encode_string_data;
 use crate::manifest::{self, ManifestArgs, merge, private_dir};
 use crate::output::Output;
 use crate::session::{Session, without_managed_fields};
@@ -34,6 +35,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
             Ok(document) => document,
             Err(error) => bail!("{error}"),
         };
+        let object = encode_string_data(resource, &object);
         let present = session.client.find(resource, object.namespace(), object.name()).await?;
         let mut merged_object =
             present.as_ref().map_or_else(|| object.clone(), |it| merge::three_way_merge(&object, it));

@@ -9,6 +9,7 @@ mod cluster_info;
 mod cordon;
 mod create;
 mod describe;
+mod diff;
 mod drain;
 mod events;
 mod expose;
