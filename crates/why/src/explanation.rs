@@ -48,7 +48,7 @@ impl Explanation {
     /// Appends the cause to the first reason as a subordinate clause.
     pub(crate) fn append_clause(mut self, clause: &str) -> Self {
         let summary = self.reasons[0].trim_end_matches('.');
-        self.reasons[0] = format!("{summary}, as {clause}.");
+        self.reasons[0] = format!("{summary} because {clause}.");
         self
     }
 
@@ -74,7 +74,7 @@ impl Explanation {
         let Self { subject, healthy, reasons: effects, fixes, missing_log } = self;
         let mut reasons = cause.reasons;
         for (index, effect) in effects.into_iter().enumerate() {
-            reasons.push(if index == 0 { format!("So {effect}") } else { effect });
+            reasons.push(if index == 0 { format!("As a result, {effect}") } else { effect });
         }
         let missing_log = missing_log.or(cause.missing_log);
         let all = Self { subject, healthy, reasons, fixes: cause.fixes, missing_log };

@@ -51,6 +51,6 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
 /// it.
 pub fn explain_missing(facts: &ClusterFacts, kind: &str, namespace: &str, name: &str) -> Vec<String> {
     let names = facts.objects(kind).filter(|object| object.namespace() == namespace).map(Object::name);
-    let near = similar_name(name, names).map(|near| format!("There is one named {near}."));
+    let near = similar_name(name, names).map(|near| format!("Did you mean {near}?"));
     near.into_iter().chain(config_map::users_of_missing(facts, kind, namespace, name)).collect()
 }

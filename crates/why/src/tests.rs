@@ -62,14 +62,17 @@ impl Situation {
         answer
     }
 
-    /// Checks the paragraph. Explanations of healthy objects are marked with `(well)`.
+    /// Checks the paragraph. Explanations of healthy objects are marked with `(healthy)`.
     fn check(&self, what: &str, expected: &Expect) -> &Self {
         let (kind, name) = what.split_once('/').expect("KIND/NAME");
         let answer = self.answer(kind, name);
-        let mark = if answer.healthy { "(well) " } else { "" };
+        let mark = if answer.healthy { "(healthy) " } else { "" };
         let lines: Vec<String> = answer.reasons.iter().chain(&answer.fixes).cloned().collect();
-        assert!(lines.iter().all(|line| line.ends_with('.') || line.ends_with(':')), "sentences: {lines:#?}");
-        assert!(answer.healthy || !answer.fixes.is_empty(), "a cure: {lines:#?}");
+        assert!(
+            lines.iter().all(|line| line.ends_with('.') || line.ends_with(':')),
+            "incomplete sentence: {lines:#?}"
+        );
+        assert!(answer.healthy || !answer.fixes.is_empty(), "a problem needs a fix: {lines:#?}");
         let paragraph = answer.paragraph();
         expected.assert_eq(&format!("{mark}{paragraph}"));
         self

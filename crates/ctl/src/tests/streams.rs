@@ -167,7 +167,7 @@ async fn streams_address_the_pod_by_uid() {
     client.patch_subresource(pods, "default", "web", "status", &failed).await.expect("it has failed");
     let why = typed(client.clone(), "why pod/web").await;
     assert!(
-        why.contains("its container a ends with exit code 2 and prints nothing; try its command by hand"),
+        why.contains("its container a exits with code 2 and prints nothing; run its command manually"),
         "{why}"
     );
     assert_eq!(heard.try_recv().ok().as_deref(), Some(made.uid()), "why");

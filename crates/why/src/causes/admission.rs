@@ -12,7 +12,7 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object, message: &str) -> E
     let message = quoted(message);
     // Omits the generated name of the pod, which does not exist.
     let why = message.split_once(" is forbidden: ").map_or(message.as_str(), |(_, why)| why);
-    let summary = format!("{} cannot make its pods: {why}.", named(object));
+    let summary = format!("{} cannot create its pods: {why}.", named(object));
     Explanation::unhealthy(object, summary).fix(fix(facts, object.namespace(), why))
 }
 
@@ -24,31 +24,30 @@ fn word<'a>(text: &'a str, before: &str) -> Option<&'a str> {
 fn fix(facts: &ClusterFacts, namespace: &str, why: &str) -> String {
     if let Some(quota) = word(why, "exceeded quota: ") {
         let edit = facts.command(namespace, format!("edit resourcequota {quota}"));
-        return format!("Raise the ResourceQuota by {edit}, or end or shrink other pods of the namespace.");
+        return format!(
+            "Raise the ResourceQuota with {edit}, or delete or shrink other pods in the namespace."
+        );
     }
     if let Some((_, fields)) = why.split_once("must specify ") {
         let fields = fields.split_once(" for").map_or(fields, |(fields, _)| fields);
-        return format!(
-            "Set {fields} in the resources of each container, as the ResourceQuota asks of every pod."
-        );
+        return format!("Set {fields} in the resources of each container, as the ResourceQuota requires.");
     }
     if why.contains("violates PodSecurity") {
         return format!(
-            "Set the fields that are named there in the pod template, or ask who administers namespace {namespace} for a \
-             looser label pod-security.kubernetes.io/enforce."
+            "Correct these fields in the pod template, or ask the administrator of namespace {namespace} \
+             to relax the label pod-security.kubernetes.io/enforce."
         );
     }
     if why.contains(" usage per ") {
-        return "Change the resources of its containers to what the LimitRange of the namespace allows."
-            .to_owned();
+        return "Set the resources of its containers within the LimitRange of the namespace.".to_owned();
     }
     if why.contains("service account") || why.contains("serviceaccount") {
         let name = word(why, "serviceaccount \"").unwrap_or("NAME");
         let create = facts.command(namespace, format!("create serviceaccount {name}"));
-        return format!("Create it by {create}, or correct serviceAccountName in the template.");
+        return format!("Create it with {create}, or correct serviceAccountName in the template.");
     }
     if why.to_lowercase().contains("priorityclass") {
         return "Create the PriorityClass, or correct priorityClassName in the template.".to_owned();
     }
-    "Correct the pod template, or have what refuses it changed.".to_owned()
+    "Correct the pod template, or change the policy that rejects it.".to_owned()
 }

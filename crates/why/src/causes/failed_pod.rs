@@ -14,27 +14,28 @@ pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
         "" => return None,
         "Evicted" if lower.contains("memory") => (
             "was evicted",
-            "Have it use less memory or request what it needs, so that it gets a node with room for it.",
+            "Reduce its memory usage, or raise its memory request so that it gets a node with enough memory.",
         ),
         "Evicted"
             if ["ephemeral", "disk", "storage", "emptydir", "inode"].iter().any(|it| lower.contains(it)) =>
         {
             (
                 "was evicted",
-                "Have it write less to its disk, raise its limits of ephemeral-storage, or free space on the node.",
+                "Reduce its disk usage, raise its ephemeral-storage limit, or free up space on the node.",
             )
         }
-        "Evicted" => ("was evicted", "Free what the node is short of, or add a node."),
+        "Evicted" => ("was evicted", "Free up that resource on the node, or add a node."),
         "DeadlineExceeded" => {
-            ("ran longer than it may", "Raise activeDeadlineSeconds, or have it finish sooner.")
+            ("exceeded its deadline", "Raise activeDeadlineSeconds, or make the pod finish sooner.")
         }
         "NodeLost" | "NodeShutdown" | "Terminated" => {
-            ("was ended with its node", "Delete the pod: whatever owns it makes another.")
+            ("was terminated when its node went down", "Delete the pod so that its controller replaces it.")
         }
-        "AppArmor" | "PodOSNotSupported" | "SysctlForbidden" => {
-            ("was refused by its node", "Correct that in its manifest, delete it, and apply it again.")
-        }
-        _ => ("was given up by its node", "Delete the pod: whatever owns it makes another."),
+        "AppArmor" | "PodOSNotSupported" | "SysctlForbidden" => (
+            "was rejected by its node",
+            "Correct the manifest, delete the pod, and apply the manifest again.",
+        ),
+        _ => ("was marked as failed by its node", "Delete the pod so that its controller replaces it."),
     };
     let why = if message.is_empty() { reason } else { &message };
     Some(Explanation::unhealthy(pod, format!("{} {what}: {why}.", named(pod))).fix(fix))

@@ -13,14 +13,15 @@ pub(crate) fn explain(pod: &Object, container: &ContainerInfo<'_>) -> Explanatio
     let message = container.status_text("/state/waiting/message");
     // Each node has its own image store in its data directory.
     let import = format!(
-        "on {node} by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, \
-         which is /var/lib/xebec/node under `xebec up`)"
+        "on {node} with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR \
+         is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)"
     );
     let missing =
         message.contains("is not on this node") || container.waiting_reason() == "ErrImageNeverPull";
     let summary = if missing {
         format!(
-            "{} cannot start its {}: the image {image} is not on node {node}, and nodes pull none from registries.",
+            "{} cannot start its {}: the image {image} is not on node {node}, and nodes do not pull from \
+             registries.",
             named(pod),
             container.named()
         )
@@ -34,10 +35,10 @@ pub(crate) fn explain(pod: &Object, container: &ContainerInfo<'_>) -> Explanatio
         )
     };
     Explanation::unhealthy(pod, summary).fix(if container.waiting_reason() == "InvalidImageName" {
-        "Write it as NAME:TAG or REGISTRY/NAME:TAG, in lower case.".to_owned()
+        "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case.".to_owned()
     } else if missing {
         format!("Correct the name if it is misspelled, or import the image {import}.")
     } else {
-        format!("Correct the name if another image is meant, or import a good one {import}.")
+        format!("Correct the name if you meant another image, or import a valid one {import}.")
     })
 }

@@ -9,7 +9,7 @@ use crate::similar;
 /// A cause that was found in a log line.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct LogClue {
-    /// The end of a sentence about a container: `may not list pods …`.
+    /// The end of a sentence about a container: `is not allowed to list pods …`.
     pub(crate) cause: String,
     pub(crate) fix: String,
 }
@@ -19,29 +19,30 @@ pub(crate) struct LogClue {
 const PHRASES: &[(&[&str], &str, &str)] = &[
     (
         &["exec format error"],
-        "has a program for another kind of processor than its node",
+        "runs a binary for a different CPU architecture",
         "Use an image that is built for the node's architecture.",
     ),
     (
         &["address already in use"],
-        "finds the port that it listens on taken",
-        "Have the containers of the pod listen on different ports, as they share one address; with hostNetwork the node's \
-         own programs count, too.",
+        "tries to listen on a port that is already in use",
+        "Use a different port in each container, because they share one address (with hostNetwork, so do \
+         the node's own processes).",
     ),
     (
         &["read-only file system"],
-        "writes where it may only read",
-        "Mount an emptyDir where it writes, or take readOnlyRootFilesystem out of its securityContext.",
+        "writes to a read-only file system",
+        "Mount an emptyDir at that path, or remove readOnlyRootFilesystem from its securityContext.",
     ),
     (
         &["no space left on device"],
-        "finds no space left on its disk",
-        "Have it write less, or give the volume or the node more space.",
+        "has run out of disk space",
+        "Reduce its disk usage, or give the volume or the node more space.",
     ),
     (
         &["permission denied", "/"],
-        "is denied a file by its permissions",
-        "Run it as a user who may have the file (securityContext.runAsUser), or give its volumes to it by fsGroup.",
+        "has no permission to access a file",
+        "Set securityContext.runAsUser to a user with access to the file, or set fsGroup to grant access \
+         to its volumes.",
     ),
 ];
 
@@ -91,7 +92,7 @@ fn missing_right(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogCl
     let name = format!("{account}-{}", resource.replace('/', "-"));
     let (role, place, scope) = match within {
         Some(within) => ("role", within, format!("in namespace {within}")),
-        None => ("clusterrole", "", "in the whole cluster".to_owned()),
+        None => ("clusterrole", "", "at the cluster scope".to_owned()),
     };
     let create = facts.command(place, format!("create {role} {name} --verb {verbs} --resource {kind}"));
     let bind = facts.command(
@@ -99,8 +100,8 @@ fn missing_right(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogCl
         format!("create {role}binding {name} --{role} {name} --serviceaccount {namespace}:{account}"),
     );
     Some(LogClue {
-        cause: format!("may not {verb} {kind} {scope} by its ServiceAccount {account}"),
-        fix: format!("Allow that by {create} and {bind}."),
+        cause: format!("is not allowed to {verb} {kind} {scope} as ServiceAccount {account}"),
+        fix: format!("Grant the permission with {create} and {bind}."),
     })
 }
 
@@ -146,7 +147,7 @@ fn unknown_name(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClu
     if host.is_empty() {
         return None;
     }
-    let cause = format!("finds no address for the name {host}");
+    let cause = format!("cannot resolve the host name {host}");
     let mut labels = host.split('.');
     let (service, namespace) = (labels.next()?, labels.next().unwrap_or(pod.namespace()));
     let all: Vec<&Object> = facts.objects("Service").collect();
@@ -161,24 +162,24 @@ fn unknown_name(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClu
         let there = known.namespace();
         return Some(LogClue {
             cause: format!("{cause}: the Service {service} is in namespace {there}, not in {namespace}"),
-            fix: format!("Have it use the name {service}.{there}."),
+            fix: format!("Change the host name to {service}.{there}."),
         });
     }
     if !is_inside {
         return Some(LogClue {
             cause,
-            fix: format!("Correct the name {host}, or see that the node itself can resolve it."),
+            fix: format!("Correct the name {host}, or check that the node itself can resolve it."),
         });
     }
     let names = all.iter().filter(|known| known.namespace() == namespace).map(|known| known.name());
     Some(match similar::similar_name(service, names) {
         Some(near) => LogClue {
             cause: format!("{cause}: the Service in namespace {namespace} is named {near}"),
-            fix: format!("Have it use the name {near}{}.", host.strip_prefix(service).unwrap_or_default()),
+            fix: format!("Change the host name to {near}{}.", host.strip_prefix(service).unwrap_or_default()),
         },
         None => LogClue {
             cause: format!("{cause}: namespace {namespace} has no Service {service}"),
-            fix: format!("Create the Service {service}, or correct the name that it uses."),
+            fix: format!("Create the Service {service}, or correct the host name."),
         },
     })
 }
@@ -218,8 +219,9 @@ mod tests {
             assert_eq!(
                 (clue.cause.as_str(), clue.fix.as_str()),
                 (
-                    "finds no address for the name redis: the Service redis is in namespace data, not in default",
-                    "Have it use the name redis.data."
+                    "cannot resolve the host name redis: the Service redis is in namespace data, not in \
+                     default",
+                    "Change the host name to redis.data."
                 ),
                 "{line}"
             );
@@ -231,11 +233,11 @@ mod tests {
         let (facts, pod) = facts();
         let clue_text = |line: &str| find(&facts, &pod, &[line.to_owned()]).map(|clue| clue.cause);
         let denied = clue_text("open /data/log: Permission denied (os error 13)");
-        assert_eq!(denied.as_deref(), Some("is denied a file by its permissions"));
+        assert_eq!(denied.as_deref(), Some("has no permission to access a file"));
         assert_eq!(clue_text("ERROR: permission denied for table orders"), None);
         assert_eq!(
             clue_text("bind: Address already in use").as_deref(),
-            Some("finds the port that it listens on taken")
+            Some("tries to listen on a port that is already in use")
         );
     }
 
@@ -244,17 +246,14 @@ mod tests {
         let (facts, pod) = facts();
         let clue = |line: &str| find(&facts, &pod, &[line.to_owned()]);
         let clue_text = |line: &str| clue(line).map(|clue| clue.fix).unwrap_or_default();
-        assert_eq!(clue_text("bad address 'apii'"), "Have it use the name api.");
-        assert_eq!(clue_text("bad address 'reddis.data'"), "Have it use the name redis.data.");
-        assert_eq!(
-            clue_text("bad address 'queue'"),
-            "Create the Service queue, or correct the name that it uses."
-        );
+        assert_eq!(clue_text("bad address 'apii'"), "Change the host name to api.");
+        assert_eq!(clue_text("bad address 'reddis.data'"), "Change the host name to redis.data.");
+        assert_eq!(clue_text("bad address 'queue'"), "Create the Service queue, or correct the host name.");
         assert_eq!(
             clue_text("lookup db.example.com: no such host"),
-            "Correct the name db.example.com, or see that the node itself can resolve it."
+            "Correct the name db.example.com, or check that the node itself can resolve it."
         );
-        assert_eq!(clue("bad address 'api'"), None, "it is there by now");
+        assert_eq!(clue("bad address 'api'"), None, "the Service exists now");
         assert_eq!(clue("lookup of the price table is done"), None);
     }
 
@@ -272,19 +271,21 @@ mod tests {
         assert_eq!(
             clue_text(line("list", "in the namespace \"shop\"")).as_deref(),
             Some(
-                "Allow that by `xctl create role web-pods --verb get,list,watch --resource pods -n shop` and \
-                 `xctl create rolebinding web-pods --role web-pods --serviceaccount shop:web -n shop`."
+                "Grant the permission with `xctl create role web-pods --verb get,list,watch --resource \
+                 pods -n shop` and `xctl create rolebinding web-pods --role web-pods --serviceaccount \
+                 shop:web -n shop`."
             )
         );
         assert_eq!(
             clue_text(line("delete", "at the cluster scope")).as_deref(),
             Some(
-                "Allow that by `xctl create clusterrole web-pods --verb delete --resource pods` and \
-                 `xctl create clusterrolebinding web-pods --clusterrole web-pods --serviceaccount shop:web`."
+                "Grant the permission with `xctl create clusterrole web-pods --verb delete --resource \
+                 pods` and `xctl create clusterrolebinding web-pods --clusterrole web-pods --serviceaccount \
+                 shop:web`."
             )
         );
         assert_eq!(clue_text(line("list`; rm -rf x; `", "at the cluster scope")), None);
         let of_another = line("get", "at the cluster scope").replace(":shop:", ":evil:");
-        assert_eq!(clue_text(of_another), None, "a log may ask for anything");
+        assert_eq!(clue_text(of_another), None, "a log must not obtain permissions for another account");
     }
 }

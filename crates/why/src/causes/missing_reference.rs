@@ -20,7 +20,8 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
         None => {
             let message = quoted(container.status_text("/state/waiting/message"));
             let fix = if message.contains("runAsNonRoot") || message.contains("non-root") {
-                "Set securityContext.runAsUser to a number other than 0, or use an image with a user of its own."
+                "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root \
+                 user."
             } else {
                 "Correct the pod's manifest."
             };
@@ -47,7 +48,7 @@ pub(crate) fn explain_volume(
     let summary = format!("{lead}{}.", quoted(event.text(&["message"])));
     Some(
         Explanation::unhealthy(pod, summary)
-            .fix("Correct the volume in the pod's manifest, or what it names."),
+            .fix("Correct the volume in the pod's manifest, or the object that it refers to."),
     )
 }
 
@@ -59,7 +60,7 @@ pub(crate) fn unbound_claim(facts: &ClusterFacts, pod: &Object) -> Option<Explan
         let claim = facts.find(it.kind, pod.namespace(), it.name)?;
         (claim.text(&["status", "phase"]) != "Bound").then_some(claim)
     })?;
-    let summary = format!("{} waits for its volume.", named(pod));
+    let summary = format!("{} is waiting for its volume.", named(pod));
     Some(Explanation::unhealthy(pod, summary).caused_by(generic::explain(facts, claim)))
 }
 
@@ -81,14 +82,14 @@ fn describe_missing(
     if facts.is_missing(it.kind, namespace, it.name) {
         let names = facts.in_namespace(it.kind, namespace).into_iter().map(Object::name);
         let near = similar::similar_name(it.name, names);
-        let guess = near.map(|near| format!(", though there is one named {near}")).unwrap_or_default();
-        let what = format!("{how} is to come from the {} {}, which is not there{guess}", it.kind, it.name);
+        let guess = near.map(|near| format!(" (but {near} does)")).unwrap_or_default();
+        let what = format!("{how} refers to the {} {}, which does not exist{guess}", it.kind, it.name);
         let create = match it.kind {
-            "PersistentVolumeClaim" => format!("apply a manifest of the {} {}", it.kind, it.name),
-            _ => format!("create it by {}", create(facts, namespace, it)),
+            "PersistentVolumeClaim" => format!("apply a manifest for the {} {}", it.kind, it.name),
+            _ => format!("create it with {}", create(facts, namespace, it)),
         };
         let fix = match near {
-            Some(near) => format!("Correct the name to {near} in the pod's manifest, or {create}."),
+            Some(near) => format!("Change the name to {near} in the pod's manifest, or {create}."),
             None => format!("Correct the name in the pod's manifest, or {create}."),
         };
         return Some((what, fix));
@@ -96,11 +97,11 @@ fn describe_missing(
     let object = facts.find(it.kind, namespace, it.name)?;
     let keys = keys(object);
     let key = it.key.filter(|key| !keys.contains(key))?;
-    let has = if keys.is_empty() { "has no keys at all".to_owned() } else { format!("has {}", list(&keys)) };
-    let what = format!("{how} is to come from the key {key} of the {} {}, which {has}", it.kind, it.name);
+    let has = if keys.is_empty() { "has no keys".to_owned() } else { format!("only has {}", list(&keys)) };
+    let what = format!("{how} refers to the key {key} of the {} {}, which {has}", it.kind, it.name);
     let fix = match similar::similar_name(key, keys.iter().copied()) {
         Some(near) => {
-            format!("Correct the key to {near} in the pod's manifest, or add {key} to the {}.", it.kind)
+            format!("Change the key to {near} in the pod's manifest, or add {key} to the {}.", it.kind)
         }
         None => format!("Add the key {key} to the {}, or correct the key in the pod's manifest.", it.kind),
     };

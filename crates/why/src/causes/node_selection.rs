@@ -18,15 +18,15 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, free: &[&str]) -> (Str
     let missing: Vec<(&str, &str)> = pairs.iter().copied().filter(|pair| !has(pair)).collect();
     match (missing.first(), pairs.is_empty()) {
         (Some((key, value)), _) => {
-            let summary = format!("its nodeSelector asks for {}, which no node has", written(&missing));
+            let summary = format!("its nodeSelector requires {}, which no node has", written(&missing));
             (summary, correct(facts, key, value, &missing, free))
         }
         (None, false) if !has_affinity(pod) => (
-            format!("its nodeSelector asks for {}, which no node has together", written(&pairs)),
-            "Take one of them out of the nodeSelector.".to_owned(),
+            format!("its nodeSelector requires {}, and no node has all of them", written(&pairs)),
+            "Remove one of them from the nodeSelector.".to_owned(),
         ),
         _ => (
-            format!("its node affinity asks for {}, which no node fulfils", terms(pod)),
+            format!("its node affinity requires {}, which no node satisfies", terms(pod)),
             "Change the affinity, or label a node so that it matches.".to_owned(),
         ),
     }
@@ -47,18 +47,21 @@ fn correct(facts: &ClusterFacts, key: &str, value: &str, missing: &[(&str, &str)
     known.sort_unstable();
     known.dedup();
     if is_identity(key) && known.is_empty() {
-        return format!("Take {key} out of the nodeSelector, as nodes here have no such label.");
+        return format!(
+            "Remove {key} from the nodeSelector, because the nodes of this cluster do not have that label."
+        );
     }
     if !known.is_empty() {
         let near =
             similar::similar_name(value, known.iter().copied()).map_or_else(|| either(&known), str::to_owned);
-        return format!("Correct {key} to {near} in the nodeSelector.");
+        return format!("Change {key} to {near} in the nodeSelector.");
     }
     match free.first() {
         Some(node) => {
             let pairs: Vec<String> = missing.iter().map(|(key, value)| format!("{key}={value}")).collect();
             format!(
-                "Label the node that is meant, such as by `xctl label node {node} {}`, or change the nodeSelector.",
+                "Label a suitable node, for example with `xctl label node {node} {}`, or change the \
+                 nodeSelector.",
                 pairs.join(" ")
             )
         }

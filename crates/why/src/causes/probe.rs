@@ -78,7 +78,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
             describe_request(probe)
         );
         return Explanation::unhealthy(pod, summary)
-            .fix("Ask again in a few seconds, as nothing has gone wrong so far.");
+            .fix("Check again in a few seconds, since nothing has failed so far.");
     };
     let what = ProbeResult::from_event(event);
     // An application that answers with an error or not at all often waits for another service.
@@ -102,7 +102,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     if !may_wait {
         return explained;
     }
-    let last = words.last_line().map(|line| format!("The last it printed: {line}."));
+    let last = words.last_line().map(|line| format!("Its log ends with: {line}."));
     words.request_log(explained.reason_if_some(last))
 }
 
@@ -110,7 +110,7 @@ fn just_started(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_
     let since = since(container.status_text("/state/running/startedAt"), facts.now);
     let summary =
         format!("{} is not ready yet: its {} has been running{since}.", named(pod), container.named());
-    Explanation::unhealthy(pod, summary).fix("Ask again in a few seconds, as nothing has gone wrong so far.")
+    Explanation::unhealthy(pod, summary).fix("Check again in a few seconds, since nothing has failed so far.")
 }
 
 /// Returns the cause, as the end of a sentence about the container, and the fix.
@@ -122,57 +122,55 @@ fn cause_and_fix(
     what: &ProbeResult,
 ) -> (String, String) {
     if let Some(fix) = undeclared_port_fix(container, probe, what) {
-        return ("is probed on a port where nothing listens".to_owned(), fix);
+        return ("is probed on a port where nothing is listening".to_owned(), fix);
     }
     let logs = facts.command(pod.namespace(), format!("logs {} -c {}", pod.name(), container.name()));
     let port = port(probed_port(probe));
     match what {
         ProbeResult::Refused if is_starting(facts, container) => (
-            format!("has only just started, and does not listen on port {port} yet"),
-            "Ask again in a few seconds.".to_owned(),
+            format!("has just started and is not listening on port {port} yet"),
+            "Check again in a few seconds.".to_owned(),
         ),
         ProbeResult::Refused => (
-            format!("does not listen on port {port}"),
+            format!("is not listening on port {port}"),
             format!(
-                "Have it listen there on every address, not only on localhost, or correct the probe's port ({logs} shows \
-                 what it does)."
+                "Make it listen on all addresses, not only on localhost, or correct the probe's port (see \
+                 {logs})."
             ),
         ),
         ProbeResult::Status(404) => (
-            "answers its probe with status 404, so it has no such path".to_owned(),
+            "answers its probe with status 404, so the path does not exist".to_owned(),
             "Correct the probe's path.".to_owned(),
         ),
         ProbeResult::Status(code @ (401 | 403)) => (
-            format!("answers its probe with status {code}, as nobody is logged in there"),
-            "Have the probe ask a path that is open to all.".to_owned(),
+            format!("answers its probe with status {code}, so the path requires authentication"),
+            "Point the probe at a path that needs no authentication.".to_owned(),
         ),
         ProbeResult::Status(code @ 500..=599) => (
             format!("answers its probe with status {code}, so the application itself is not ready"),
-            format!("Look in its log for what it waits for: {logs}."),
+            format!("Run {logs} to see what it is waiting for."),
         ),
         ProbeResult::Status(code) => (
             format!("answers its probe with status {code}"),
-            "Correct the probe's scheme, path or headers, so that the answer lies between 200 and 399."
+            "Correct the probe's scheme, path or headers so that the status is between 200 and 399."
                 .to_owned(),
         ),
         ProbeResult::Timeout => {
             let timeout = probe.get("timeoutSeconds").and_then(Value::as_i64).unwrap_or(1);
             (
                 format!("does not answer its probe within {timeout}s"),
-                format!(
-                    "Look in its log for what holds it up ({logs}), or raise the probe's timeoutSeconds."
-                ),
+                format!("Run {logs} to see what delays it, or raise the probe's timeoutSeconds."),
             )
         }
         ProbeResult::Other(words) if probe.get("exec").is_some() => (
-            format!("fails the command of its probe: {words}"),
-            format!("Correct what the command finds, or the command ({logs} shows what the container does)."),
+            format!("fails its exec probe: {words}"),
+            format!("Fix the reported problem, or correct the probe's command (see {logs})."),
         ),
         ProbeResult::Other(words) => (
             format!("fails its probe: {words}"),
-            format!("Correct the probe, or see what the container does by {logs}."),
+            format!("Correct the probe, or check the container's log with {logs}."),
         ),
-        ProbeResult::Unknown => ("fails its probe".to_owned(), format!("See what it does by {logs}.")),
+        ProbeResult::Unknown => ("fails its probe".to_owned(), format!("Check its log with {logs}.")),
     }
 }
 
@@ -211,11 +209,11 @@ pub(crate) fn failure<'a>(
     events.max_by_key(|event| event_time::last_observed_at(event))
 }
 
-/// Formats failures as `The probe failed 12 times, last 2s ago: Connection refused.`
+/// Formats failures as `The probe failed 12 times, most recently 2s ago: Connection refused.`
 pub(crate) fn describe_failures(facts: &ClusterFacts, which: &str, event: &Object) -> String {
     let times = count(usize::try_from(times(event)).unwrap_or(1), "time");
     let ago = ago(event_time::last_observed_at(event), facts.now)
-        .map(|ago| format!(", last {ago} ago"))
+        .map(|ago| format!(", most recently {ago} ago"))
         .unwrap_or_default();
     format!("{which} failed {times}{ago}: {}.", failure_text(event))
 }
@@ -227,9 +225,9 @@ pub(crate) fn describe_request(probe: &Value) -> String {
         let path = Some(text(get, "/path")).filter(|path| !path.is_empty()).unwrap_or("/");
         format!("HTTP GET {path} on port {port}")
     } else if probe.get("tcpSocket").is_some() {
-        format!("a connection to port {port}")
+        format!("TCP connection to port {port}")
     } else if probe.get("grpc").is_some() {
-        format!("gRPC health on port {port}")
+        format!("gRPC health check on port {port}")
     } else {
         let words: Vec<&str> = items(probe, "/exec/command").filter_map(Value::as_str).collect();
         format!("the command `{}`", words.join(" "))
@@ -270,7 +268,7 @@ pub(crate) fn undeclared_port_fix(
     };
     (is_silent && !is_known && !declared.is_empty()).then(|| {
         format!(
-            "Have the probe ask {}, which the container declares, and not {}.",
+            "Point the probe at the declared port {} instead of {}.",
             either(&port_words(&declared)),
             port(Some(asked))
         )

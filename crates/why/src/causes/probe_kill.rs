@@ -98,17 +98,17 @@ pub(crate) fn explain(
     let what = failure_event.map_or(ProbeResult::Unknown, ProbeResult::from_event);
     let probe = kill.named();
     let (cause, fixes) = if let Some(fix) = undeclared_port_fix(container, kill.probe, &what) {
-        (format!("is killed by its {probe}, which asks a port where nothing listens"), vec![fix])
+        (format!("is killed by its {probe}, which checks a port where nothing is listening"), vec![fix])
     } else if let ProbeResult::Status(code @ 400..=499) = what {
-        let cause = format!("is killed by its {probe}, which is answered with status {code}");
-        (cause, vec!["Have the probe ask a path that the application answers.".to_owned()])
+        let cause = format!("is killed by its {probe}, which receives status {code}");
+        (cause, vec!["Point the probe at a path that the application serves.".to_owned()])
     } else if kill.is_early {
         if let Some(waits) = service_dependency::explain(facts, pod, container, &words.lines) {
             return Some(waits);
         }
         let after = time::human_duration(kill.after);
         let kind = kill.kind.to_ascii_lowercase();
-        let or_else = format!("If it is up by then, correct what its {kind} probe asks.");
+        let or_else = format!("If it does start within that time, correct its {kind} probe.");
         (
             format!("is killed by its {probe} {after} after each start, before it is up"),
             vec![more_time(&kill), or_else],
@@ -116,11 +116,11 @@ pub(crate) fn explain(
     } else {
         let after = time::human_duration(kill.after);
         let fix = format!(
-            "See what held it up by {}, or raise the probe's timeoutSeconds, which is {}.",
+            "Run {} to see what delayed it, or raise the probe's timeoutSeconds, which is {}.",
             facts.command(pod.namespace(), format!("logs {} -c {} --previous", pod.name(), container.name())),
             ProbeTiming::from_probe(kill.probe).timeout,
         );
-        (format!("stopped answering its {probe} {after} after its start, and was killed for it"), vec![fix])
+        (format!("stopped answering its {probe} {after} after it started, and was killed"), vec![fix])
     };
     let summary = format!("{lead}: its {} {cause}.", container.named());
     let explained = fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
@@ -138,8 +138,8 @@ fn more_time(kill: &ProbeKill<'_>) -> String {
         );
     }
     format!(
-        "Give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds \
-         ({} now) or failureThreshold ({} now).",
+        "Give it time to start: add a startupProbe with the same check, or raise the livenessProbe's \
+         initialDelaySeconds (currently {}) or failureThreshold (currently {}).",
         timing.delay, timing.failures
     )
 }

@@ -29,7 +29,7 @@ pub(crate) fn memory(pod: &Object, container: &ContainerInfo<'_>) -> Option<Expl
             container.named(),
             thousandths(amount.millis()),
         );
-        Explanation::unhealthy(pod, summary).fix(format!("Write {number}Mi if mebibytes are meant."))
+        Explanation::unhealthy(pod, summary).fix(format!("Write {number}Mi if you meant mebibytes."))
     })
 }
 
@@ -41,6 +41,6 @@ pub(crate) fn cpu(pod: &Object) -> Option<String> {
             .find_map(|field| container.pointer(&format!("/resources/{field}/cpu")))?;
         // The API normalizes 1000 to 1k.
         let number = Quantity::from_json(written)?.value();
-        (number >= MOST_CPUS).then(|| format!("Write cpu: {number}m if thousandths of a CPU are meant."))
+        (number >= MOST_CPUS).then(|| format!("Write cpu: {number}m if you meant millicores."))
     })
 }

@@ -67,7 +67,7 @@ fn explain_termination(
     let is_said =
         shown.len() == 1 && words.last_line().is_some_and(|last| explained.reasons[0].contains(&last));
     let shown = (!shown.is_empty() && !is_said)
-        .then(|| format!("The last it printed: {}.", shown.join(" ⏎ ").trim_end_matches('.')));
+        .then(|| format!("Its log ends with: {}.", shown.join(" ⏎ ").trim_end_matches('.')));
     words.request_log(explained.reason_if_some(shown))
 }
 
@@ -86,7 +86,7 @@ pub(crate) fn is_unstable(facts: &ClusterFacts, pod: &Object, container: &Contai
     facts.now - started < enough && !is_lost && (container.restarts() > 1 || is_killed())
 }
 
-/// Formats the last termination as `, last 5m ago, when it was killed …`. Empty if it is unknown.
+/// Formats the last termination as `, most recently 5m ago, when it was killed …`. Empty if unknown.
 pub(crate) fn describe_last_termination(
     facts: &ClusterFacts,
     pod: &Object,
@@ -94,11 +94,11 @@ pub(crate) fn describe_last_termination(
 ) -> String {
     let Some(ended) = container.last_termination() else { return String::new() };
     let how = probe_kill::killing_probe(facts, pod, container).map_or_else(
-        || format!("its run {}", describe_termination(ended)),
-        |probe| format!("its {probe} had it killed"),
+        || format!("it {}", describe_termination(ended)),
+        |probe| format!("it was killed by its {probe}"),
     );
     let ago = ago(text(ended, "/finishedAt"), facts.now);
-    ago.map(|ago| format!(", last {ago} ago, when {how}")).unwrap_or_default()
+    ago.map(|ago| format!(", most recently {ago} ago, when {how}")).unwrap_or_default()
 }
 
 fn code(ended: &Value) -> i64 {
@@ -121,13 +121,13 @@ fn signal(ended: &Value) -> Option<i64> {
 fn describe_termination(ended: &Value) -> String {
     match (text(ended, "/reason"), code(ended), signal(ended)) {
         ("OOMKilled", code, _) => {
-            format!("was killed for using more memory than its limit (OOMKilled, exit code {code})")
+            format!("was killed for exceeding its memory limit (OOMKilled, exit code {code})")
         }
-        ("StartError", ..) => format!("could not begin: {}", quoted(text(ended, "/message"))),
+        ("StartError", ..) => format!("could not start: {}", quoted(text(ended, "/message"))),
         ("ContainerStatusUnknown", ..) => "was lost with its node or its agent".to_owned(),
-        (_, 0, _) => "ended by itself, without an error (exit code 0)".to_owned(),
-        (_, code, Some(signal)) => format!("was ended by {} (exit code {code})", signal_name(signal)),
-        (_, code, None) => format!("ended with exit code {code}"),
+        (_, 0, _) => "exited successfully (exit code 0)".to_owned(),
+        (_, code, Some(signal)) => format!("was terminated by {} (exit code {code})", signal_name(signal)),
+        (_, code, None) => format!("exited with code {code}"),
     }
 }
 
@@ -137,7 +137,7 @@ fn signal_name(number: i64) -> String {
     signal.map_or_else(|| format!("signal {number}"), |signal| signal.as_str().to_owned())
 }
 
-/// Formats the history as `Its container web was restarted 3 times and last ran for 2s until 30s
+/// Formats the history as `Its container web was restarted 3 times and last ran for 2s, ending 30s
 /// ago.`
 fn history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
     let mut parts = Vec::new();
@@ -152,7 +152,7 @@ fn history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String
     if let (Some(start), Some(end)) = (start, end) {
         let lasted = time::human_duration(end.as_second() - start.as_second());
         parts.push(format!(
-            "last ran for {lasted} until {} ago",
+            "last ran for {lasted}, ending {} ago",
             time::human_duration(facts.now - end.as_second())
         ));
     }
@@ -167,15 +167,15 @@ fn next_try(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<Strin
     let finished = time::parse(text(container.last_termination()?, "/finishedAt"))?.as_second();
     let left = finished + pause - facts.now;
     Some(match left {
-        ..=0 => "The next try is due now.".to_owned(),
-        left => format!("The next try is in {}.", time::human_duration(left)),
+        ..=0 => "The next restart is due now.".to_owned(),
+        left => format!("The next restart is in {}.", time::human_duration(left)),
     })
 }
 
 fn never_ran(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let message = quoted(container.status_text("/state/waiting/message"));
     Explanation::unhealthy(pod, format!("{} cannot start its {}: {message}.", named(pod), container.named()))
-        .fix(format!("Correct what that names in the manifest of {}.", container.named()))
+        .fix(format!("Fix this error in the spec of {}.", container.named()))
 }
 
 /// Returns the cause, as the end of a sentence about the container, and the fix.
@@ -193,61 +193,65 @@ fn cause_and_fix(
     let logs = facts.command(pod.namespace(), logs);
     match (text(ended, "/reason"), code(ended), signal(ended)) {
         ("OOMKilled", ..) if limit.is_empty() => (
-            "is killed because the memory of its pod or its node is used up (OOMKilled)".to_owned(),
-            "Have it use less, or give it a request for the memory that it needs.".to_owned(),
+            "is killed because its pod or its node is out of memory (OOMKilled)".to_owned(),
+            "Reduce its memory usage, or set a memory request that covers it.".to_owned(),
         ),
         ("OOMKilled", ..) => (
-            format!("uses more memory than its limit of {limit} and is killed for it (OOMKilled)"),
-            "Raise its resources.limits.memory, or have it use less.".to_owned(),
+            format!("is killed for exceeding its memory limit of {limit} (OOMKilled)"),
+            "Raise its resources.limits.memory, or reduce its memory usage.".to_owned(),
         ),
         ("ContainerStatusUnknown", ..) => (
             "was lost when its node or its agent went down".to_owned(),
-            "Wait for it to start again, as it needs nothing else.".to_owned(),
+            "Wait for it to restart automatically.".to_owned(),
         ),
         ("StartError", ..) if message.to_lowercase().contains("exec format error") => (
-            format!("cannot begin ({message}), as its image is for another kind of processor"),
+            format!("failed to start ({message}) because its image is for a different CPU architecture"),
             "Use an image that is built for the node's architecture.".to_owned(),
         ),
         ("StartError", ..) => (
-            format!("cannot begin: {message}"),
-            "Correct its command or args, which name what its image does not have or cannot run.".to_owned(),
+            format!("failed to start: {message}"),
+            "Correct its command or args, which refer to a file that is missing from the image or not \
+             executable."
+                .to_owned(),
         ),
         (_, 126 | 127, _) => (
             format!(
-                "ends with exit code {}, as its command is not in its image or cannot be run",
+                "exits with code {} because its command is missing from the image or not executable",
                 code(ended)
             ),
             "Correct its command or args.".to_owned(),
         ),
         (_, 0, _) if pod.text(&["spec", "restartPolicy"]) == "Always" => (
-            "ends by itself without an error, and restartPolicy Always starts it again".to_owned(),
-            "Have it run something that goes on, or make it a Pod with restartPolicy OnFailure if it is meant to end.".to_owned(),
+            "exits successfully, and restartPolicy Always starts it again".to_owned(),
+            "Give it a long-running command, or use a Pod with restartPolicy OnFailure if it is meant to \
+             exit."
+                .to_owned(),
         ),
         (_, 0, _) => {
-            ("ended without an error".to_owned(), format!("See in its log whether it did its work: {logs}."))
+            ("exited successfully".to_owned(), format!("Run {logs} to see whether it finished its work."))
         }
         (_, code, Some(9)) => (
-            format!("is killed from outside (SIGKILL, exit code {code})"),
+            format!("is killed externally (SIGKILL, exit code {code})"),
             if limit.is_empty() {
-                "See whether its node runs out of memory, or who else ends it.".to_owned()
+                "Check whether its node is out of memory or another process kills it.".to_owned()
             } else {
-                format!("Raise its resources.limits.memory, which is {limit}, if it comes near to that.")
+                format!("Raise its resources.limits.memory if its usage is close to the current {limit}.")
             },
         ),
         (_, code, Some(signal)) => (
-            format!("is ended by {} (exit code {code})", signal_name(signal)),
-            format!("Look in its log for what came before: {logs}."),
+            format!("is terminated by {} (exit code {code})", signal_name(signal)),
+            format!("Run {logs} to see what led to it."),
         ),
         (_, code, None) if words.is_silent() => (
-            format!("ends with exit code {code} and prints nothing"),
-            "Try its command by hand, or have it print what it does.".to_owned(),
+            format!("exits with code {code} and prints nothing"),
+            "Run its command manually, or add logging.".to_owned(),
         ),
         (_, code, None) => match words.last_line() {
             Some(last) => (
-                format!("ends with exit code {code}, and last says: {last}"),
-                format!("Correct what it complains of ({logs} shows all of its log)."),
+                format!("exits with code {code} after printing: {last}"),
+                format!("Fix this error ({logs} shows the full log)."),
             ),
-            None => (format!("ends with exit code {code}"), format!("Look in its log for why: {logs}.")),
+            None => (format!("exits with code {code}"), format!("Run {logs} to find the cause.")),
         },
     }
 }

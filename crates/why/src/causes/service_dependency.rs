@@ -39,7 +39,8 @@ pub(crate) fn explain(
         let own = format!("{} has no endpoints: ", named(needed));
         let cause = cause_of.reasons[0].trim_end_matches('.');
         let cause = cause.strip_prefix(&own).unwrap_or(cause);
-        let summary = format!("{} waits for {}, which {state} because {cause}.", named(pod), named(needed));
+        let summary =
+            format!("{} is waiting for {}, which {state} because {cause}.", named(pod), named(needed));
         // Further reasons of the Service's explanation do not apply to this pod.
         let explained =
             cause_of.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);

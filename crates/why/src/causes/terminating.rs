@@ -22,8 +22,8 @@ pub(crate) fn any(facts: &ClusterFacts, object: &Object) -> Explanation {
         return used;
     }
     finalizers(facts, object).unwrap_or_else(|| {
-        let summary = format!("{} was deleted {} ago and is still here.", named(object), age(facts, object));
-        Explanation::unhealthy(object, summary).fix("Wait a moment, as nothing holds it.")
+        let summary = format!("{} was deleted {} ago but still exists.", named(object), age(facts, object));
+        Explanation::unhealthy(object, summary).fix("Wait a moment, since nothing blocks the deletion.")
     })
 }
 
@@ -36,14 +36,14 @@ pub(crate) fn pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
     if let Some(node) = node.filter(|node| !is_ready(node)) {
         let node = node.name();
         let summary = format!(
-            "{} was deleted {age} ago, and its node {node} is not ready, so nobody can say that its containers have \
-             ended.",
+            "{} was deleted {age} ago, but its node {node} is not ready and cannot confirm that the \
+             containers have stopped.",
             named(pod)
         );
         let force = facts.command(pod.namespace(), format!("delete pod {} --force", pod.name()));
         let explained = Explanation::unhealthy(pod, summary)
-            .fix(format!("Bring the node back (`xctl why node/{node}` says how)."))
-            .fix(format!("If the node is gone for good, {force} gives the pod up."));
+            .fix(format!("Bring the node back (see `xctl why node/{node}`)."))
+            .fix(format!("If the node is permanently lost, remove the pod with {force}."));
         return held.into_iter().fold(explained, Explanation::merge);
     }
     // The deletion timestamp includes the grace period.
@@ -52,17 +52,16 @@ pub(crate) fn pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
         let left = time::human_duration(end - facts.now);
         let grace = pod.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_i64).unwrap_or(0);
         let summary = format!(
-            "{} was deleted {age} ago, and its containers have {left} left of the {grace}s that they may take to end.",
+            "{} was deleted {age} ago, and its containers have {left} left of their {grace}s grace period.",
             named(pod)
         );
         let explained = Explanation::unhealthy(pod, summary)
-            .fix("Wait for that, or have the container end on SIGTERM if it always takes so long.");
+            .fix("Wait for them to stop, or make them exit on SIGTERM if they always take this long.");
         return held.into_iter().fold(explained, Explanation::merge);
     }
     held.unwrap_or_else(|| {
-        let summary =
-            format!("{} was deleted {age} ago, and its node has not taken it down yet.", named(pod));
-        Explanation::unhealthy(pod, summary).fix("Ask again in a few seconds.")
+        let summary = format!("{} was deleted {age} ago, and its node has not removed it yet.", named(pod));
+        Explanation::unhealthy(pod, summary).fix("Check again in a few seconds.")
     })
 }
 
@@ -80,19 +79,20 @@ fn finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanation> {
     let age = age(facts, object);
     if foreign.is_empty() {
         let summary = format!(
-            "{} was deleted {age} ago, and goes after what belongs to it ({}).",
+            "{} was deleted {age} ago and is waiting for its dependents ({}).",
             named(object),
             list(&own)
         );
         return (!own.is_empty()).then(|| {
             let kind = object.kind().to_ascii_lowercase();
             let what = facts.command(object.namespace(), format!("describe {kind} {}", object.name()));
-            Explanation::unhealthy(object, summary).fix(format!("Wait for that; {what} shows what happens."))
+            Explanation::unhealthy(object, summary)
+                .fix(format!("Wait for the deletion to finish ({what} shows its progress)."))
         });
     }
     let word = verb(foreign.len(), "finalizer", "finalizers");
     let summary = format!(
-        "{} was deleted {age} ago and is held by the {word} {}, until the controller that set it takes it away.",
+        "{} was deleted {age} ago but is blocked by the {word} {}, which a controller must remove.",
         named(object),
         list(&foreign)
     );
@@ -103,8 +103,8 @@ fn finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanation> {
     );
     Some(
         Explanation::unhealthy(object, summary)
-            .fix("See that this controller runs.")
-            .fix(format!("If that controller is gone for good, {patch} lets {} go.", named(object))),
+            .fix("Check that the finalizer's controller is running.")
+            .fix(format!("If that controller no longer exists, run {patch} to release {}.", named(object))),
     )
 }
 
@@ -119,12 +119,15 @@ fn claim_in_use(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
         return None;
     }
     let summary = format!(
-        "{} was deleted {} ago and stays while the {} {} {} it.",
+        "{} was deleted {} ago but is kept while the {} {} {} it.",
         named(claim),
         age(facts, claim),
         verb(pods.len(), "pod", "pods"),
         list(&pods),
         verb(pods.len(), "uses", "use"),
     );
-    Some(Explanation::unhealthy(claim, summary).fix("End what uses it, if the data may go."))
+    Some(
+        Explanation::unhealthy(claim, summary)
+            .fix("Delete the pods that use it if the data is no longer needed."),
+    )
 }

@@ -26,12 +26,11 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     }
     let nodes = NodeCheck::all(facts, pod);
     if nodes.is_empty() {
-        let fix = "Add one by the command that `xctl token create` prints.";
-        return Explanation::unhealthy(pod, format!("{lead}the cluster has no node at all.")).fix(fix);
+        let fix = "Join a node with a token from `xctl token create`.";
+        return Explanation::unhealthy(pod, format!("{lead}the cluster has no nodes.")).fix(fix);
     }
     if let Some(free) = nodes.iter().find(|node| node.failures.is_empty()) {
-        let summary =
-            format!("{lead}node {} would take it, and the scheduler has not put it there yet.", free.name);
+        let summary = format!("{lead}it fits on node {}, but the scheduler has not bound it yet.", free.name);
         return Explanation::unhealthy(pod, summary).fix(workload::RETRY_SHORTLY);
     }
     // If the pod's affinity matches some nodes, the failures of other nodes are not relevant.
@@ -44,7 +43,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     matching.sort_by(|a, b| a.name.cmp(&b.name));
     let explained = explain_nodes(facts, pod, &matching, &lead);
     if others_are_out {
-        return explained.reason("The other nodes are not what its nodeSelector or affinity asks for.");
+        return explained.reason("The other nodes do not match its nodeSelector or affinity.");
     }
     explained
 }
@@ -65,7 +64,7 @@ impl UnschedulableCause {
 /// Explains the failures, starting with the one that applies to most nodes.
 fn explain_nodes(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck], lead: &str) -> Explanation {
     if let Some(lost) = all_lost(facts, nodes) {
-        let summary = format!("{} has no node that takes it.", named(pod));
+        let summary = format!("{} cannot be scheduled.", named(pod));
         return Explanation::unhealthy(pod, summary).caused_by(node::explain(facts, lost));
     }
     let mut causes = shortages(pod, nodes);
@@ -125,16 +124,18 @@ fn explain_gates_or_scheduler(pod: &Object, lead: &str) -> Explanation {
     if gates.is_empty() {
         let scheduler = pod.text(&["spec", "schedulerName"]);
         let summary =
-            format!("{lead}it asks for the scheduler {scheduler}, which is not part of this cluster.");
-        return Explanation::unhealthy(pod, summary).fix("Leave schedulerName out of its manifest.");
+            format!("{lead}it requires the scheduler {scheduler}, which does not run in this cluster.");
+        return Explanation::unhealthy(pod, summary).fix("Remove schedulerName from its manifest.");
     }
     let summary = format!(
-        "{lead}it is held back by its scheduling {} {}.",
+        "{lead}it is blocked by its scheduling {} {}.",
         verb(gates.len(), "gate", "gates"),
         list(&gates)
     );
-    Explanation::unhealthy(pod, summary)
-        .fix("See that whoever set a gate runs, and takes it out of spec.schedulingGates.")
+    Explanation::unhealthy(pod, summary).fix(
+        "Check that the controller that set the gate is running and removes it from \
+             spec.schedulingGates.",
+    )
 }
 
 /// Uses the scheduler's condition, if the user may not read nodes.
@@ -142,8 +143,9 @@ fn explain_by_condition(pod: &Object, lead: &str) -> Explanation {
     let scheduled = xebec_api::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
     let message = quoted(text(scheduled, "/message"));
     let message =
-        if message.is_empty() { "the scheduler has not looked at it yet".to_owned() } else { message };
-    Explanation::unhealthy(pod, format!("{lead}{message}.")).fix("Ask somebody who may see nodes for more.")
+        if message.is_empty() { "the scheduler has not processed it yet".to_owned() } else { message };
+    Explanation::unhealthy(pod, format!("{lead}{message}."))
+        .fix("For details, ask a user with permission to list nodes.")
 }
 
 fn shortages(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
@@ -201,10 +203,10 @@ impl<'a> ResourceShortage<'a> {
     fn describe(&self) -> String {
         let bare = |amount| bare_amount(&self.resource, amount);
         let room = |(name, free, all): &(&str, i128, i128)| {
-            format!("{name} has {} free of {}", bare(*free), bare(*all))
+            format!("{name} has {} of {} free", bare(*free), bare(*all))
         };
         let free_by_node: Vec<String> = self.free_by_node.iter().map(room).collect();
-        format!("It asks for {}, and {}.", amount(&self.resource, self.requested_amount), list(&free_by_node))
+        format!("It requests {}, but {}.", amount(&self.resource, self.requested_amount), list(&free_by_node))
     }
 
     /// The largest allocatable amount of any node.
@@ -228,9 +230,9 @@ fn relief(shortages: &[ResourceShortage<'_>]) -> String {
     let most: Vec<String> = shortages.iter().map(ResourceShortage::schedulable_amount).collect();
     let most = list(&most);
     if shortages.iter().any(ResourceShortage::is_larger_than_any) {
-        return format!("Have its containers ask for at most {most} together, or add a larger node.");
+        return format!("Lower its total requests to at most {most}, or add a larger node.");
     }
-    format!("Have its containers ask for at most {most} together, end or shrink other pods, or add a node.")
+    format!("Lower its total requests to at most {most}, delete or shrink other pods, or add a node.")
 }
 
 fn requested(resources: &Resources, name: &str) -> i128 {
@@ -266,8 +268,8 @@ fn full(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let cause = |(allowed, names): (i128, Vec<&str>)| {
         let allowed = count(usize::try_from(allowed).unwrap_or_default(), "pod");
         let run = verb(names.len(), "runs", "run");
-        let summary = format!("{} {run} the {allowed} that a node takes.", list(&names));
-        UnschedulableCause::new(summary, "End pods that are not needed, or add a node.", names.len())
+        let summary = format!("{} already {run} the maximum of {allowed}.", list(&names));
+        UnschedulableCause::new(summary, "Delete unneeded pods, or add a node.", names.len())
     };
     found.into_iter().map(cause).collect()
 }
@@ -278,8 +280,8 @@ fn ports(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
         _ => None,
     });
     let cause = |(port, names): (String, Vec<&str>)| {
-        let summary = format!("Its host port {port} is taken by another pod on {}.", list(&names));
-        let fix = "Leave hostPort out of its manifest and reach it through a Service, or add a node.";
+        let summary = format!("Its host port {port} is in use by another pod on {}.", list(&names));
+        let fix = "Remove hostPort from its manifest and reach it through a Service, or add a node.";
         UnschedulableCause::new(summary, fix, names.len())
     };
     found.into_iter().map(cause).collect()
@@ -299,27 +301,27 @@ fn affinity(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck]) -> Option<U
 const NEIGHBOURS: [(FilterFailure, &str, &str); 5] = [
     (
         FilterFailure::PodAffinity,
-        "The pods that its pod affinity asks for are not near NODES.",
+        "The pods that its pod affinity requires are not in the topology domain of NODES.",
         "Start those pods first, or change its podAffinity.",
     ),
     (
         FilterFailure::PodAntiAffinity,
-        "Pods near NODES are such as its pod anti-affinity forbids.",
+        "Its pod anti-affinity conflicts with pods in the topology domain of NODES.",
         "Add a node, or change its podAntiAffinity.",
     ),
     (
         FilterFailure::ExistingAntiAffinity,
-        "The anti-affinity of pods near NODES forbids it.",
+        "The anti-affinity of other pods excludes it from NODES.",
         "Add a node, or change the podAntiAffinity of those pods.",
     ),
     (
         FilterFailure::TopologySpread,
-        "On NODES it would break its topology spread constraints.",
-        "Add a node where there are fewest of its like, or raise maxSkew.",
+        "On NODES it would violate its topology spread constraints.",
+        "Add a node in the topology domain with the fewest matching pods, or raise maxSkew.",
     ),
     (
         FilterFailure::TopologyLabel,
-        "A label that its topology spread constraints go by is not on NODES.",
+        "The topologyKey label of its topology spread constraints is missing on NODES.",
         "Label the nodes, or change the topologyKey.",
     ),
 ];
@@ -338,7 +340,7 @@ fn cordoned(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let found = group_by(nodes, |failure| matches!(failure, FilterFailure::Unschedulable).then_some(()));
     let cause = |((), names): ((), Vec<&str>)| {
         let summary = format!("{} {} cordoned.", list(&names), verb(names.len(), "is", "are"));
-        let fix = format!("Let pods onto it again by `xctl uncordon {}`.", names[0]);
+        let fix = format!("Make it schedulable again with `xctl uncordon {}`.", names[0]);
         UnschedulableCause::new(summary, fix, names.len())
     };
     found.into_iter().map(cause).collect()
@@ -362,9 +364,9 @@ fn tainted(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableCause>
             };
         }
         let has = verb(names.len(), "has", "have");
-        let summary = format!("{} {has} the taint {taint}, which it does not tolerate.", list(&names));
+        let summary = format!("{} {has} the taint {taint}, which the pod does not tolerate.", list(&names));
         let fix = format!(
-            "Give the pod a toleration for {taint}, or take the taint away by `xctl taint nodes {} {taint}-`.",
+            "Give the pod a toleration for {taint}, or remove the taint with `xctl taint nodes {} {taint}-`.",
             names.join(" ")
         );
         UnschedulableCause::new(summary, fix, names.len())

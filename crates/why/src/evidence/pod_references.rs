@@ -16,7 +16,7 @@ pub(crate) struct ObjectReference<'a> {
     pub(crate) optional: bool,
     /// The container with the reference. `None` for references of the whole pod.
     pub(crate) container: Option<&'a str>,
-    /// The referring field: `the variable GREETING`, `the volume config`.
+    /// The referring field: `its environment variable GREETING`, `its volume config`.
     pub(crate) field: String,
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn references_of_spec(spec: &Value) -> Vec<ObjectReference<'_>> {
         volume_references(volume, &mut references);
     }
     for secret in items(spec, "/imagePullSecrets") {
-        let field = "what opens the registry".to_owned();
+        let field = "its imagePullSecrets".to_owned();
         let name = text(secret, "/name");
         references.push(ObjectReference {
             kind: "Secret",
@@ -78,7 +78,7 @@ fn variable_references<'a>(container: &'a Value, references: &mut Vec<ObjectRefe
                 key: Some(text(source, "/key")),
                 optional: optional(source),
                 container: Some(name),
-                field: format!("its variable {}", text(variable, "/name")),
+                field: format!("its environment variable {}", text(variable, "/name")),
             });
         }
     }

@@ -29,13 +29,13 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     let names: Vec<String> = users.iter().map(|user| user.name.clone()).collect();
     let lacking = users.iter().find_map(|user| Some((&user.name, user.lacks.as_ref()?)));
     if let Some((name, key)) = lacking {
-        let summary = format!("{} {has}, but not {key}, which {name} asks for.", named(object));
-        let fix = format!("Add the key {key}, or correct it in {name}.");
+        let summary = format!("{} {has}, but not {key}, which {name} requires.", named(object));
+        let fix = format!("Add the key {key}, or correct the reference in {name}.");
         return Explanation::unhealthy(object, summary).reason(used(&names)).fix(fix);
     }
     Explanation::healthy(
         object,
-        format!("{} is well: it {has}, with all that is asked of it.", named(object)),
+        format!("{} is healthy: it {has}, and no required key is missing.", named(object)),
     )
     .reason(used(&names))
 }
@@ -96,5 +96,6 @@ pub(crate) fn users_of_missing(
     wanted.set(&["metadata", "name"], name);
     wanted.set(&["metadata", "namespace"], namespace);
     let names: Vec<String> = users(facts, &wanted).into_iter().map(|user| user.name).collect();
-    (!names.is_empty()).then(|| format!("{} {} it.", list(&names), verb(names.len(), "asks for", "ask for")))
+    (!names.is_empty())
+        .then(|| format!("{} {} it.", list(&names), verb(names.len(), "refers to", "refer to")))
 }

@@ -17,27 +17,29 @@ pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
     if expected == 0 {
         let summary = format!("{} covers no pods: its selector matches none.", named(budget));
         return Explanation::unhealthy(budget, summary)
-            .fix("Correct its spec.selector to labels that pods have.");
+            .fix("Change its spec.selector to match the labels of the pods.");
     }
     if allowed > 0 {
         let summary = format!(
-            "{} is well: {healthy} of its {expected} pods are healthy, and {allowed} may be evicted now.",
+            "{} is healthy: {healthy} of its {expected} pods are healthy, and {allowed} may be evicted now.",
             named(budget)
         );
         return Explanation::healthy(budget, summary);
     }
     let summary = format!(
-        "{} lets no pod be evicted: it wants {}, and has {healthy} of {expected}.",
+        "{} allows no evictions: it requires {} and has {healthy} of {expected}.",
         named(budget),
         count(usize::try_from(desired).unwrap_or_default(), "healthy pod")
     );
     if healthy >= expected && desired >= expected {
-        let field =
-            if budget.get(&["spec", "minAvailable"]).is_some() { "minAvailable" } else { "maxUnavailable" };
-        let how = if field == "minAvailable" { "Lower" } else { "Raise" };
+        let change = if budget.get(&["spec", "minAvailable"]).is_some() {
+            "Lower its minAvailable"
+        } else {
+            "Raise its maxUnavailable"
+        };
         return Explanation::unhealthy(budget, summary)
-            .fix(format!("{how} its {field}, or have more replicas, so that one of them may go."))
-            .reason("Until then a drain of their nodes waits.");
+            .fix(format!("{change} or add replicas, so that a pod can be evicted."))
+            .reason("Until then, it blocks draining the nodes of these pods.");
     }
     let selector = budget.get(&["spec", "selector"]).map(LabelSelector::from_object);
     let pods =

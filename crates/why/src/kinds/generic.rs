@@ -13,7 +13,7 @@ use crate::wording::{ago, named, quoted, since};
 /// Suggests `describe`, which shows all information.
 fn describe(facts: &ClusterFacts, object: &Object) -> String {
     let words = format!("describe {} {}", object.kind().to_ascii_lowercase(), object.name());
-    format!("See all that is known of it by {}.", facts.command(object.namespace(), words))
+    format!("Run {} for details.", facts.command(object.namespace(), words))
 }
 
 /// Explains an object of a kind that this version ignores, and suggests an alternative. `None` for
@@ -22,14 +22,18 @@ pub(crate) fn without_effect(object: &Object) -> Option<Explanation> {
     let meaning = effect::ignored_kind(object.kind())?;
     let summary = format!("{} has no effect in this version: {meaning}.", named(object));
     Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
-        "StatefulSet" => "Make a Deployment with one replica of its template.",
-        "Job" => "Make a Pod of its template: with restartPolicy Never or OnFailure it runs to its end.",
-        "CronJob" => "Make a Pod of its template whenever it is due.",
-        "PersistentVolumeClaim" | "PersistentVolume" | "StorageClass" => {
-            "Give the pod an emptyDir if its data may go with it, or a hostPath and a nodeSelector if it is to stay."
+        "StatefulSet" => "Use a Deployment with one replica and the same template.",
+        "Job" => {
+            "Create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to \
+             completion."
         }
-        "HorizontalPodAutoscaler" => "Set the number of replicas by `xctl scale`.",
-        _ => "Do without it: docs/compatibility.md says what there is.",
+        "CronJob" => "Create a Pod from its template whenever a run is due.",
+        "PersistentVolumeClaim" | "PersistentVolume" | "StorageClass" => {
+            "Use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must \
+             outlive the pod."
+        }
+        "HorizontalPodAutoscaler" => "Set the number of replicas with `xctl scale`.",
+        _ => "See docs/compatibility.md for the supported features.",
     }))
 }
 
@@ -54,15 +58,13 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         let ago = ago(event_time::last_observed_at(event), facts.now)
             .map(|ago| format!(" {ago} ago"))
             .unwrap_or_default();
-        let summary = format!("{} was warned of{ago}: {}.", named(object), quoted(event.text(&["message"])));
+        let summary =
+            format!("{} had a warning event{ago}: {}.", named(object), quoted(event.text(&["message"])));
         return Explanation::unhealthy(object, summary).fix(describe(facts, object));
     }
     if let Some(ignored) = without_effect(object) {
         return ignored;
     }
     let since = since(object.text(&["metadata", "creationTimestamp"]), facts.now);
-    Explanation::healthy(
-        object,
-        format!("{} has been there{since}, and nothing says that it is not well.", named(object)),
-    )
+    Explanation::healthy(object, format!("{} has existed{since} and reports no problems.", named(object)))
 }

@@ -35,9 +35,9 @@ fn well(ingress: &Object, backends: &[IngressBackend<'_>]) -> Explanation {
     services.dedup();
     let rules = count(backends.len(), "rule");
     let summary = format!(
-        "{} is well: its {rules} {} to {} {}, which {} ready endpoints.",
+        "{} is healthy: its {rules} {} to {} {}, which {} ready endpoints.",
         named(ingress),
-        verb(backends.len(), "leads", "lead"),
+        verb(backends.len(), "routes", "route"),
         verb(services.len(), "Service", "the Services"),
         list(&services),
         verb(services.len(), "has", "all have"),
@@ -53,7 +53,7 @@ fn class(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
     let known = if classes.is_empty() {
         "the cluster has none".to_owned()
     } else {
-        format!("there is {}", list(&classes))
+        format!("the cluster has {}", list(&classes))
     };
     let wanted = ingress.text(&["spec", "ingressClassName"]);
     if wanted.is_empty() {
@@ -64,12 +64,12 @@ fn class(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
             return None;
         }
         let summary = format!(
-            "{} is served by nobody: it names no class, and no class is the default ({known}).",
+            "{} has no ingress controller: it specifies no class, and there is no default class ({known}).",
             named(ingress)
         );
         let fix = match classes.first() {
             Some(class) => format!("Set its spec.ingressClassName to {class}."),
-            None => "Set its spec.ingressClassName to a class that something serves.".to_owned(),
+            None => "Set its spec.ingressClassName to the class of an ingress controller.".to_owned(),
         };
         return Some(Explanation::unhealthy(ingress, summary).fix(fix));
     }
@@ -77,11 +77,11 @@ fn class(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
         return None;
     }
     let summary =
-        format!("{} is served by nobody: its class {wanted} is not there ({known}).", named(ingress));
+        format!("{} has no ingress controller: its class {wanted} does not exist ({known}).", named(ingress));
     let meant = similar::similar_name(wanted, classes.iter().copied()).or(classes.first().copied());
     let fix = match meant {
         Some(class) => format!("Set its spec.ingressClassName to {class}."),
-        None => format!("Create the IngressClass {wanted}, with something that serves it."),
+        None => format!("Create the IngressClass {wanted} and deploy a controller for it."),
     };
     Some(Explanation::unhealthy(ingress, summary).fix(fix))
 }
@@ -125,21 +125,21 @@ impl<'a> IngressBackend<'a> {
             if let Some(other) = facts.objects("Service").find(|known| known.name() == self.service) {
                 let there = other.namespace();
                 let summary = format!(
-                    "{lead} the Service {} is in namespace {there}, and an Ingress leads only to Services of its own \
-                     namespace, {namespace}.",
+                    "{lead} the Service {} is in namespace {there}, and an Ingress can only route to \
+                     Services in its own namespace, {namespace}.",
                     self.service
                 );
                 return Some(Explanation::unhealthy(ingress, summary).fix(format!(
-                    "Apply the Ingress in namespace {there}, or make a Service {} in {namespace}.",
+                    "Apply the Ingress in namespace {there}, or create a Service {} in {namespace}.",
                     self.service
                 )));
             }
             let names = facts.in_namespace("Service", namespace).into_iter().map(Object::name);
             let near = similar::similar_name(self.service, names);
-            let guess = near.map(|near| format!(", though there is one named {near}")).unwrap_or_default();
-            let summary = format!("{lead} the Service {} is not there{guess}.", self.service);
+            let guess = near.map(|near| format!(" (but {near} does)")).unwrap_or_default();
+            let summary = format!("{lead} the Service {} does not exist{guess}.", self.service);
             let fix = match near {
-                Some(near) => format!("Correct the name to {near}, or create the Service {}.", self.service),
+                Some(near) => format!("Change the name to {near}, or create the Service {}.", self.service),
                 None => format!("Create the Service {}, or correct the name in the rule.", self.service),
             };
             return Some(Explanation::unhealthy(ingress, summary).fix(fix));
@@ -147,7 +147,7 @@ impl<'a> IngressBackend<'a> {
         let service = facts.find("Service", namespace, self.service)?;
         self.wrong_port(ingress, service, &lead).or_else(|| {
             let cause_of_failure = service::explain(facts, service);
-            let summary = format!("{lead} nobody answers for it.");
+            let summary = format!("{lead} its Service is unavailable.");
             (!cause_of_failure.healthy)
                 .then(|| Explanation::unhealthy(ingress, summary).caused_by(cause_of_failure))
         })
@@ -170,10 +170,10 @@ impl<'a> IngressBackend<'a> {
         };
         let has: Vec<String> = ports.iter().map(word).collect();
         let summary =
-            format!("{lead} the Service {} has no port {wanted}; it has {}.", self.service, list(&has));
+            format!("{lead} the Service {} has no port {wanted}, only {}.", self.service, list(&has));
         Some(
             Explanation::unhealthy(ingress, summary)
-                .fix(format!("Correct the rule's port to {}.", either(&has))),
+                .fix(format!("Change the rule's port to {}.", either(&has))),
         )
     }
 }
@@ -189,9 +189,9 @@ fn certificate(facts: &ClusterFacts, ingress: &Object, tls: &Value, name: &str) 
     let hosts = if hosts.is_empty() { "its hosts".to_owned() } else { list(&hosts) };
     let lead = format!("{} has no certificate for {hosts}: the Secret {name}", named(ingress));
     let create = format!("create secret tls {name} --cert FILE --key FILE");
-    let create = format!("Make it by {}.", facts.command(ingress.namespace(), create));
+    let create = format!("Create it with {}.", facts.command(ingress.namespace(), create));
     if facts.is_missing("Secret", ingress.namespace(), name) {
-        return Some(Explanation::unhealthy(ingress, format!("{lead} is not there.")).fix(create));
+        return Some(Explanation::unhealthy(ingress, format!("{lead} does not exist.")).fix(create));
     }
     let secret = facts.find("Secret", ingress.namespace(), name)?;
     let missing: Vec<&str> =

@@ -18,7 +18,7 @@ pub(crate) fn job(facts: &ClusterFacts, job: &Object) -> Explanation {
     let holds = |kind: &str| condition(job, kind).filter(|it| text(it, "/status") == "True");
     if let Some(complete) = holds("Complete") {
         let since = since(text(complete, "/lastTransitionTime"), facts.now);
-        return Explanation::healthy(job, format!("{} is well: it has been complete{since}.", named(job)));
+        return Explanation::healthy(job, format!("{} is healthy: it has been complete{since}.", named(job)));
     }
     let pods = facts.owned("Pod", job);
     let worst = worst_pod(&pods).map(|worst| pod::explain(facts, worst));
@@ -29,8 +29,8 @@ pub(crate) fn job(facts: &ClusterFacts, job: &Object) -> Explanation {
         return match worst {
             Some(worst) => Explanation::unhealthy(job, summary).caused_by(worst),
             None => Explanation::unhealthy(job, summary).fix(match text(failed, "/reason") {
-                "DeadlineExceeded" => "Raise its activeDeadlineSeconds, or have its pods finish sooner.",
-                _ => "Correct its template and make it anew, as a Job that has failed does not go on.",
+                "DeadlineExceeded" => "Raise its activeDeadlineSeconds, or make its pods finish sooner.",
+                _ => "Correct its template and recreate it, because a failed Job is not retried.",
             }),
         };
     }
@@ -46,13 +46,13 @@ pub(crate) fn job(facts: &ClusterFacts, job: &Object) -> Explanation {
     }
     match worst {
         Some(worst) => {
-            Explanation::unhealthy(job, format!("{} has not run to its end.", named(job))).caused_by(worst)
+            Explanation::unhealthy(job, format!("{} has not completed.", named(job))).caused_by(worst)
         }
         None => {
             let pods = count(pods.len(), "pod");
             Explanation::healthy(
                 job,
-                format!("{} is running: it has {pods}, and none is in trouble.", named(job)),
+                format!("{} is running: it has {pods}, and none is failing.", named(job)),
             )
         }
     }
@@ -67,12 +67,11 @@ pub(crate) fn cron_job(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
     }
     if cron_job.get(&["spec", "suspend"]) == Some(&Value::Bool(true)) {
         let summary = format!("{} is suspended, so it starts no Jobs.", named(cron_job));
-        return Explanation::unhealthy(cron_job, summary)
-            .fix("Set its spec.suspend to false to let it go on.");
+        return Explanation::unhealthy(cron_job, summary).fix("Set its spec.suspend to false to resume it.");
     }
     let Some(newest) = newest else { return unseen(facts, cron_job, "Job") };
     let last = job(facts, newest);
-    let summary = format!("{} started {} last.", named(cron_job), named(newest));
+    let summary = format!("{} most recently started {}.", named(cron_job), named(newest));
     if last.healthy {
         return Explanation::healthy(cron_job, summary).merge(last);
     }
@@ -81,7 +80,7 @@ pub(crate) fn cron_job(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
 
 fn unseen(facts: &ClusterFacts, object: &Object, what: &str) -> Explanation {
     let since = since(object.text(&["metadata", "creationTimestamp"]), facts.now);
-    let summary = format!("{} has been there{since}, and has started no {what}.", named(object));
+    let summary = format!("{} has existed{since} but has not started a {what}.", named(object));
     if let Some(event) = facts.latest_warning(object) {
         let refused = admission::explain(facts, object, event.text(&["message"]));
         return refused.merge(Explanation::unhealthy(object, summary));

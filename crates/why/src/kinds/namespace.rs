@@ -17,7 +17,7 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
         let since = since(namespace.text(&["metadata", "creationTimestamp"]), facts.now);
         return Explanation::healthy(
             namespace,
-            format!("{} is well: it has been there{since}.", named(namespace)),
+            format!("{} is healthy: it has existed{since}.", named(namespace)),
         );
     }
     let ago = since(namespace.text(&["metadata", "deletionTimestamp"]), facts.now);
@@ -34,8 +34,8 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
         if held_itself {
             return terminating::any(facts, namespace);
         }
-        let summary = format!("{lead}, and nothing is left in it.");
-        return Explanation::unhealthy(namespace, summary).fix("Wait a moment, as it goes by itself.");
+        let summary = format!("{lead} and is empty.");
+        return Explanation::unhealthy(namespace, summary).fix("Wait a moment for the deletion to finish.");
     }
     let kinds: Vec<String> = left
         .iter()
@@ -46,7 +46,7 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
         .collect();
     let explained = Explanation::unhealthy(
         namespace,
-        format!("{lead}, and goes when what is in it has gone ({}).", list(&kinds)),
+        format!("{lead} and is waiting for its content to be deleted ({}).", list(&kinds)),
     );
     let held =
         left.values().flatten().find(|object| items_of(object, &["metadata", "finalizers"]).next().is_some());
@@ -55,10 +55,10 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
         None => {
             // Pods are deleted before all other objects.
             let pods = left.get("pods").into_iter().flatten();
-            let first = pods.chain(left.values().flatten()).next().expect("something is left");
+            let first = pods.chain(left.values().flatten()).next().expect("the namespace is not empty");
             let word = first.kind().to_ascii_lowercase();
             let why = facts.command(namespace.name(), format!("why {word}/{}", first.name()));
-            explained.fix(format!("See what holds the first of them by {why}."))
+            explained.fix(format!("Run {why} to see what blocks the first object."))
         }
     }
 }

@@ -10,16 +10,21 @@ use crate::evidence::json_fields::{items_of, text};
 use crate::explanation::Explanation;
 use crate::wording::{ago, amount, bare_amount, list, named, quoted, since, verb};
 
-/// Pressure conditions with the affected resource and the fix.
+/// Pressure conditions with their description and the fix.
 const PRESSURES: [(&str, &str, &str); 4] = [
-    ("MemoryPressure", "memory", "End pods there, give them memory limits, or add a node."),
+    ("MemoryPressure", "memory pressure", "Delete pods on it, give them memory limits, or add a node."),
     (
         "DiskPressure",
-        "disk",
-        "Free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs.",
+        "disk pressure",
+        "Free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec \
+         image rm`.",
     ),
-    ("PIDPressure", "process ids", "End pods there that start very many processes."),
-    ("NetworkUnavailable", "a network", "See its agent's log for why the pod network is not set up."),
+    ("PIDPressure", "PID pressure", "Delete the pods that start too many processes."),
+    (
+        "NetworkUnavailable",
+        "no pod network",
+        "Check the agent's log to see why the pod network is not set up.",
+    ),
 ];
 
 /// Explains the state of a node.
@@ -32,10 +37,11 @@ pub(crate) fn explain(facts: &ClusterFacts, node: &Object) -> Explanation {
             let why = quoted(text(ready, "/message"));
             let summary = format!("{} has not been ready{}: {why}.", named(node), since(changed, facts.now));
             Explanation::unhealthy(node, summary)
-                .fix(format!("Look in its agent's log on {} for more.", node.name()))
+                .fix(format!("Check the agent's log on {} for details.", node.name()))
         }
         "" => {
-            let summary = format!("{} was registered but its agent has never said how it is.", named(node));
+            let summary =
+                format!("{} is registered, but its agent has never reported a status.", named(node));
             Explanation::unhealthy(node, summary).fix(start(node))
         }
         _ => unheard(facts, node, ready),
@@ -43,20 +49,20 @@ pub(crate) fn explain(facts: &ClusterFacts, node: &Object) -> Explanation {
 }
 
 fn start(node: &Object) -> String {
-    format!("See that `xebec node` runs on {} and reaches a master.", node.name())
+    format!("Check that `xebec node` is running on {} and can reach a master.", node.name())
 }
 
 fn unheard(facts: &ClusterFacts, node: &Object, ready: &Value) -> Explanation {
     let seen = text(ready, "/lastHeartbeatTime");
-    let last = ago(seen, facts.now).filter(|_| !seen.is_empty());
-    let last = last.map(|ago| format!(", and last wrote its status {ago} ago")).unwrap_or_default();
+    let last = ago(seen, facts.now);
+    let last = last.map(|ago| format!(", which last reported its status {ago} ago")).unwrap_or_default();
     let gone = since(text(ready, "/lastTransitionTime"), facts.now);
     let summary =
-        format!("{} has not been heard of{gone}: no master has a session with its agent{last}.", named(node));
+        format!("{} has been unreachable{gone}: no master has a session with its agent{last}.", named(node));
     Explanation::unhealthy(node, summary)
         .reason_if_some(left_behind(facts, node))
         .fix(start(node))
-        .fix(format!("If {0} is gone for good, `xctl delete node {0}` gives it up.", node.name()))
+        .fix(format!("If {0} is permanently lost, remove it with `xctl delete node {0}`.", node.name()))
 }
 
 /// Describes the pods of a lost node that are not replaced. Pods of a DaemonSet do not count, since
@@ -68,11 +74,15 @@ fn left_behind(facts: &ClusterFacts, node: &Object) -> Option<String> {
         pods.iter().partition(|pod| !owner_kind(pod).is_empty());
     let owned = (!owned.is_empty()).then(|| {
         let is = verb(owned.len(), "is", "are");
-        format!("{} of its pods {is} not replaced elsewhere yet.", owned.len())
+        format!("{} of its pods {is} not yet replaced on other nodes.", owned.len())
     });
     let unowned = (!unowned.is_empty()).then(|| {
         let names: Vec<&str> = unowned.iter().map(|pod| pod.name()).collect();
-        format!("Nothing owns {}, so nothing replaces {}.", list(&names), verb(unowned.len(), "it", "them"))
+        format!(
+            "No controller owns {}, so {} will not be replaced.",
+            list(&names),
+            verb(unowned.len(), "it", "they")
+        )
     });
     let summary: Vec<String> = owned.into_iter().chain(unowned).collect();
     (!summary.is_empty()).then(|| summary.join(" "))
@@ -93,27 +103,27 @@ fn takes_pods(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Explana
     let (words, fixes): (Vec<&str>, Vec<&str>) = short.map(|(_, word, fix)| (word, fix)).unzip();
     if !words.is_empty() {
         let summary =
-            format!("{} is ready but short of {}, and takes no new pods.", named(node), list(&words));
+            format!("{} is ready but has {}, so it accepts no new pods.", named(node), list(&words));
         return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
     }
     if node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)) {
         return Explanation::unhealthy(
             node,
-            format!("{} is ready but cordoned: its pods stay, and no new ones come.", named(node)),
+            format!("{} is ready but cordoned: it keeps its pods but accepts no new ones.", named(node)),
         )
-        .fix(format!("Let pods onto it again with `xctl uncordon {}`.", node.name()));
+        .fix(format!("Make it schedulable again with `xctl uncordon {}`.", node.name()));
     }
     let hard = taints(node).into_iter().filter(|taint| taint.effect != "PreferNoSchedule");
     let hard: Vec<String> = hard.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
     let only = (!hard.is_empty()).then(|| {
         format!(
-            "It takes only pods that tolerate its {} {}.",
+            "It accepts only pods that tolerate its {} {}.",
             if hard.len() == 1 { "taint" } else { "taints" },
             list(&hard)
         )
     });
     let summary = format!(
-        "{} is well: it has been ready{}, and {}.",
+        "{} is healthy: it has been ready{}, and {}.",
         named(node),
         since(ready_since, facts.now),
         load(facts, node)
@@ -125,14 +135,14 @@ fn takes_pods(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Explana
 fn load(facts: &ClusterFacts, node: &Object) -> String {
     let has = Resources::from_quantities(node.get(&["status", "allocatable"]));
     if !facts.has_kind("Pod") {
-        return "takes pods".to_owned();
+        return "accepts pods".to_owned();
     }
     let pods = facts.pods_on(node.name());
     let mut requested = Resources::default();
     let active: Vec<&Object> = pods.iter().filter(|pod| is_active(pod)).collect();
     active.iter().for_each(|pod| requested.add(&requests(pod)));
     format!(
-        "its {} of {} pods ask for {} of {} and {} of {} of memory",
+        "runs {} of at most {} pods, with requests for {} of {} and {} of {} of memory",
         active.len(),
         has.other.get("pods").copied().unwrap_or_default(),
         bare_amount("cpu", requested.cpu_millis),

@@ -54,13 +54,13 @@ pub(crate) fn severity(pod: &Object) -> u8 {
 
 fn node_is_lost(facts: &ClusterFacts, pod: &Object, name: &str) -> Option<Explanation> {
     if facts.is_missing("Node", "", name) {
-        let summary = format!("{} is bound to node {name}, and there is no such node.", named(pod));
+        let summary = format!("{} is bound to node {name}, which does not exist.", named(pod));
         let delete = facts.command(pod.namespace(), format!("delete pod {}", pod.name()));
-        let fix = format!("Delete the pod by {delete}, or start an agent by the name of {name}.");
+        let fix = format!("Delete the pod with {delete}, or start an agent with the node name {name}.");
         return Some(Explanation::unhealthy(pod, summary).fix(fix));
     }
     let node = facts.find("Node", "", name).filter(|node| !is_ready(node))?;
-    let summary = format!("nobody knows how {} is, which runs on that node.", named(pod));
+    let summary = format!("the state of {} on that node is unknown.", named(pod));
     Some(Explanation::unhealthy(pod, summary).caused_by(node::explain(facts, node)))
 }
 
@@ -102,21 +102,21 @@ fn running_init(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_
     let words = log_tail::of_current_run(facts, pod, container);
     if let Some(waits) = service_dependency::explain(facts, pod, container, &words.lines) {
         let summary = format!(
-            "Its {} has been running{since}, and the other containers wait for its end.",
+            "Its {} has been running{since}, and the other containers are waiting for it to finish.",
             container.named()
         );
         return Some(words.request_log(waits.reason(summary)));
     }
     let clue = log_clue::find(facts, pod, &words.lines);
-    let why = clue.as_ref().map(|clue| format!(", as that {}", clue.cause)).unwrap_or_default();
+    let why = clue.as_ref().map(|clue| format!(" and {}", clue.cause)).unwrap_or_default();
     let summary = format!(
-        "{} waits for the end of its {}, which has been running{since}{why}.",
+        "{} is waiting for its {}, which has been running{since}{why}.",
         named(pod),
         container.named(),
     );
     let logs = facts.command(pod.namespace(), format!("logs {} -c {}", pod.name(), container.name()));
-    let fix = clue.map_or_else(|| format!("See what it waits for by {logs}."), |clue| clue.fix);
-    let last = words.last_line().map(|line| format!("The last it printed: {line}."));
+    let fix = clue.map_or_else(|| format!("Run {logs} to see why it does not finish."), |clue| clue.fix);
+    let last = words.last_line().map(|line| format!("Its log ends with: {line}."));
     Some(words.request_log(Explanation::unhealthy(pod, summary).fix(fix).reason_if_some(last)))
 }
 
@@ -132,29 +132,29 @@ fn not_ready(
     let ready = condition(pod, "Ready").unwrap_or(&Value::Null);
     if text(ready, "/reason") == "ReadinessGatesNotReady" {
         let summary = format!(
-            "{} runs, but a readiness gate is closed: {}.",
+            "{} is running, but a readiness gate is not satisfied: {}.",
             named(pod),
             quoted(text(ready, "/message"))
         );
         return Explanation::unhealthy(pod, summary)
-            .fix("See that whoever sets the condition of that name runs.");
+            .fix("Check that the controller that sets this condition is running.");
     }
     let age = since(pod.text(&["metadata", "creationTimestamp"]), facts.now);
     let lead = format!("{} has been starting on node {node}{age}", named(pod));
     match facts.latest_event(pod, "FailedCreatePodSandBox").or_else(|| facts.latest_warning(pod)) {
         Some(event) => {
             let message = event.text(&["message"]);
-            let summary = format!("{lead}, and fails: {}.", quoted(message));
+            let summary = format!("{lead} and reports an error: {}.", quoted(message));
             let names_a_field = message.contains("spec.");
             let fix = if names_a_field {
-                "Correct that in its manifest, delete it, and apply it again.".to_owned()
+                "Correct the manifest, delete the pod, and apply the manifest again.".to_owned()
             } else {
-                format!("See how the node is by `xctl why node/{node}`.")
+                format!("Check the node with `xctl why node/{node}`.")
             };
             Explanation::unhealthy(pod, summary).fix(fix)
         }
         None => Explanation::unhealthy(pod, format!("{lead}."))
-            .fix("Ask again in a few seconds, as nothing has gone wrong so far."),
+            .fix("Check again in a few seconds, since nothing has failed so far."),
     }
 }
 
@@ -162,11 +162,11 @@ fn well(facts: &ClusterFacts, pod: &Object, containers: &[ContainerInfo<'_>]) ->
     let ready = condition(pod, "Ready").unwrap_or(&Value::Null);
     let since = since(text(ready, "/lastTransitionTime"), facts.now);
     let summary = match containers.iter().filter(|container| !container.init).count() {
-        1 => format!("its container is ready, as it has been{since}"),
-        many => format!("its {many} containers are ready, as they have been{since}"),
+        1 => format!("its container has been ready{since}"),
+        many => format!("its {many} containers have been ready{since}"),
     };
     let node = pod.text(&["spec", "nodeName"]);
-    let summary = format!("{} is well: it runs on node {node}, and {summary}.", named(pod));
+    let summary = format!("{} is healthy: it runs on node {node}, and {summary}.", named(pod));
     let restarted = containers.iter().filter(|container| container.restarts() > 0);
     let told = restarted.max_by_key(|container| container.restarts()).map(|container| {
         let times = count(usize::try_from(container.restarts()).unwrap_or_default(), "time");
@@ -187,7 +187,10 @@ fn succeeded(facts: &ClusterFacts, pod: &Object) -> Explanation {
     let ago = ago.map(|ago| format!(" {ago} ago")).unwrap_or_default();
     Explanation::healthy(
         pod,
-        format!("{} is done: it ended well{ago}, and its restartPolicy {policy} has it stay so.", named(pod)),
+        format!(
+            "{} completed successfully{ago} and is not restarted because its restartPolicy is {policy}.",
+            named(pod)
+        ),
     )
 }
 
@@ -204,6 +207,6 @@ fn failed(facts: &ClusterFacts, pod: &Object) -> Explanation {
     if let Some(container) = containers.iter().find(bad) {
         return restart::explain(facts, pod, container);
     }
-    let summary = format!("{} has failed for good, and its status does not say why.", named(pod));
-    Explanation::unhealthy(pod, summary).fix("Delete it, so that whatever owns it makes another.")
+    let summary = format!("{} has failed permanently, and its status gives no reason.", named(pod));
+    Explanation::unhealthy(pod, summary).fix("Delete the pod so that its controller replaces it.")
 }

@@ -20,7 +20,7 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
         let host = service.text(&["spec", "externalName"]);
         return Explanation::healthy(
             service,
-            format!("{} is another name for {host}, outside the cluster.", named(service)),
+            format!("{} is an alias for the external name {host}.", named(service)),
         );
     }
     let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
@@ -59,8 +59,8 @@ fn selects_nothing(facts: &ClusterFacts, service: &Object, selector: &[(&str, &s
     if let Some((nearest, names)) = similar::similar_labels(selector, &pods) {
         let has = verb(names.len(), "has", "have");
         return explained.fix(format!(
-            "Set spec.selector of the Service to {nearest}, which {} {has}, or label the pods that are meant with \
-             {desired}.",
+            "Set spec.selector of the Service to {nearest}, which {} {has}, or label the intended pods \
+             with {desired}.",
             list(&names)
         ));
     }
@@ -75,7 +75,7 @@ fn selects_nothing(facts: &ClusterFacts, service: &Object, selector: &[(&str, &s
     });
     match maker {
         Some(maker) => explained.caused_by(workload::explain(facts, maker)),
-        None => explained.reason("No pod there has labels like these.").fix(format!(
+        None => explained.reason("No pod in the namespace has similar labels.").fix(format!(
             "Correct its spec.selector, or apply the workload whose pods have the labels {desired}."
         )),
     }
@@ -105,8 +105,8 @@ fn wrong_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
             continue;
         }
         let summary = format!(
-            "{} has no endpoints for its port {}: that leads to the container port named {target}, and no container of \
-             {} that it selects has one of that name.",
+            "{} has no endpoints for its port {}: its targetPort is {target}, and no container of {} that \
+             it selects has a port with that name.",
             named(service),
             number(port, "port"),
             if pods.len() == 1 { "the pod".to_owned() } else { format!("the {} pods", pods.len()) },
@@ -118,7 +118,9 @@ fn wrong_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
             None => format!("Set its targetPort to a number, or name the container's port {target}."),
         };
         return Some(
-            Explanation::unhealthy(service, summary).reason(format!("Declared are {declare}.")).fix(fix),
+            Explanation::unhealthy(service, summary)
+                .reason(format!("The containers declare {declare}."))
+                .fix(fix),
         );
     }
     None
@@ -137,15 +139,14 @@ fn undeclared(service: &Object, pods: &[&Object]) -> Option<Explanation> {
     let wrong = target(port)?;
     let words = port_words(&declared);
     let summary = format!(
-        "{} has ready endpoints, but its port {} leads to port {wrong} of its pods, which none of their containers \
-         declares: they declare {}.",
+        "{} has ready endpoints, but its port {} targets port {wrong}, and its pods only declare {}.",
         named(service),
         number(port, "port"),
         list(&words),
     );
     Some(
         Explanation::unhealthy(service, summary)
-            .reason("Unless something listens there nevertheless, connections are refused.")
+            .reason("Connections are refused unless a container listens on the undeclared port.")
             .fix(format!("Set its targetPort to {}, or declare port {wrong}.", either(&words))),
     )
 }
@@ -192,11 +193,11 @@ fn by_hand(facts: &ClusterFacts, service: &Object) -> Explanation {
     let found = endpoints(facts, service);
     if found == 0 {
         let summary = format!(
-            "{} has no endpoints: it has no selector, and nobody has made an EndpointSlice for it.",
+            "{} has no endpoints: it has no selector and no EndpointSlice with a ready endpoint.",
             named(service)
         );
         let fix = format!(
-            "Give it a selector, or make an EndpointSlice with the label {SERVICE_NAME}={}.",
+            "Give it a selector, or create an EndpointSlice with the label {SERVICE_NAME}={}.",
             service.name()
         );
         return Explanation::unhealthy(service, summary).fix(fix);
@@ -205,7 +206,7 @@ fn by_hand(facts: &ClusterFacts, service: &Object) -> Explanation {
     Explanation::healthy(
         service,
         format!(
-            "{} is well: it has no selector, and {} {is} given to it by hand.",
+            "{} is healthy: it has no selector, and {} {is} configured manually.",
             named(service),
             count(found, "endpoint")
         ),
@@ -218,7 +219,7 @@ fn well(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Exp
         return Explanation::unhealthy(service, summary).fix(workload::RETRY_SHORTLY);
     }
     let address = match service.text(&["spec", "clusterIP"]) {
-        "None" | "" => "its name".to_owned(),
+        "None" | "" => "its DNS name on".to_owned(),
         address => address.to_owned(),
     };
     let ports: Vec<String> =
@@ -228,22 +229,24 @@ fn well(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Exp
     let node_ports: Vec<String> = node_ports.map(|port| port.to_string()).collect();
     let outside = match node_ports.as_slice() {
         [] => String::new(),
-        ports => format!(", and port {} of every node,", list(ports)),
+        ports => format!(" and node port {}", list(ports)),
     };
     let summary = format!(
-        "{} is well: {address} on port {}{outside} reaches {ready} ready {} of {all}.",
+        "{} is healthy: it routes {address} port {}{outside} to {ready} of {}.",
         named(service),
         list(&ports),
-        verb(ready, "pod", "pods"),
+        count(all, "selected pod"),
     );
-    let summary = if outside.is_empty() { summary } else { summary.replace("reaches", "reach") };
     let waits = service.text(&["spec", "type"]) == "LoadBalancer"
         && items(service.get(&["status", "loadBalancer"]).unwrap_or(&Value::Null), "/ingress")
             .next()
             .is_none();
     let explained = Explanation::healthy(service, summary);
     if waits {
-        return explained.reason("Nobody gives load balancers in this cluster, so its external address stays pending: use the node port.");
+        return explained.reason(
+            "This cluster has no load balancer provider, so the external address stays pending: use the \
+             node port.",
+        );
     }
     explained
 }

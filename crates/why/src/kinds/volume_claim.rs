@@ -14,13 +14,13 @@ pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
         let volume = claim.text(&["spec", "volumeName"]);
         return Explanation::healthy(
             claim,
-            format!("{} is well: it is bound to the volume {volume}.", named(claim)),
+            format!("{} is healthy: it is bound to the volume {volume}.", named(claim)),
         );
     }
     let users = facts.in_namespace("Pod", claim.namespace()).into_iter().filter(|pod| {
         references(pod).iter().any(|it| it.kind == "PersistentVolumeClaim" && it.name == claim.name())
     });
     let users: Vec<&str> = users.map(Object::name).collect();
-    let waiting = (!users.is_empty()).then(|| format!("Waiting for it: {}.", list(&users)));
+    let waiting = (!users.is_empty()).then(|| format!("Pods waiting for it: {}.", list(&users)));
     generic::explain(facts, claim).reason_if_some(waiting)
 }

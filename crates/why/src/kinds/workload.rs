@@ -36,14 +36,15 @@ fn desired_replicas(object: &Object) -> i64 {
 
 fn not_observed(object: &Object) -> Explanation {
     generic::without_effect(object).unwrap_or_else(|| {
-        let summary = format!("{} was changed, and no controller has taken that up yet.", named(object));
+        let summary =
+            format!("{} was changed, but its controller has not observed the change yet.", named(object));
         Explanation::unhealthy(object, summary).fix(RETRY_SHORTLY)
     })
 }
 
 /// The fix if a controller only needs more time.
-pub(crate) const RETRY_SHORTLY: &str =
-    "Ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`.";
+pub(crate) const RETRY_SHORTLY: &str = "Check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster \
+     has a leader.";
 
 fn deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
     let mut sets = facts.owned("ReplicaSet", object);
@@ -52,9 +53,10 @@ fn deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
     sets.sort_by_key(revision);
     let newest = sets.last().copied();
     if object.get(&["spec", "paused"]) == Some(&Value::Bool(true)) && is_behind(object) {
-        let summary = format!("{} is paused: what was changed in its template waits.", named(object));
+        let summary =
+            format!("{} is paused, so the changes to its template are not rolled out.", named(object));
         return Explanation::unhealthy(object, summary)
-            .fix(format!("Let it go on by {}.", rollout(facts, object, "resume")));
+            .fix(format!("Resume it with {}.", rollout(facts, object, "resume")));
     }
     let explained = replicas(facts, object, newest.unwrap_or(object), "availableReplicas");
     if explained.healthy && is_behind(object) {
@@ -66,8 +68,11 @@ fn deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
     }
     let deadline = object.get(&["spec", "progressDeadlineSeconds"]).and_then(Value::as_i64).unwrap_or(600);
     explained
-        .reason(format!("The rollout got no further within its progressDeadlineSeconds of {deadline}."))
-        .fix(format!("Or go back to the revision before by {}.", rollout(facts, object, "undo")))
+        .reason(format!("The rollout made no progress within its progressDeadlineSeconds of {deadline}."))
+        .fix(format!(
+            "Alternatively, roll back to the previous revision with {}.",
+            rollout(facts, object, "undo")
+        ))
 }
 
 fn rollout(facts: &ClusterFacts, object: &Object, verb: &str) -> String {
@@ -84,10 +89,12 @@ fn is_behind(object: &Object) -> bool {
 fn rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
     let (desired, updated) = (desired_replicas(object), number(object, &["status", "updatedReplicas"]));
     let summary = format!(
-        "{} is rolling out: {updated} of {desired} replicas are of its present template, and nothing stands in its way.",
+        "{} is rolling out: {updated} of {desired} replicas use the current template, and nothing blocks \
+         the rollout.",
         named(object)
     );
-    Explanation::unhealthy(object, summary).fix(format!("Follow it by {}.", rollout(facts, object, "status")))
+    Explanation::unhealthy(object, summary)
+        .fix(format!("Watch its progress with {}.", rollout(facts, object, "status")))
 }
 
 /// `owner` is the object that creates the pods: `object` itself, or its newest ReplicaSet.
@@ -98,7 +105,7 @@ fn replicas(facts: &ClusterFacts, object: &Object, owner: &Object, field: &str) 
         let kind = object.kind().to_ascii_lowercase();
         let scale = facts.command(object.namespace(), format!("scale {kind}/{} --replicas 1", object.name()));
         return Explanation::healthy(object, format!("{} is scaled to 0, so it has no pods.", named(object)))
-            .fix(format!("Give it one by {scale}."));
+            .fix(format!("Scale it up with {scale}."));
     }
     let pods = facts.owned("Pod", owner);
     let worst = worst_pod(&pods);
@@ -107,18 +114,18 @@ fn replicas(facts: &ClusterFacts, object: &Object, owner: &Object, field: &str) 
         && let Some(unstable) = unstable(facts, &pods)
     {
         let summary =
-            format!("{} has {ready} of {desired} replicas {word} only while that pod is up.", named(object));
+            format!("{} has {ready} of {desired} replicas {word} only between restarts.", named(object));
         return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
     }
     if ready >= desired && (worst.is_none() || !is_behind(object)) {
         let since = available_since(object, facts.now);
         return Explanation::healthy(
             object,
-            format!("{} is well: {ready} of {desired} replicas are {word}{since}.", named(object)),
+            format!("{} is healthy: {ready} of {desired} replicas have been {word}{since}.", named(object)),
         );
     }
     let summary = if ready >= desired {
-        format!("{} goes on with its old template.", named(object))
+        format!("{} still runs its old template.", named(object))
     } else {
         format!("{} has {ready} of {desired} replicas {word}.", named(object))
     };
@@ -127,8 +134,7 @@ fn replicas(facts: &ClusterFacts, object: &Object, owner: &Object, field: &str) 
 
 fn available_since(object: &Object, now: i64) -> String {
     let available = condition(object, "Available").unwrap_or(&Value::Null);
-    let since = since(text(available, "/lastTransitionTime"), now);
-    if since.is_empty() { since } else { format!(", as they have been{since}") }
+    since(text(available, "/lastTransitionTime"), now)
 }
 
 /// Adds the explanation of the most severe pod, or of the error that prevents new pods.
@@ -147,20 +153,19 @@ fn explain_pods(
         let left = desired - pods.iter().filter(|pod| is_active(pod)).count() as i64;
         if left > 0 {
             return explained
-                .append_clause(&format!("{left} of its pods {} still to be made", verb_of(left)))
+                .append_clause(&format!(
+                    "{left} of its pods {} not been created yet",
+                    if left == 1 { "has" } else { "have" }
+                ))
                 .fix(RETRY_SHORTLY);
         }
         return explained
             .append_clause(&min_ready(object))
-            .fix("Ask again in a few seconds, as nothing has gone wrong so far.");
+            .fix("Check again in a few seconds, since nothing has failed so far.");
     };
     let unwell = pods.iter().filter(|pod| pod::severity(pod) > 0).count();
     let others = (unwell > 1).then(|| format!("{unwell} of its pods are not ready."));
     explained.reason_if_some(others).caused_by(pod::explain(facts, worst))
-}
-
-fn verb_of(number: i64) -> &'static str {
-    if number == 1 { "is" } else { "are" }
 }
 
 /// Finds a pod that counts as available only between restarts.
@@ -174,9 +179,9 @@ fn unstable<'a>(facts: &ClusterFacts, pods: &[&'a Object]) -> Option<&'a Object>
 
 fn min_ready(object: &Object) -> String {
     match number(object, &["spec", "minReadySeconds"]) {
-        0 => "its status does not say yet that its pods are ready".to_owned(),
+        0 => "its status does not report the ready pods yet".to_owned(),
         seconds => {
-            format!("its ready pods count once they have been so for {seconds}s (minReadySeconds)")
+            format!("its pods must first stay ready for {seconds}s (minReadySeconds)")
         }
     }
 }
@@ -201,33 +206,33 @@ fn daemon_set(facts: &ClusterFacts, object: &Object) -> Explanation {
     let pods = facts.owned("Pod", object);
     if desired == 0 {
         let summary = format!(
-            "{} runs nowhere: no node fits its nodeSelector, affinity and tolerations.",
+            "{} has no pods: no node matches its nodeSelector, affinity and tolerations.",
             named(object)
         );
-        let fix = "Change those in the template, or label a node so that it fits.";
+        let fix = "Change those in the template, or label a node so that it matches.";
         return Explanation::unhealthy(object, summary).fix(fix);
     }
     let nodes = count(usize::try_from(desired).unwrap_or_default(), "node");
     if ready >= desired
         && let Some(unstable) = unstable(facts, &pods)
     {
-        let summary = format!("{} has its pod on each of {nodes} only while that one is up.", named(object));
+        let summary = format!("{} is available on {ready} of {nodes} only between restarts.", named(object));
         return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
     }
     if ready >= desired && updated >= desired {
         return Explanation::healthy(
             object,
-            format!("{} is well: its pod is available on each of {nodes}.", named(object)),
+            format!("{} is healthy: it is available on {ready} of {nodes}.", named(object)),
         );
     }
     if ready >= desired {
         let summary = format!(
-            "{} is rolling out: the pods of {updated} of {nodes} are of its present template.",
+            "{} is rolling out: the pods on {updated} of {nodes} use the current template.",
             named(object)
         );
         return Explanation::unhealthy(object, summary)
-            .fix(format!("Follow it by {}.", rollout(facts, object, "status")));
+            .fix(format!("Watch its progress with {}.", rollout(facts, object, "status")));
     }
-    let summary = format!("{} has its pod available on {ready} of {nodes}.", named(object));
+    let summary = format!("{} is available on {ready} of {nodes}.", named(object));
     explain_pods(facts, object, object, &pods, Explanation::unhealthy(object, summary), desired)
 }
