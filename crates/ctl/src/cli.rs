@@ -16,7 +16,7 @@ use clap::{Args, Parser, Subcommand};
 use crate::commands::*;
 use crate::session::container_process::ProcessArgs;
 
-/// Talks to a Xebec cluster.
+/// Controls a Xebec cluster.
 #[derive(Parser)]
 #[command(name = "xctl", bin_name = "xctl", version)]
 pub(crate) struct Cli {
@@ -29,100 +29,100 @@ pub(crate) struct Cli {
 /// Options that every command accepts.
 #[derive(Args)]
 pub(crate) struct GlobalArgs {
-    /// The kubeconfig; else $KUBECONFIG, /etc/xebec/admin.kubeconfig, ~/.kube/config
+    /// Path to the kubeconfig (default: $KUBECONFIG, /etc/xebec/admin.kubeconfig, ~/.kube/config)
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) kubeconfig: Option<PathBuf>,
-    /// The context of the kubeconfig; else its current one
+    /// Kubeconfig context to use (default: the current context)
     #[arg(long, global = true, value_name = "NAME")]
     pub(crate) context: Option<String>,
-    /// The namespace; else the kubeconfig's
+    /// Namespace to use (default: the context's namespace)
     #[arg(short, long, global = true)]
     pub(crate) namespace: Option<String>,
-    /// How long to wait for an answer
+    /// How long to wait for a response from the server
     #[arg(long, global = true, value_parser = durations::parse, default_value = "10s")]
     pub(crate) request_timeout: Duration,
 }
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Show objects
+    /// List or print objects
     Get(get::GetArgs),
-    /// Show everything about objects, with their events
+    /// Show the details and events of objects
     Describe(describe::DescribeArgs),
-    /// Say in one paragraph why a thing is not as it should be, and what to do
+    /// Explain why an object is unhealthy and how to fix it
     Why(why::WhyArgs),
-    /// Make the cluster's objects be as files say
+    /// Create or update objects from manifests
     Apply(apply::ApplyArgs),
-    /// Make objects
+    /// Create objects from manifests or arguments
     Create(create::CreateArgs),
     /// Delete objects and wait until they are gone
     Delete(delete::DeleteArgs),
-    /// Show what a pod's containers print
+    /// Print the logs of containers
     Logs(logs::LogsArgs),
     /// Run a command in a container
     Exec(exec::ExecArgs),
-    /// Replace objects by what files say
+    /// Replace objects with the content of manifests
     Replace(replace::ReplaceArgs),
-    /// Change fields of objects
+    /// Update fields of objects
     Patch(patch::PatchArgs),
-    /// Change an object in your editor
+    /// Edit an object in your editor
     Edit(edit::EditArgs),
-    /// Change images, variables or resources
+    /// Set images, environment variables or resources
     #[command(subcommand)]
     Set(set::SetCommand),
-    /// Make a Service for pods
+    /// Create a Service for a workload or a pod
     Expose(expose::ExposeArgs),
-    /// Wait until objects are as asked for
+    /// Wait for a condition on objects
     Wait(wait::WaitArgs),
-    /// Show what happened
+    /// List events
     Events(events::EventsArgs),
-    /// Show what nodes and pods use
+    /// Show the CPU and memory usage of nodes and pods
     #[command(subcommand)]
     Top(top::TopCommand),
-    /// Have every pod leave nodes
+    /// Cordon nodes and evict their pods
     Drain(drain::DrainArgs),
-    /// Set or remove what keeps pods off nodes
+    /// Set or remove taints on nodes
     Taint(taint::TaintArgs),
     /// Run one pod from an image
     Run(run::RunArgs),
-    /// Join the streams of a running container
+    /// Attach to a running container
     Attach(ProcessArgs),
-    /// Copy files into a container, or out of one
+    /// Copy files to or from a container
     Cp(cp::CpArgs),
-    /// Lead ports of this machine into a pod
+    /// Forward local ports to a pod
     PortForward(port_forward::PortForwardArgs),
-    /// Set how many replicas there are
+    /// Set the number of replicas
     Scale(scale::ScaleArgs),
-    /// Follow, restart or take back a rollout
+    /// Watch, restart or undo a rollout
     #[command(subcommand)]
     Rollout(rollout::RolloutCommand),
     /// Set or remove labels
     Label(label::LabelArgs),
     /// Set or remove annotations
     Annotate(label::LabelArgs),
-    /// Let no new pods onto nodes
+    /// Mark nodes as unschedulable
     Cordon(cordon::CordonArgs),
-    /// Let pods onto nodes again
+    /// Mark nodes as schedulable
     Uncordon(cordon::CordonArgs),
-    /// Tokens by which nodes and masters join
+    /// Manage join tokens for nodes and masters
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Show where the cluster is reached
+    /// Show the addresses of the cluster
     ClusterInfo,
-    /// The cluster's own state
+    /// Show or remove masters
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// Show what apply would change
     Diff(diff::DiffArgs),
-    /// Show or change which cluster is meant
+    /// Show or edit the kubeconfig
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Show who you are, and what you may do
+    /// Show your identity and permissions
     #[command(subcommand)]
     Auth(auth::AuthCommand),
-    /// Show which fields a kind has, and what they mean
+    /// Show the documentation of a kind and its fields
     Explain(explain::ExplainArgs),
-    /// Print what makes a shell complete words, also names of objects
+    /// Print a shell completion script
     Completion(complete::CompletionArgs),
     #[command(name = "__complete", hide = true)]
     Complete(complete::CompleteArgs),

@@ -39,10 +39,10 @@ pub(crate) type ManifestDocument = Result<(&'static Resource, Object), String>;
 /// The options that select manifests.
 #[derive(Args, Clone, Default)]
 pub(crate) struct ManifestArgs {
-    /// What these files, folders and addresses name; - for standard input
+    /// Manifest files, directories or URLs; - for standard input
     #[arg(short, long, value_name = "FILE", value_delimiter = ',')]
     pub(crate) filename: Vec<PathBuf>,
-    /// Folders within folders too
+    /// Read directories recursively
     #[arg(short = 'R', long)]
     pub(crate) recursive: bool,
 }

@@ -83,10 +83,10 @@ async fn typed_on(mut out: Output, sink: &CapturedOutput, client: Client, words:
 #[test]
 fn a_command_group_without_subcommand_prints_its_help() {
     for (words, about) in [
-        ("xctl", "Talks to a Xebec cluster"),
-        ("xctl help", "Talks to a Xebec cluster"),
-        ("xctl rollout", "Follow, restart or take back a rollout"),
-        ("xctl help rollout", "Follow, restart or take back a rollout"),
+        ("xctl", "Controls a Xebec cluster"),
+        ("xctl help", "Controls a Xebec cluster"),
+        ("xctl rollout", "Watch, restart or undo a rollout"),
+        ("xctl help rollout", "Watch, restart or undo a rollout"),
     ] {
         let sink = CapturedOutput::default();
         let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));

@@ -11,7 +11,7 @@ use crate::session::Session;
 /// The `--dry-run` option.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DryRunArgs {
-    /// Change nothing: `client` only prints, `server` checks as well
+    /// Change nothing: `client` only prints the result, `server` also validates it
     #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "client", require_equals = true)]
     pub(crate) dry_run: DryRunMode,
 }
@@ -19,12 +19,12 @@ pub(crate) struct DryRunArgs {
 /// Where the dry run happens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum DryRunMode {
-    /// Nobody: it is done
+    /// Make the change
     #[default]
     None,
-    /// This program
+    /// Send no write request
     Client,
-    /// The API
+    /// Send the request, but store nothing
     Server,
 }
 

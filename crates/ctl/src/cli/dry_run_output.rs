@@ -16,7 +16,7 @@ use crate::session::reference;
 pub(crate) struct DryRunOutputArgs {
     #[command(flatten)]
     pub(crate) dry_run: DryRunArgs,
-    /// Print each object so, not a line on it: json, yaml, name, jsonpath=TEMPLATE or go-template=TEMPLATE
+    /// Print each object as json, yaml, name, jsonpath=TEMPLATE or go-template=TEMPLATE
     #[arg(short, long, value_parser = OutputFormat::parse_for_object)]
     pub(crate) output: Option<OutputFormat>,
 }

@@ -9,34 +9,34 @@ use crate::output::{terminal, wrap};
 
 /// The groups. Every command is in exactly one.
 const COMMAND_GROUPS: &[(&str, &[&str])] = &[
-    ("See what is there", &["get", "describe", "why", "events", "top", "logs", "diff", "wait"]),
+    ("Inspect objects", &["get", "describe", "why", "events", "top", "logs", "diff", "wait"]),
     (
-        "Make and change things",
+        "Create and change objects",
         &[
             "apply", "create", "run", "expose", "set", "edit", "patch", "replace", "label", "annotate",
             "scale", "delete",
         ],
     ),
-    ("Roll out", &["rollout"]),
+    ("Manage rollouts", &["rollout"]),
     ("Work inside pods", &["exec", "attach", "port-forward", "cp"]),
-    ("Look after nodes", &["cordon", "uncordon", "drain", "taint"]),
+    ("Manage nodes", &["cordon", "uncordon", "drain", "taint"]),
     (
-        "The cluster itself",
+        "Manage the cluster",
         &["cluster-info", "cluster", "token", "version", "api-resources", "api-versions", "explain", "auth"],
     ),
-    ("This program", &["config", "completion"]),
+    ("Configure xctl", &["config", "completion"]),
 ];
 
 const EXAMPLES: &str = "\
 Examples:
-  xctl apply -f examples/webshop       make everything that a folder describes
-  xctl get pods -o wide                list pods, and where they run
-  xctl get -w deployments              go on showing changes
-  xctl why pod/web                     say why it is not running, and what to do
-  xctl logs -f deployment/web          follow what it prints
-  xctl rollout undo deployment/web     go back to the revision before
+  xctl apply -f examples/webshop       apply all manifests in a directory
+  xctl get pods -o wide                list pods with their nodes
+  xctl get -w deployments              watch for changes
+  xctl why pod/web                     explain why it is not running
+  xctl logs -f deployment/web          stream its logs
+  xctl rollout undo deployment/web     roll back to the previous revision
 
-`xctl COMMAND --help` shows the options of a command, `xctl api-resources` the kinds there are.";
+`xctl COMMAND --help` shows the options of a command. `xctl api-resources` lists all kinds.";
 
 /// The examples of single commands.
 const COMMAND_EXAMPLES: &[(&str, &str)] = &[
@@ -44,9 +44,9 @@ const COMMAND_EXAMPLES: &[(&str, &str)] = &[
         "get",
         "\
 Examples:
-  xctl get pods                                    in the namespace in use
+  xctl get pods                                    in the current namespace
   xctl get pods,services -A                        several kinds, in every namespace
-  xctl get deployment/web -o yaml                  one object, whole
+  xctl get deployment/web -o yaml                  one object as YAML
   xctl get pods -l app=web --show-labels           by label
   xctl get pods --sort-by .metadata.creationTimestamp
   xctl get nodes -o jsonpath='{range .items[*]}{.metadata.name}{\"\\n\"}{end}'
@@ -57,12 +57,12 @@ Examples:
         "\
 Examples:
   xctl why pod/web               why it is Pending, restarts, or is not ready
-  xctl why deployment web        the pod that says why there are not enough
-  xctl why service/web           why nobody answers for it
-  xctl why ingress/shop          which rule leads nowhere
-  xctl why node/n1               why it takes no pods
-  xctl why configmap/web         who uses it
-  xctl why pod/web -o json       for programs",
+  xctl why deployment web        why replicas are unavailable
+  xctl why service/web           why it has no endpoints
+  xctl why ingress/shop          which rule has no backend
+  xctl why node/n1               why it accepts no pods
+  xctl why configmap/web         which objects use it
+  xctl why pod/web -o json       machine-readable output",
     ),
     (
         "create",
@@ -119,8 +119,8 @@ Examples:
         "\
 Examples:
   xctl cp notes.txt web:/tmp/notes.txt         into a pod
-  xctl cp web:/var/log ./log -c server         a folder out of one of its containers
-  xctl cp ./site shop/web:/www                 a folder into a pod of namespace shop",
+  xctl cp web:/var/log ./log -c server         a directory from a specific container
+  xctl cp ./site shop/web:/www                 a directory into a pod in namespace shop",
     ),
     (
         "drain",
@@ -187,14 +187,14 @@ mod tests {
             let name = subcommand.get_name();
             let groups = COMMAND_GROUPS.iter().filter(|(_, names)| names.contains(&name)).count();
             assert_eq!(groups, 1, "{name} is in {groups} groups");
-            assert!(subcommand.get_about().is_some(), "{name} says nothing of itself");
+            assert!(subcommand.get_about().is_some(), "{name} has no help text");
         }
         let narrow = format_groups(&command, Some(50));
         assert!(narrow.lines().all(|line| line.chars().count() <= 50), "{narrow}");
-        assert!(narrow.contains("\n                 is not as it should be, and what\n"), "{narrow}");
+        assert!(narrow.contains("\n                 unhealthy and how to fix it\n"), "{narrow}");
         super::command().debug_assert();
         let help = super::command().render_help().to_string();
-        assert!(help.contains("\nSee what is there:\n  get "), "{help}");
+        assert!(help.contains("\nInspect objects:\n  get "), "{help}");
         assert!(help.contains("why it is not running") && !help.contains("__complete"), "{help}");
     }
 }

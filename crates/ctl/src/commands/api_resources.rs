@@ -10,16 +10,16 @@ use crate::session::Session;
 /// Arguments of `api-resources`.
 #[derive(Args)]
 pub(crate) struct ApiResourcesArgs {
-    /// Only those that are in a namespace, or, with false, those that are not
+    /// List only namespaced kinds, or only cluster-scoped kinds if false
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub(crate) namespaced: Option<bool>,
-    /// Only those of this group, such as apps
+    /// List only kinds in this API group, such as apps
     #[arg(long)]
     pub(crate) api_group: Option<String>,
-    /// Only the names, with their groups
+    /// Print only names with their API groups
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<NameFormat>,
-    /// Leave the headings out
+    /// Do not print column headers
     #[arg(long)]
     pub(crate) no_headers: bool,
 }

@@ -14,39 +14,39 @@ use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum AuthCommand {
-    /// Whether you may do something: auth can-i delete pods
+    /// Check whether an action is allowed: auth can-i delete pods
     CanI(CanIArgs),
-    /// Show who you are to the cluster
+    /// Show your user name and groups
     Whoami,
 }
 
 #[derive(Args)]
 pub(crate) struct CanIArgs {
-    /// Such as get, list, watch, create, update, patch, delete, or * for all
+    /// The verb to check, such as get, list, watch, create, update, patch, delete, or * for all
     #[arg(required_unless_present = "list")]
     pub(crate) verb: Option<String>,
     /// TYPE, TYPE/NAME, a path such as /metrics, or * for all
     #[arg(required_unless_present = "list")]
     pub(crate) what: Option<String>,
-    /// A part of the objects, such as log or scale
+    /// The subresource to check, such as log or scale
     #[arg(long, default_value = "")]
     pub(crate) subresource: String,
-    /// Somebody else, such as system:serviceaccount:default:web
+    /// Check for another user, such as system:serviceaccount:default:web
     #[arg(long, value_name = "USER")]
     pub(crate) r#as: Option<String>,
-    /// In these groups, too
+    /// Check as a member of this group
     #[arg(long, value_name = "GROUP")]
     pub(crate) as_group: Vec<String>,
-    /// Show all that you may do in the namespace
+    /// List all your permissions in the namespace
     #[arg(long, conflicts_with_all = ["verb", "what", "as", "as_group"])]
     pub(crate) list: bool,
-    /// Leave the headings of --list out
+    /// Do not print column headers with --list
     #[arg(long)]
     pub(crate) no_headers: bool,
-    /// In every namespace
+    /// Check in all namespaces
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
-    /// Print nothing
+    /// Print nothing; only set the exit code
     #[arg(short, long)]
     pub(crate) quiet: bool,
 }

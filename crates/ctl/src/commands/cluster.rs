@@ -13,22 +13,22 @@ use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show the masters and which of them leads
+    /// Show the masters and the current leader
     Status(StatusArgs),
-    /// Take a master out for good, also one that is lost
+    /// Remove a master permanently, even if it is unreachable
     RemoveMaster(RemoveMasterArgs),
 }
 
 #[derive(Args)]
 pub(crate) struct StatusArgs {
-    /// How to show it
+    /// Output format
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<StructuredFormat>,
 }
 
 #[derive(Args)]
 pub(crate) struct RemoveMasterArgs {
-    /// Its name, as cluster status shows it
+    /// The master's name, as shown by `cluster status`
     pub(crate) name: String,
 }
 

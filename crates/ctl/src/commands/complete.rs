@@ -23,14 +23,14 @@ const MAX_OFFERED: usize = 1000;
 
 #[derive(Args)]
 pub(crate) struct CompleteArgs {
-    /// The words behind the program's name; the last one is being written
+    /// The arguments after the program name; the last one is completed
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     pub(crate) words: Vec<String>,
 }
 
 #[derive(Args)]
 pub(crate) struct CompletionArgs {
-    /// Which shell
+    /// The shell to print the script for
     #[arg(value_enum)]
     pub(crate) shell: Shell,
 }

@@ -18,69 +18,69 @@ use crate::session::connection::kubeconfig_path;
 
 #[derive(Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Show the contexts there are
+    /// List the contexts
     GetContexts(ContextsArgs),
-    /// Show the names of the clusters there are
+    /// List the clusters
     GetClusters,
-    /// Show the names of the users there are
+    /// List the users
     GetUsers,
-    /// Show the name of the context in use
+    /// Print the name of the current context
     CurrentContext,
-    /// Use another context from now on
+    /// Set the current context
     #[command(visible_alias = "use")]
     UseContext(NameArgs),
-    /// Make or change a context: set-context --current --namespace shop
+    /// Create or update a context: set-context --current --namespace shop
     SetContext(SetContextArgs),
-    /// Make or change a cluster
+    /// Create or update a cluster
     SetCluster(set::SetClusterArgs),
-    /// Make or change a user
+    /// Create or update a user
     SetCredentials(set::SetCredentialsArgs),
-    /// Take a context out
+    /// Delete a context
     DeleteContext(NameArgs),
-    /// Give a context another name
+    /// Rename a context
     RenameContext(RenameArgs),
-    /// Show the kubeconfig, without its secrets
+    /// Print the kubeconfig with credentials redacted
     View(view::ViewArgs),
 }
 
 #[derive(Args)]
 pub(crate) struct ContextsArgs {
-    /// Only this one
+    /// List only this context
     pub(crate) name: Option<String>,
-    /// Only the names
+    /// Print only names
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<NameFormat>,
-    /// Leave the headings out
+    /// Do not print column headers
     #[arg(long)]
     pub(crate) no_headers: bool,
 }
 
 #[derive(Args)]
 pub(crate) struct RenameArgs {
-    /// A context
+    /// The context's name
     pub(crate) name: String,
-    /// Its name from now on
+    /// The new name
     pub(crate) to: String,
 }
 
 #[derive(Args)]
 pub(crate) struct NameArgs {
-    /// A context
+    /// The context's name
     pub(crate) name: String,
 }
 
 #[derive(Args)]
 pub(crate) struct SetContextArgs {
-    /// A context
+    /// The context's name
     #[arg(required_unless_present = "current")]
     pub(crate) name: Option<String>,
-    /// The one in use
+    /// Update the current context
     #[arg(long, conflicts_with = "name")]
     pub(crate) current: bool,
-    /// Its cluster
+    /// The context's cluster
     #[arg(long)]
     pub(crate) cluster: Option<String>,
-    /// Its user
+    /// The context's user
     #[arg(long)]
     pub(crate) user: Option<String>,
 }

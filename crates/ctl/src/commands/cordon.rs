@@ -13,10 +13,10 @@ use crate::session::Session;
 /// Selects nodes by name or by label.
 #[derive(Args, Clone, Default)]
 pub(crate) struct NodeArgs {
-    /// Nodes by name
+    /// The names of the nodes
     #[arg(required_unless_present = "selector")]
     pub(crate) nodes: Vec<String>,
-    /// Every node with these labels
+    /// Select nodes by label
     #[arg(short = 'l', long, conflicts_with = "nodes")]
     pub(crate) selector: Option<String>,
 }

@@ -35,14 +35,14 @@ const STDERR_TIMEOUT: Duration = Duration::from_secs(2);
 /// Arguments of `cp`.
 #[derive(Args)]
 pub(crate) struct CpArgs {
-    /// A path here, or [NAMESPACE/]POD:PATH
+    /// The source: a local path or [NAMESPACE/]POD:PATH
     pub(crate) from: String,
-    /// The same; one of them is in a pod
+    /// The destination, in the same form; exactly one of the two must be in a pod
     pub(crate) to: String,
-    /// Which container; else the first
+    /// The container's name (default: the first container)
     #[arg(short, long, default_value = "")]
     pub(crate) container: String,
-    /// Leave owners and permissions to the container
+    /// Do not preserve ownership and permissions in the container
     #[arg(long)]
     pub(crate) no_preserve: bool,
 }

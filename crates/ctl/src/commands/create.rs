@@ -54,55 +54,56 @@ pub(crate) struct CreateArgs {
 
 #[derive(Subcommand)]
 pub(crate) enum CreateKind {
-    /// A ConfigMap
+    /// Create a ConfigMap
     #[command(visible_alias = "cm")]
     Configmap(DataArgs),
-    /// A Secret
+    /// Create a Secret
     #[command(subcommand)]
     Secret(SecretKind),
-    /// A Namespace
+    /// Create a Namespace
     #[command(visible_alias = "ns")]
     Namespace(NameArgs),
-    /// A Deployment of one container
+    /// Create a Deployment with one container
     #[command(visible_alias = "deploy")]
     Deployment(DeploymentArgs),
-    /// A Job of one container
+    /// Create a Job with one container
     Job(JobArgs),
-    /// A CronJob of one container
+    /// Create a CronJob with one container
     #[command(visible_alias = "cj")]
     Cronjob(CronJobArgs),
-    /// An Ingress
+    /// Create an Ingress
     #[command(visible_alias = "ing")]
     Ingress(IngressArgs),
-    /// How many of some pods must stay at once
+    /// Create a PodDisruptionBudget, which limits evictions
     #[command(visible_alias = "pdb")]
     Poddisruptionbudget(BudgetArgs),
-    /// How much a namespace may take
+    /// Create a ResourceQuota, which limits the resources of a namespace
     #[command(visible_alias = "resourcequota")]
     Quota(QuotaArgs),
-    /// Who goes before whom
+    /// Create a PriorityClass, which sets the scheduling priority of pods
     #[command(visible_alias = "pc")]
     Priorityclass(PriorityArgs),
-    /// A token of a ServiceAccount, which is printed and not kept
+    /// Request and print a ServiceAccount token; it is not stored
     Token(TokenArgs),
-    /// A Service for what has the label app=NAME
+    /// Create a Service for pods with the label app=NAME
     #[command(subcommand, visible_alias = "svc")]
     Service(ServiceKind),
-    /// A ServiceAccount
+    /// Create a ServiceAccount
     #[command(visible_alias = "sa")]
     Serviceaccount(NameArgs),
-    /// What may be done in one namespace
+    /// Create a Role: permissions in one namespace
     Role(RoleArgs),
-    /// What may be done in the whole cluster
+    /// Create a ClusterRole: permissions in the whole cluster
     Clusterrole(RoleArgs),
-    /// Who has a role in one namespace
+    /// Grant a role in one namespace
     Rolebinding(BindingArgs),
-    /// Who has a role in the whole cluster
+    /// Grant a role in the whole cluster
     Clusterrolebinding(BindingArgs),
 }
 
 #[derive(Args)]
 pub(crate) struct NameArgs {
+    /// The name of the new object
     pub(crate) name: String,
     #[command(flatten)]
     pub(crate) output_args: DryRunOutputArgs,

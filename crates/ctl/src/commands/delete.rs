@@ -24,25 +24,25 @@ pub(crate) struct DeleteArgs {
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,
-    /// Seconds to end in; else, or with -1, the object's own
+    /// Seconds to terminate gracefully; if omitted or -1, the object's own grace period
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) grace_period: Option<i64>,
-    /// At once: the same as --grace-period 0
+    /// Delete immediately; the same as --grace-period 0
     #[arg(long)]
     pub(crate) force: bool,
-    /// Soon: the same as --grace-period 1
+    /// The same as --grace-period 1
     #[arg(long, conflicts_with_all = ["grace_period", "force"])]
     pub(crate) now: bool,
-    /// Wait until they are gone
+    /// Wait until the objects are gone
     #[arg(long, default_value_t = true, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub(crate) wait: bool,
-    /// How long to wait at most; 0 for ever
+    /// Maximum time to wait; 0 waits forever
     #[arg(long, value_parser = durations::parse, default_value = "0s")]
     pub(crate) timeout: Duration,
-    /// What becomes of the objects that they own
+    /// How to handle dependent objects
     #[arg(long, value_enum, default_value_t = Cascade::Background, num_args = 0..=1, default_missing_value = "background", require_equals = true)]
     pub(crate) cascade: Cascade,
-    /// Be silent about what is not there
+    /// Ignore objects that do not exist
     #[arg(long)]
     pub(crate) ignore_not_found: bool,
     /// Print TYPE/NAME only
@@ -62,11 +62,11 @@ pub(crate) enum NameFormat {
 /// What happens to dependent objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Cascade {
-    /// Deleted afterwards
+    /// Delete dependents after their owner
     Background,
-    /// Deleted before
+    /// Delete dependents before their owner
     Foreground,
-    /// They stay
+    /// Keep dependents
     Orphan,
 }
 

@@ -28,18 +28,18 @@ use page::DescriptionPage;
 /// Arguments of `describe`.
 #[derive(Args)]
 pub(crate) struct DescribeArgs {
-    /// TYPE, TYPE NAME… or TYPE/NAME…; of a name its beginning is enough
+    /// TYPE, TYPE NAME… or TYPE/NAME…; a name may be a prefix
     #[arg(required_unless_present = "filename", conflicts_with = "filename")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
-    /// Objects with these labels
+    /// Select objects by label, such as app=web
     #[arg(short = 'l', long, default_value = "")]
     pub(crate) selector: String,
-    /// Of every namespace
+    /// Include all namespaces
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
-    /// With what happened to them
+    /// Include events
     #[arg(long, default_value_t = true, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub(crate) show_events: bool,
 }

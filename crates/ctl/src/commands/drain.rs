@@ -30,22 +30,22 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct DrainArgs {
     #[command(flatten)]
     pub(crate) nodes: NodeArgs,
-    /// Leave the pods of DaemonSets, which would come back at once
+    /// Skip DaemonSet pods, which would be recreated immediately
     #[arg(long)]
     pub(crate) ignore_daemonsets: bool,
-    /// Also pods with emptyDir volumes, whose data is lost
+    /// Also evict pods with emptyDir volumes; their data is lost
     #[arg(long, visible_alias = "delete-local-data")]
     pub(crate) delete_emptydir_data: bool,
-    /// Also pods that nothing makes anew
+    /// Also evict pods without a controller; they are not recreated
     #[arg(long)]
     pub(crate) force: bool,
-    /// Seconds for each pod to end in; -1 for its own
+    /// Seconds for each pod to terminate gracefully; -1 uses the pod's own grace period
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     pub(crate) grace_period: i64,
-    /// How long to go on at most; 0 for ever
+    /// Maximum time to wait; 0 waits forever
     #[arg(long, value_parser = durations::parse, default_value = "0s")]
     pub(crate) timeout: Duration,
-    /// Only pods with these labels
+    /// Evict only pods with these labels
     #[arg(long, default_value = "")]
     pub(crate) pod_selector: String,
     #[command(flatten)]

@@ -15,19 +15,19 @@ use crate::session::Session;
 /// Arguments of `events`.
 #[derive(Args)]
 pub(crate) struct EventsArgs {
-    /// Only of this object, as TYPE/NAME
+    /// List only the events of this object
     #[arg(long, value_name = "TYPE/NAME")]
     pub(crate) r#for: Option<String>,
-    /// Only of these types, such as Warning
+    /// List only events of these types, such as Warning
     #[arg(long, value_delimiter = ',')]
     pub(crate) types: Vec<String>,
-    /// Of every namespace
+    /// Include all namespaces
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
-    /// Go on showing new ones
+    /// Watch for new events after listing
     #[arg(short, long)]
     pub(crate) watch: bool,
-    /// Leave the headings out
+    /// Do not print column headers
     #[arg(long)]
     pub(crate) no_headers: bool,
 }

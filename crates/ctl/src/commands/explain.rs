@@ -25,7 +25,7 @@ const INDENT: usize = 4;
 pub(crate) struct ExplainArgs {
     /// TYPE or TYPE.FIELD.FIELD…, such as pods.spec.containers
     pub(crate) path: String,
-    /// Show the names of all fields below, too
+    /// List all nested fields
     #[arg(long)]
     pub(crate) recursive: bool,
 }

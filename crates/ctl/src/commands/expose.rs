@@ -18,38 +18,38 @@ pub(crate) struct ExposeArgs {
     /// TYPE NAME or TYPE/NAME
     #[arg(required = true)]
     pub(crate) words: Vec<String>,
-    /// The Service's name; else the object's
+    /// The Service's name (default: the object's name)
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// The Service's port; else the one that the containers declare
+    /// The Service's port (default: the ports that the containers declare)
     #[arg(long)]
     pub(crate) port: Option<u16>,
-    /// The container's port, by number or name; else the same
+    /// The container port's number or name (default: the Service's port)
     #[arg(long)]
     pub(crate) target_port: Option<String>,
     #[arg(long, default_value = "TCP")]
     pub(crate) protocol: String,
-    /// The pods' labels, such as app=web; else those that the object selects
+    /// The pod selector, such as app=web (default: the object's selector)
     #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',')]
     pub(crate) selector: Vec<String>,
-    /// The Service's labels; else the object's
+    /// The Service's labels (default: the object's labels)
     #[arg(short = 'l', long, value_name = "KEY=VALUE", value_delimiter = ',')]
     pub(crate) labels: Vec<String>,
-    /// An address of its own choice; None for a Service without one
+    /// A specific cluster IP, or None for a headless Service
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) cluster_ip: Option<String>,
-    /// Further addresses that it is reached at
+    /// Additional external IPs for the Service
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(crate) external_ip: Vec<String>,
-    /// ClientIP, so that who came once comes to the same pod again
+    /// Set to ClientIP to always route a client to the same pod
     #[arg(long, value_name = "KIND")]
     pub(crate) session_affinity: Option<String>,
-    /// Who reaches it
+    /// The Service's type
     #[arg(long, value_enum, default_value_t = ServiceType::ClusterIp)]
     pub(crate) r#type: ServiceType,
     #[command(flatten)]
     pub(crate) dry_run: DryRunArgs,
-    /// How to print it
+    /// Output format
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<StructuredFormat>,
 }

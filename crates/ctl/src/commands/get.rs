@@ -29,28 +29,28 @@ pub(crate) struct GetArgs {
     /// wide, json, yaml, name, jsonpath=TEMPLATE, go-template=TEMPLATE or custom-columns=HEADING:PATH,…
     #[arg(short, long)]
     pub(crate) output: Option<OutputFormat>,
-    /// The template, or its file, where -o names its form only; else one of Go
+    /// The template or template file for -o; without -o, a Go template
     #[arg(long)]
     pub(crate) template: Option<String>,
-    /// Go on showing changes
+    /// Watch for changes after listing
     #[arg(short, long)]
     pub(crate) watch: bool,
-    /// Show changes only, not what is there now
+    /// Watch for changes without listing first
     #[arg(long)]
     pub(crate) watch_only: bool,
-    /// Only objects with these labels, such as app=web
+    /// Select objects by label, such as app=web
     #[arg(short = 'l', long, default_value = "")]
     pub(crate) selector: String,
-    /// Only objects with these fields, such as status.phase=Running
+    /// Select objects by field, such as status.phase=Running
     #[arg(long, default_value = "")]
     pub(crate) field_selector: String,
-    /// Of every namespace
+    /// Include all namespaces
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
-    /// Leave the headings out
+    /// Do not print column headers
     #[arg(long)]
     pub(crate) no_headers: bool,
-    /// Show labels as a last column
+    /// Show all labels in the last column
     #[arg(long)]
     pub(crate) show_labels: bool,
     /// Show the values of these labels as columns
@@ -59,10 +59,10 @@ pub(crate) struct GetArgs {
     /// Show names as TYPE/NAME
     #[arg(long)]
     pub(crate) show_kind: bool,
-    /// Sort by what a path leads to, such as .metadata.creationTimestamp
+    /// Sort by a JSONPath, such as .metadata.creationTimestamp
     #[arg(long, value_name = "PATH", value_parser = JsonPath::parse)]
     pub(crate) sort_by: Option<JsonPath>,
-    /// Be silent about names that are not there
+    /// Ignore objects that do not exist
     #[arg(long)]
     pub(crate) ignore_not_found: bool,
 }

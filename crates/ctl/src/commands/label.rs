@@ -18,10 +18,10 @@ pub(crate) struct LabelArgs {
     /// TYPE NAME… or TYPE/NAME…, then KEY=VALUE… and KEY-…
     #[arg(required_unless_present = "filename")]
     pub(crate) words: Vec<String>,
-    /// Show what there is instead
+    /// List the current values instead of changing them
     #[arg(long)]
     pub(crate) list: bool,
-    /// Replace values that are there
+    /// Replace existing values
     #[arg(long)]
     pub(crate) overwrite: bool,
     #[command(flatten)]

@@ -29,49 +29,49 @@ pub(crate) struct LogsArgs {
     /// POD or TYPE/NAME, such as deployment/web
     #[arg(required_unless_present = "selector")]
     pub(crate) name: Option<String>,
-    /// Which container, as with -c
+    /// The container's name; the same as -c
     #[arg(value_name = "CONTAINER", conflicts_with_all = ["container", "all_containers"])]
     pub(crate) own: Option<String>,
-    /// Of the pods with these labels
+    /// Select pods by label, such as app=web
     #[arg(short = 'l', long, conflicts_with = "name")]
     pub(crate) selector: Option<String>,
-    /// Of all pods of a TYPE/NAME, each line with its pod's name
+    /// Print the logs of all pods of TYPE/NAME; implies --prefix
     #[arg(long, conflicts_with = "selector")]
     pub(crate) all_pods: bool,
-    /// Go on as more is printed
+    /// Stream new lines as they are written
     #[arg(short, long)]
     pub(crate) follow: bool,
-    /// Which container; else the first
+    /// The container's name (default: the first container)
     #[arg(short, long, default_value = "")]
     pub(crate) container: String,
-    /// Of every container, those that run before the others included
+    /// Print the logs of all containers, including init containers
     #[arg(long, conflicts_with = "container")]
     pub(crate) all_containers: bool,
-    /// Of the container's run before this one
+    /// Print the log of the container's previous run
     #[arg(short, long)]
     pub(crate) previous: bool,
-    /// Lines from the end; -1 for all
+    /// The number of most recent lines to print; -1 for all
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) tail: Option<i64>,
-    /// No older than this
+    /// Print only lines newer than this duration, such as 10m
     #[arg(long, value_parser = durations::parse)]
     pub(crate) since: Option<Duration>,
-    /// No older than this time, such as 2026-01-31T12:00:00Z
+    /// Print only lines since this time, such as 2026-01-31T12:00:00Z
     #[arg(long, conflicts_with = "since")]
     pub(crate) since_time: Option<String>,
-    /// No more than so many bytes of each
+    /// Maximum number of bytes for each container
     #[arg(long)]
     pub(crate) limit_bytes: Option<u64>,
-    /// Put the time before each line
+    /// Prefix each line with its timestamp
     #[arg(long)]
     pub(crate) timestamps: bool,
-    /// Put pod and container before each line
+    /// Prefix each line with its pod and container
     #[arg(long)]
     pub(crate) prefix: bool,
-    /// Go on with the others where one cannot be read
+    /// Continue if a log cannot be read
     #[arg(long)]
     pub(crate) ignore_errors: bool,
-    /// How many containers are read at once
+    /// Maximum number of logs to read concurrently
     #[arg(long, value_name = "NUMBER", default_value_t = MAX_STREAMS)]
     pub(crate) max_log_requests: usize,
 }

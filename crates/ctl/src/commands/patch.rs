@@ -25,16 +25,16 @@ pub(crate) struct PatchArgs {
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
-    /// The change, as JSON or YAML
+    /// The patch as JSON or YAML
     #[arg(short, long, required_unless_present = "patch_file", conflicts_with = "patch_file")]
     pub(crate) patch: Option<String>,
-    /// A file with the change
+    /// Read the patch from this file
     #[arg(long, value_name = "FILE")]
     pub(crate) patch_file: Option<PathBuf>,
-    /// How the change is to be read
+    /// The patch type
     #[arg(long, value_enum, default_value_t = PatchType::Strategic)]
     pub(crate) r#type: PatchType,
-    /// Change this part of the object, such as status or scale
+    /// Patch this subresource, such as status or scale
     #[arg(long, default_value = "")]
     pub(crate) subresource: String,
     #[command(flatten)]
@@ -44,7 +44,7 @@ pub(crate) struct PatchArgs {
 /// The patch formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum PatchType {
-    /// Lists are merged by what names their items
+    /// Strategic merge patch: list items are merged by key
     Strategic,
     /// RFC 7386: lists are replaced
     Merge,

@@ -25,10 +25,10 @@ const MAX_CONNECTIONS: usize = 1000;
 pub(crate) struct PortForwardArgs {
     /// POD or TYPE/NAME, such as service/web
     pub(crate) target: String,
-    /// LOCAL:REMOTE, PORT for both, or :REMOTE for any free one; REMOTE may be a port's name
+    /// LOCAL:REMOTE, PORT for both, or :REMOTE for any free local port; REMOTE may be a port name
     #[arg(required = true, value_name = "[LOCAL:]REMOTE")]
     pub(crate) ports: Vec<String>,
-    /// Our addresses to listen at: IPs or localhost
+    /// Local addresses to listen on: IPs or localhost
     #[arg(long, value_delimiter = ',', default_value = "localhost")]
     pub(crate) address: Vec<String>,
 }

@@ -21,7 +21,7 @@ use crate::session::{Session, reference};
 pub(crate) struct ReplaceArgs {
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
-    /// Delete and create anew, where a field cannot be changed
+    /// Delete and recreate the objects, for example to change immutable fields
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]

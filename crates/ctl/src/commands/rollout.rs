@@ -26,26 +26,26 @@ const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 #[derive(Subcommand)]
 pub(crate) enum RolloutCommand {
-    /// Follow a rollout to its end
+    /// Watch a rollout until it finishes
     Status(StatusArgs),
-    /// Replace every pod, by and by
+    /// Replace all pods with a new rollout
     Restart(WorkloadArgs),
-    /// Go back to an older template
+    /// Roll back to an earlier revision
     Undo(UndoArgs),
-    /// Show the revisions there are
+    /// List the revisions
     History(HistoryArgs),
-    /// Let changes of a deployment's template wait
+    /// Stop rolling out changes to a Deployment's template
     Pause(WorkloadArgs),
-    /// Let a paused deployment go on
+    /// Resume a paused Deployment
     Resume(WorkloadArgs),
 }
 
 #[derive(Args)]
 pub(crate) struct WorkloadArgs {
-    /// TYPE NAME…, TYPE/NAME…, or TYPE for all of them
+    /// TYPE NAME…, TYPE/NAME…, or TYPE for all workloads of that kind
     #[arg(required = true)]
     pub(crate) words: Vec<String>,
-    /// Only those with these labels
+    /// Select workloads by label, such as app=web
     #[arg(short = 'l', long, default_value = "")]
     pub(crate) selector: String,
 }
@@ -54,10 +54,10 @@ pub(crate) struct WorkloadArgs {
 pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub(crate) workloads: WorkloadArgs,
-    /// Wait for the end
+    /// Wait until the rollout finishes
     #[arg(short, long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub(crate) watch: bool,
-    /// How long to wait at most; 0 for ever
+    /// Maximum time to wait; 0 waits forever
     #[arg(long, value_parser = durations::parse, default_value = "0s")]
     pub(crate) timeout: Duration,
 }
@@ -66,7 +66,7 @@ pub(crate) struct StatusArgs {
 pub(crate) struct UndoArgs {
     #[command(flatten)]
     pub(crate) workloads: WorkloadArgs,
-    /// Which one; 0 for the one before
+    /// The revision to roll back to; 0 for the previous one
     #[arg(long, default_value_t = 0)]
     pub(crate) to_revision: i64,
 }
@@ -75,7 +75,7 @@ pub(crate) struct UndoArgs {
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
     pub(crate) workloads: WorkloadArgs,
-    /// Show the template of this one
+    /// Print the template of this revision
     #[arg(long, default_value_t = 0)]
     pub(crate) revision: i64,
 }

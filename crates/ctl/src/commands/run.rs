@@ -30,53 +30,53 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Arguments of `run`.
 #[derive(Args)]
 pub(crate) struct RunArgs {
-    /// The pod's name, and its container's
+    /// The name of the pod and its container
     pub(crate) name: String,
-    /// The image
+    /// The container image
     #[arg(long)]
     pub(crate) image: String,
-    /// What becomes of a container that ends: Always, OnFailure or Never
+    /// The restart policy: Always, OnFailure or Never
     #[arg(long, default_value = "Always")]
     pub(crate) restart: String,
-    /// NAME=VALUE, for its environment
+    /// An environment variable for the container
     #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) env: Vec<String>,
-    /// The port that the container listens at
+    /// The port that the container listens on
     #[arg(long)]
     pub(crate) port: Option<u16>,
-    /// Make a Service of the same name for --port, too
+    /// Also create a Service with the same name for --port
     #[arg(long, requires = "port")]
     pub(crate) expose: bool,
-    /// Its labels; else run=NAME
+    /// The pod's labels (default: run=NAME)
     #[arg(short = 'l', long, value_name = "KEY=VALUE", value_delimiter = ',')]
     pub(crate) labels: Vec<String>,
-    /// Its annotations
+    /// The pod's annotations
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) annotations: Vec<String>,
-    /// When the image is looked for elsewhere: Always, IfNotPresent or Never
+    /// The image pull policy: Always, IfNotPresent or Never
     #[arg(long, value_name = "POLICY")]
     pub(crate) image_pull_policy: Option<String>,
-    /// Pass our input on, and follow it to its end
+    /// Pass standard input to the container; implies --attach
     #[arg(short = 'i', long)]
     pub(crate) stdin: bool,
-    /// With a terminal
+    /// Allocate a terminal for the container
     #[arg(short, long)]
     pub(crate) tty: bool,
-    /// Follow it to its end
+    /// Attach to the container until it exits
     #[arg(long)]
     pub(crate) attach: bool,
-    /// Delete it once it was followed
+    /// Delete the pod afterwards; requires --attach or -i
     #[arg(long)]
     pub(crate) rm: bool,
-    /// The words are the command, not the image's command's arguments
+    /// Use the arguments after -- as the command instead of passing them to the image's command
     #[arg(long)]
     pub(crate) command: bool,
-    /// Say nothing beside what it prints
+    /// Print only the container's output
     #[arg(short, long)]
     pub(crate) quiet: bool,
     #[command(flatten)]
     pub(crate) output_args: DryRunOutputArgs,
-    /// What the image's command is given
+    /// Arguments for the image's command
     #[arg(last = true)]
     pub(crate) words: Vec<String>,
 }

@@ -17,10 +17,10 @@ pub(crate) struct ScaleArgs {
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,
-    /// How many
+    /// The new number of replicas
     #[arg(long)]
     pub(crate) replicas: u32,
-    /// Only if there are this many now
+    /// Scale only if this is the current number of replicas
     #[arg(long)]
     pub(crate) current_replicas: Option<u32>,
 }

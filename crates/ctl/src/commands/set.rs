@@ -18,9 +18,9 @@ use crate::session::update::update_with_retry;
 
 #[derive(Subcommand)]
 pub(crate) enum SetCommand {
-    /// Give containers other images: set image deployment/web web=example.com/web:2
+    /// Set container images: set image deployment/web web=example.com/web:2
     Image(SetArgs),
-    /// Set or remove variables: set env deployment/web COLOR=blue OLD-
+    /// Set or remove environment variables: set env deployment/web COLOR=blue OLD-
     Env(EnvArgs),
     /// Set requests and limits: set resources deployment/web --limits cpu=1,memory=128Mi
     Resources(ResourcesArgs),
@@ -29,7 +29,7 @@ pub(crate) enum SetCommand {
 /// Arguments of every `set` subcommand.
 #[derive(Args)]
 pub(crate) struct SetArgs {
-    /// TYPE NAME or TYPE/NAME, then what to set
+    /// TYPE NAME or TYPE/NAME, followed by the changes
     #[arg(required_unless_present = "filename")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
@@ -42,19 +42,19 @@ pub(crate) struct SetArgs {
 pub(crate) struct EnvArgs {
     #[command(flatten)]
     pub(crate) common: SetArgs,
-    /// Only in these containers; * stands for any letters
+    /// The containers to change; * is a wildcard
     #[arg(short, long, default_value = "*")]
     pub(crate) containers: String,
-    /// A variable for each key of this ConfigMap or Secret
+    /// Add a variable for each key of this ConfigMap or Secret
     #[arg(long, value_name = "TYPE/NAME")]
     pub(crate) from: Option<String>,
-    /// Before the name of each that comes by --from
+    /// A prefix for the names of the variables that --from adds
     #[arg(long, default_value = "", requires = "from")]
     pub(crate) prefix: String,
-    /// Only these keys of --from
+    /// Import only these keys with --from
     #[arg(long, value_delimiter = ',', requires = "from")]
     pub(crate) keys: Vec<String>,
-    /// Show the variables instead
+    /// List the variables instead of changing them
     #[arg(long)]
     pub(crate) list: bool,
 }
@@ -63,13 +63,13 @@ pub(crate) struct EnvArgs {
 pub(crate) struct ResourcesArgs {
     #[command(flatten)]
     pub(crate) common: SetArgs,
-    /// Only in these containers; * stands for any letters
+    /// The containers to change; * is a wildcard
     #[arg(short, long, default_value = "*")]
     pub(crate) containers: String,
-    /// Such as cpu=500m,memory=64Mi
+    /// The resource requests, such as cpu=500m,memory=64Mi
     #[arg(long, default_value = "")]
     pub(crate) requests: String,
-    /// Such as cpu=1,memory=128Mi
+    /// The resource limits, such as cpu=1,memory=128Mi
     #[arg(long, default_value = "")]
     pub(crate) limits: String,
 }

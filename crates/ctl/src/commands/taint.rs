@@ -21,7 +21,7 @@ pub(crate) struct TaintArgs {
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,
-    /// Replace taints that are there
+    /// Replace existing taints
     #[arg(long)]
     pub(crate) overwrite: bool,
 }

@@ -17,42 +17,42 @@ use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Make a token and print it, once
+    /// Create a join token and print it; it cannot be shown again
     Create(CreateTokenArgs),
-    /// Show the tokens that are still good
+    /// List the valid tokens
     #[command(visible_alias = "list")]
     Ls(ListTokensArgs),
-    /// Take tokens back: nobody joins by them any more
+    /// Revoke tokens
     #[command(visible_alias = "delete")]
     Rm(RemoveTokensArgs),
 }
 
 #[derive(Args)]
 pub(crate) struct CreateTokenArgs {
-    /// For a master instead of a node
+    /// Create a token for a master instead of a node
     #[arg(long)]
     pub(crate) master: bool,
-    /// Until when it is good
+    /// The token's lifetime
     #[arg(long, value_parser = durations::parse, default_value = "24h")]
     pub(crate) ttl: Duration,
-    /// How many may join by it; any number if not given
+    /// How many times the token can be used (default: unlimited)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) uses: Option<u32>,
-    /// What it is for
+    /// A description of the token's purpose
     #[arg(long, default_value = "")]
     pub(crate) description: String,
 }
 
 #[derive(Args)]
 pub(crate) struct ListTokensArgs {
-    /// How to show them
+    /// Output format
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<StructuredFormat>,
 }
 
 #[derive(Args)]
 pub(crate) struct RemoveTokensArgs {
-    /// Their ids, as `token ls` shows them, or the tokens themselves
+    /// Token IDs as shown by `token ls`, or whole tokens
     #[arg(required = true, value_name = "ID")]
     pub(crate) tokens: Vec<String>,
 }

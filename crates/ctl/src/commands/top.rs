@@ -15,10 +15,10 @@ const MIB: u64 = 1 << 20;
 
 #[derive(Subcommand)]
 pub(crate) enum TopCommand {
-    /// What nodes use, and how much of what they have that is
+    /// Show the usage of nodes, also as a percentage of their allocatable resources
     #[command(visible_aliases = ["node", "no"])]
     Nodes(TopNodesArgs),
-    /// What pods use
+    /// Show the usage of pods
     #[command(visible_aliases = ["pod", "po"])]
     Pods(TopPodsArgs),
 }
@@ -32,33 +32,33 @@ pub(crate) enum SortBy {
 
 #[derive(Args)]
 pub(crate) struct TopNodesArgs {
-    /// One node
+    /// Show only this node
     pub(crate) name: Option<String>,
-    /// The most first
+    /// Sort by this resource, highest usage first
     #[arg(long, value_enum)]
     pub(crate) sort_by: Option<SortBy>,
-    /// Leave the headings out
+    /// Do not print column headers
     #[arg(long)]
     pub(crate) no_headers: bool,
 }
 
 #[derive(Args)]
 pub(crate) struct TopPodsArgs {
-    /// One pod
+    /// Show only this pod
     pub(crate) name: Option<String>,
-    /// Of every namespace
+    /// Include all namespaces
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
-    /// Each container by itself
+    /// Show each container separately
     #[arg(long)]
     pub(crate) containers: bool,
-    /// Only pods with these labels
+    /// Select pods by label, such as app=web
     #[arg(short = 'l', long, default_value = "")]
     pub(crate) selector: String,
-    /// The most first
+    /// Sort by this resource, highest usage first
     #[arg(long, value_enum)]
     pub(crate) sort_by: Option<SortBy>,
-    /// Leave the headings out
+    /// Do not print column headers
     #[arg(long)]
     pub(crate) no_headers: bool,
 }

@@ -15,10 +15,10 @@ use crate::session::connection;
 /// Arguments of `version`.
 #[derive(Args)]
 pub(crate) struct VersionArgs {
-    /// Only this program's: no cluster is asked
+    /// Print only the client version, without contacting the cluster
     #[arg(long)]
     pub(crate) client: bool,
-    /// How to print it
+    /// Output format
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<DataFormat>,
 }

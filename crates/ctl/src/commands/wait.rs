@@ -26,7 +26,7 @@ pub(crate) struct WaitArgs {
     /// condition=NAME[=VALUE], jsonpath='{PATH}'[=VALUE], create or delete
     #[arg(long, value_parser = WaitCondition::parse)]
     pub(crate) r#for: WaitCondition,
-    /// How long to wait at most; 0 to look once, below 0 for a week
+    /// Maximum time to wait; 0 checks once, and a negative value waits for a week
     #[arg(long, value_parser = parse_timeout, default_value = "30s", allow_hyphen_values = true)]
     pub(crate) timeout: Duration,
     #[command(flatten)]

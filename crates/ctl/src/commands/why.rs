@@ -29,7 +29,7 @@ pub(crate) struct WhyArgs {
     /// TYPE/NAME or TYPE NAME, such as pod/web or service web
     #[arg(required = true)]
     pub(crate) words: Vec<String>,
-    /// For programs: {subject, healthy, reasons, fixes}
+    /// Print machine-readable output: {subject, healthy, reasons, fixes}
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<DataFormat>,
 }
@@ -37,9 +37,9 @@ pub(crate) struct WhyArgs {
 /// The output formats of `-o`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum DataFormat {
-    /// As JSON
+    /// Print JSON
     Json,
-    /// As YAML
+    /// Print YAML
     Yaml,
 }
 

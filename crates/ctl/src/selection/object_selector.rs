@@ -15,16 +15,16 @@ use crate::session::Session;
 pub(crate) struct ObjectSelector {
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
-    /// Every object with these labels
+    /// Select objects by label, such as app=web
     #[arg(short = 'l', long, default_value = "")]
     pub(crate) selector: String,
-    /// Every object with these fields, such as status.phase=Failed
+    /// Select objects by field, such as status.phase=Failed
     #[arg(long, default_value = "")]
     pub(crate) field_selector: String,
-    /// Every object of the kind in the namespace
+    /// Select all objects of the kind in the namespace
     #[arg(long)]
     pub(crate) all: bool,
-    /// Look in every namespace, with -l, --field-selector or --all
+    /// Select in all namespaces; requires -l, --field-selector or --all
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
 }

@@ -24,13 +24,13 @@ const CHUNK_BYTES: usize = 16 << 10;
 pub(crate) struct ProcessArgs {
     /// POD or TYPE/NAME, such as deployment/web
     pub(crate) pod: String,
-    /// Which container; else the first
+    /// The container's name (default: the first container)
     #[arg(short, long, default_value = "")]
     pub(crate) container: String,
-    /// Pass our input on
+    /// Pass standard input to the container
     #[arg(short = 'i', long)]
     pub(crate) stdin: bool,
-    /// Our terminal is the process's, and so is its size
+    /// Connect the container to this terminal
     #[arg(short, long)]
     pub(crate) tty: bool,
 }

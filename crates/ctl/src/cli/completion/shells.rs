@@ -6,11 +6,11 @@ use clap::ValueEnum;
 /// A supported shell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Shell {
-    /// Also with `source <(xctl completion bash)` in ~/.bashrc
+    /// Add `source <(xctl completion bash)` to ~/.bashrc
     Bash,
-    /// With `source <(xctl completion zsh)` in ~/.zshrc
+    /// Add `source <(xctl completion zsh)` to ~/.zshrc
     Zsh,
-    /// With `xctl completion fish | source` in config.fish
+    /// Add `xctl completion fish | source` to config.fish
     Fish,
 }
 

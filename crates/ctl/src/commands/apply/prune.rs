@@ -38,16 +38,16 @@ const DEFAULT_KINDS: &[(&str, &str)] = &[
 /// Options of `apply --prune`.
 #[derive(Args)]
 pub(crate) struct PruneArgs {
-    /// Delete what an earlier apply made and these files name no more, with -l or --all
+    /// Delete previously applied objects that are no longer in the manifests; requires -l or --all
     #[arg(long)]
     pub(crate) prune: bool,
-    /// With --prune: whatever its labels are
+    /// Prune objects regardless of their labels
     #[arg(long, conflicts_with = "selector")]
     pub(crate) all: bool,
-    /// Only objects of the files with these labels, and with --prune only such others
+    /// Apply and prune only objects with these labels
     #[arg(short = 'l', long, default_value = "")]
     pub(crate) selector: String,
-    /// With --prune: only these kinds, such as apps/v1/Deployment or core/v1/ConfigMap
+    /// Prune only these kinds, such as apps/v1/Deployment or core/v1/ConfigMap
     #[arg(long, value_name = "GROUP/VERSION/KIND", value_delimiter = ',')]
     pub(crate) prune_allowlist: Vec<String>,
 }

@@ -13,33 +13,33 @@ use super::entries;
 
 #[derive(Args)]
 pub(crate) struct SetClusterArgs {
-    /// A cluster
+    /// The cluster's name
     pub(crate) name: String,
-    /// Its first server, such as https://10.0.0.1:6443
+    /// The URL of the first server, such as https://10.0.0.1:6443
     #[arg(long, value_name = "URL")]
     pub(crate) server: Option<String>,
-    /// A file with the certificate of its authority, in PEM
+    /// Path to the CA certificate in PEM format
     #[arg(long, value_name = "FILE")]
     pub(crate) certificate_authority: Option<PathBuf>,
-    /// Keep the file's contents, not its path
+    /// Store the file's content instead of its path
     #[arg(long, requires = "certificate_authority")]
     pub(crate) embed_certs: bool,
 }
 
 #[derive(Args)]
 pub(crate) struct SetCredentialsArgs {
-    /// A user
+    /// The user's name
     pub(crate) name: String,
-    /// A file with the user's certificate, in PEM
+    /// Path to the client certificate in PEM format
     #[arg(long, value_name = "FILE")]
     pub(crate) client_certificate: Option<PathBuf>,
-    /// A file with its private key, in PEM
+    /// Path to the client's private key in PEM format
     #[arg(long, value_name = "FILE")]
     pub(crate) client_key: Option<PathBuf>,
-    /// A token instead, such as `xctl create token` prints
+    /// A bearer token, such as one from `xctl create token`
     #[arg(long, conflicts_with_all = ["client_certificate", "client_key"])]
     pub(crate) token: Option<String>,
-    /// Keep the files' contents, not their paths
+    /// Store the content of the files instead of their paths
     #[arg(long)]
     pub(crate) embed_certs: bool,
 }

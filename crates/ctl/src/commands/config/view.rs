@@ -11,13 +11,13 @@ use crate::output::Output;
 
 #[derive(Args)]
 pub(crate) struct ViewArgs {
-    /// Only the context in use, its cluster and its user
+    /// Print only the current context with its cluster and user
     #[arg(long)]
     pub(crate) minify: bool,
-    /// With its secrets
+    /// Include credentials
     #[arg(long)]
     pub(crate) raw: bool,
-    /// yaml, json, jsonpath=TEMPLATE or go-template=TEMPLATE
+    /// Output format: yaml, json, jsonpath=TEMPLATE or go-template=TEMPLATE
     #[arg(short, long)]
     pub(crate) output: Option<OutputFormat>,
 }

@@ -14,20 +14,21 @@ const GROUP: &str = "rbac.authorization.k8s.io";
 
 #[derive(Args)]
 pub(crate) struct BindingArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// A ClusterRole
+    /// The ClusterRole to grant
     #[arg(long, value_name = "NAME", conflicts_with = "role")]
     pub(crate) clusterrole: Option<String>,
-    /// A Role of the same namespace
+    /// The Role to grant, from the same namespace
     #[arg(long, value_name = "NAME")]
     pub(crate) role: Option<String>,
-    /// Users who have it
+    /// Users to grant the role to
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub(crate) user: Vec<String>,
-    /// Groups that have it
+    /// Groups to grant the role to
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub(crate) group: Vec<String>,
-    /// ServiceAccounts that have it
+    /// ServiceAccounts to grant the role to
     #[arg(long, value_name = "NAMESPACE:NAME", value_delimiter = ',')]
     pub(crate) serviceaccount: Vec<String>,
     #[command(flatten)]

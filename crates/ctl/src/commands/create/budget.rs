@@ -10,14 +10,15 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct BudgetArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The labels of its pods, such as app=web
+    /// The labels of the protected pods, such as app=web
     #[arg(long, required = true, value_name = "KEY=VALUE", value_delimiter = ',')]
     pub(crate) selector: Vec<String>,
-    /// How many must stay, or how many of a hundred, such as 50%
+    /// The number or percentage of pods that must stay available, such as 50%
     #[arg(long, required_unless_present = "max_unavailable", conflicts_with = "max_unavailable")]
     pub(crate) min_available: Option<String>,
-    /// How many may be gone, or how many of a hundred
+    /// The number or percentage of pods that may be unavailable
     #[arg(long)]
     pub(crate) max_unavailable: Option<String>,
     #[command(flatten)]

@@ -17,14 +17,15 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct DataArgs {
+    /// The name of the new object
     pub(crate) name: String,
     /// A key and its value
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) from_literal: Vec<String>,
-    /// A file (or a folder of them), under its own name or another key
+    /// A file or a directory of files; the key defaults to the file name
     #[arg(long, value_name = "[KEY=]FILE")]
     pub(crate) from_file: Vec<String>,
-    /// A file with a line KEY=VALUE for each key, such as .env
+    /// A file of KEY=VALUE lines, such as .env
     #[arg(long, value_name = "FILE", conflicts_with_all = ["from_literal", "from_file"])]
     pub(crate) from_env_file: Vec<PathBuf>,
     #[command(flatten)]

@@ -9,19 +9,20 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct DeploymentArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The image
+    /// The container image
     #[arg(long)]
     pub(crate) image: String,
-    /// How many pods
+    /// The number of replicas
     #[arg(short, long, default_value_t = 1)]
     pub(crate) replicas: u32,
-    /// The port that the container listens at
+    /// The port that the container listens on
     #[arg(long)]
     pub(crate) port: Option<u16>,
     #[command(flatten)]
     pub(crate) output_args: DryRunOutputArgs,
-    /// What to run instead of the image's command
+    /// The command to run instead of the image's default
     #[arg(last = true)]
     pub(crate) command: Vec<String>,
 }

@@ -10,17 +10,18 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct IngressArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// HOST/PATH=SERVICE:PORT, and ,tls or ,tls=SECRET behind it for HTTPS; /* for every path
+    /// HOST/PATH=SERVICE:PORT; append ,tls or ,tls=SECRET for HTTPS; /* matches every path
     #[arg(long, value_name = "RULE", required_unless_present = "default_backend")]
     pub(crate) rule: Vec<String>,
-    /// Where all else leads
+    /// The backend for requests that match no rule
     #[arg(long, value_name = "SERVICE:PORT")]
     pub(crate) default_backend: Option<String>,
-    /// Which IngressClass; else the default one
+    /// The IngressClass (default: the cluster's default class)
     #[arg(long, value_name = "NAME")]
     pub(crate) class: Option<String>,
-    /// Its annotations
+    /// An annotation for the Ingress
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) annotation: Vec<String>,
     #[command(flatten)]

@@ -16,35 +16,37 @@ const INSTANTIATE_ANNOTATION: &str = "cronjob.kubernetes.io/instantiate";
 
 #[derive(Args)]
 pub(crate) struct JobArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The image
+    /// The container image
     #[arg(long, required_unless_present = "from", conflicts_with = "from")]
     pub(crate) image: Option<String>,
-    /// As this CronJob makes them
+    /// Use the template of this CronJob
     #[arg(long, value_name = "cronjob/NAME", conflicts_with = "command")]
     pub(crate) from: Option<String>,
     #[command(flatten)]
     pub(crate) output_args: DryRunOutputArgs,
-    /// What to run instead of the image's command
+    /// The command to run instead of the image's default
     #[arg(last = true)]
     pub(crate) command: Vec<String>,
 }
 
 #[derive(Args)]
 pub(crate) struct CronJobArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The image
+    /// The container image
     #[arg(long)]
     pub(crate) image: String,
-    /// When, such as '*/5 * * * *'
+    /// The schedule in cron format, such as '*/5 * * * *'
     #[arg(long)]
     pub(crate) schedule: String,
-    /// What becomes of a container that ends badly: OnFailure or Never
+    /// The restart policy: OnFailure or Never
     #[arg(long, default_value = "OnFailure")]
     pub(crate) restart: String,
     #[command(flatten)]
     pub(crate) output_args: DryRunOutputArgs,
-    /// What to run instead of the image's command
+    /// The command to run instead of the image's default
     #[arg(last = true)]
     pub(crate) command: Vec<String>,
 }

@@ -9,17 +9,18 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct PriorityArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The higher, the sooner
+    /// The priority; pods with higher values are scheduled first
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) value: i32,
-    /// Of pods that name none, too
+    /// Use this class for pods that specify none
     #[arg(long)]
     pub(crate) global_default: bool,
-    /// What it is for
+    /// A description of when to use this class
     #[arg(long, default_value = "")]
     pub(crate) description: String,
-    /// Never, where its pods are to push out no others
+    /// The preemption policy: PreemptLowerPriority or Never
     #[arg(long, default_value = "PreemptLowerPriority")]
     pub(crate) preemption_policy: String,
     #[command(flatten)]

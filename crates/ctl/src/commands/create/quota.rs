@@ -10,11 +10,12 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Args)]
 pub(crate) struct QuotaArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// How much of what, such as cpu=2,memory=4Gi,pods=10
+    /// The limits, such as cpu=2,memory=4Gi,pods=10
     #[arg(long, required = true, value_name = "RESOURCE=AMOUNT", value_delimiter = ',')]
     pub(crate) hard: Vec<String>,
-    /// Only of objects in these scopes, such as BestEffort
+    /// Count only objects in these scopes, such as BestEffort
     #[arg(long, value_name = "SCOPE", value_delimiter = ',')]
     pub(crate) scopes: Vec<String>,
     #[command(flatten)]

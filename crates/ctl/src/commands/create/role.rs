@@ -14,14 +14,15 @@ pub(super) const RBAC_API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
 #[derive(Args)]
 pub(crate) struct RoleArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// What may be done: get, list, watch, create, update, patch, delete, or * for all
+    /// The allowed verbs: get, list, watch, create, update, patch, delete, or * for all
     #[arg(long, required = true, value_name = "VERB", value_delimiter = ',')]
     pub(crate) verb: Vec<String>,
-    /// With what: pods, pods/log, deployments.apps, or * for all
+    /// The resources, such as pods, pods/log, deployments.apps, or * for all
     #[arg(long, required = true, value_name = "KIND[/SUBRESOURCE]", value_delimiter = ',')]
     pub(crate) resource: Vec<String>,
-    /// Only with those of these names
+    /// Restrict the rule to objects with these names
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub(crate) resource_name: Vec<String>,
     #[command(flatten)]

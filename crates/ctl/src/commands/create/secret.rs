@@ -23,11 +23,11 @@ const COPY_AGAIN: &str = "copy it anew from where it came";
 
 #[derive(Subcommand)]
 pub(crate) enum SecretKind {
-    /// One with any keys
+    /// Create a Secret from files or literal values
     Generic(GenericArgs),
-    /// A certificate and its key
+    /// Create a Secret from a certificate and its private key
     Tls(TlsArgs),
-    /// A user and a password of a registry of images
+    /// Create a Secret with credentials for an image registry
     DockerRegistry(RegistryArgs),
 }
 
@@ -35,18 +35,19 @@ pub(crate) enum SecretKind {
 pub(crate) struct GenericArgs {
     #[command(flatten)]
     pub(crate) data: DataArgs,
-    /// What it is for, such as kubernetes.io/basic-auth
+    /// The Secret's type, such as kubernetes.io/basic-auth
     #[arg(long, default_value = "Opaque")]
     pub(crate) r#type: String,
 }
 
 #[derive(Args)]
 pub(crate) struct TlsArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The certificate, in PEM, and those that lead to its root
+    /// Path to the certificate chain in PEM format
     #[arg(long, value_name = "FILE")]
     pub(crate) cert: PathBuf,
-    /// Its private key, in PEM, without a passphrase
+    /// Path to the unencrypted private key in PEM format
     #[arg(long, value_name = "FILE")]
     pub(crate) key: PathBuf,
     #[command(flatten)]
@@ -55,8 +56,9 @@ pub(crate) struct TlsArgs {
 
 #[derive(Args)]
 pub(crate) struct RegistryArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The registry
+    /// The registry's address
     #[arg(long, value_name = "ADDRESS", default_value = "https://index.docker.io/v1/")]
     pub(crate) docker_server: String,
     #[arg(long, value_name = "NAME")]

@@ -10,20 +10,21 @@ use crate::cli::dry_run_output::DryRunOutputArgs;
 
 #[derive(Subcommand)]
 pub(crate) enum ServiceKind {
-    /// One that pods reach
+    /// Create a Service that is reachable inside the cluster
     Clusterip(ClusterIpArgs),
-    /// One that is reached at a port of every node
+    /// Create a Service that is reachable on a port of every node
     Nodeport(NodePortArgs),
-    /// One that a load balancer outside of the cluster leads to
+    /// Create a Service behind an external load balancer
     Loadbalancer(PortsArgs),
-    /// Another name for something outside of the cluster
+    /// Create a DNS alias for an external name
     Externalname(ExternalNameArgs),
 }
 
 #[derive(Args)]
 pub(crate) struct PortsArgs {
+    /// The name of the new object
     pub(crate) name: String,
-    /// The Service's port, and the container's, by number or name; else the same
+    /// The Service's port, and the container port's number or name (default: the same port)
     #[arg(long, value_name = "PORT[:TARGET]", value_delimiter = ',')]
     pub(crate) tcp: Vec<String>,
     #[command(flatten)]
@@ -34,7 +35,7 @@ pub(crate) struct PortsArgs {
 pub(crate) struct ClusterIpArgs {
     #[command(flatten)]
     pub(crate) ports: PortsArgs,
-    /// An address of its own choice; None for a Service without one, whose name stands for its pods
+    /// A specific cluster IP, or None for a headless Service
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) clusterip: Option<String>,
 }
@@ -43,7 +44,7 @@ pub(crate) struct ClusterIpArgs {
 pub(crate) struct NodePortArgs {
     #[command(flatten)]
     pub(crate) ports: PortsArgs,
-    /// The port of the nodes; else a free one
+    /// The node port (default: any free port)
     #[arg(long, value_name = "PORT")]
     pub(crate) node_port: Option<u16>,
 }
@@ -52,7 +53,7 @@ pub(crate) struct NodePortArgs {
 pub(crate) struct ExternalNameArgs {
     #[command(flatten)]
     pub(crate) ports: PortsArgs,
-    /// The other name, such as db.example.com
+    /// The external DNS name, such as db.example.com
     #[arg(long, value_name = "NAME")]
     pub(crate) external_name: String,
 }

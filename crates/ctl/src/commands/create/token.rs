@@ -17,10 +17,10 @@ use crate::session::Session;
 pub(crate) struct TokenArgs {
     /// The ServiceAccount
     pub(crate) name: String,
-    /// How long it is good for; else as the server says
+    /// The token's lifetime (default: chosen by the server)
     #[arg(long, value_parser = durations::parse)]
     pub(crate) duration: Option<Duration>,
-    /// For whom it is; else for the API
+    /// The token's audience (default: the API server)
     #[arg(long)]
     pub(crate) audience: Vec<String>,
 }
