@@ -106,7 +106,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         | Command::Complete(_)
         | Command::Explain(_)
         | Command::Version(_) => {
-            bail!("this needs no cluster, and is answered before one is asked")
+            bail!("this command runs without a session")
         }
         Command::ApiResources(args) => Box::pin(api_resources::run(session, &args, out)).await?,
     }

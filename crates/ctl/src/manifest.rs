@@ -58,7 +58,7 @@ impl ManifestArgs {
 pub(crate) async fn read_documents(session: &Session, files: &ManifestArgs) -> Result<Vec<ManifestDocument>> {
     let sources = &files.filename;
     if sources.is_empty() {
-        bail!("name what is meant by -f: a file, a folder, an address, or - for standard input");
+        bail!("specify manifests with -f: a file, a directory, a URL, or - for standard input");
     }
     let (mut parsed, mut downloader) = (Vec::new(), Downloader::default());
     let mut add =
@@ -76,7 +76,7 @@ pub(crate) async fn read_documents(session: &Session, files: &ManifestArgs) -> R
             add(&name, downloader.fetch(&name).await);
         } else if name == "-" {
             let mut bytes = Vec::new();
-            std::io::stdin().read_to_end(&mut bytes).context("read standard input")?;
+            std::io::stdin().read_to_end(&mut bytes).context("cannot read standard input")?;
             add("standard input", Ok(bytes));
         } else {
             for path in list_manifest_files(source, files.recursive)? {
@@ -86,7 +86,7 @@ pub(crate) async fn read_documents(session: &Session, files: &ManifestArgs) -> R
     }
     if parsed.is_empty() {
         bail!(
-            "there is no object in {}",
+            "no objects found in {}",
             sources.iter().map(|s| s.display().to_string()).collect::<Vec<_>>().join(", ")
         );
     }
@@ -94,13 +94,13 @@ pub(crate) async fn read_documents(session: &Session, files: &ManifestArgs) -> R
 }
 
 fn list_manifest_files(source: &Path, recursive: bool) -> Result<Vec<PathBuf>> {
-    let kind = fs::metadata(source).with_context(|| format!("read {}", source.display()))?;
+    let kind = fs::metadata(source).with_context(|| format!("cannot read {}", source.display()))?;
     if !kind.is_dir() {
         return Ok(vec![source.to_owned()]);
     }
     let mut entries: Vec<PathBuf> = fs::read_dir(source)
         .and_then(|entries| entries.map(|entry| entry.map(|entry| entry.path())).collect())
-        .with_context(|| format!("read the folder {}", source.display()))?;
+        .with_context(|| format!("cannot read the directory {}", source.display()))?;
     entries.sort();
     let mut files = Vec::new();
     for path in entries {
@@ -127,13 +127,15 @@ fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocume
     for field in ["apiVersion", "kind"] {
         if object.text(&[field]).is_empty() {
             let found = object.as_map().keys().find(|key| *key != field && key.eq_ignore_ascii_case(field));
-            let hint = found.map(|found| format!(": write it so, not {found:?}")).unwrap_or_default();
+            let hint = found
+                .map(|found| format!(" (found {found:?}, but field names are case-sensitive)"))
+                .unwrap_or_default();
             return Err(format!("{position}: {field}: missing{hint}"));
         }
     }
     let resource = resource_table::by_kind(object.api_version(), object.kind()).ok_or_else(|| {
         let (version, kind) = (object.api_version(), object.kind());
-        format!("{position}: there is no kind {kind:?} in {version:?}: {}", suggest_kind(version, kind))
+        format!("{position}: unknown kind {kind:?} in {version:?}: {}", suggest_kind(version, kind))
     })?;
     set_namespace(session, resource, &mut object).map_err(|message| format!("{position}: {message}"))?;
     Ok((resource, object))
@@ -146,11 +148,11 @@ fn suggest_kind(version: &str, kind: &str) -> String {
     let in_version = near.clone().find(|resource| resource.api_version().eq_ignore_ascii_case(version));
     match in_version.or_else(|| near.next()) {
         Some(resource) if resource.kind == kind => format!("its apiVersion is {}", resource.api_version()),
-        Some(resource) if resource.api_version() == version => format!("write {:?}", resource.kind),
+        Some(resource) if resource.api_version() == version => format!("use {:?}", resource.kind),
         Some(resource) => {
-            format!("write {:?}, whose apiVersion is {}", resource.kind, resource.api_version())
+            format!("use {:?}, whose apiVersion is {}", resource.kind, resource.api_version())
         }
-        None => "`xctl api-resources` lists the kinds there are".to_owned(),
+        None => "`xctl api-resources` lists all kinds".to_owned(),
     }
 }
 
@@ -162,7 +164,7 @@ fn set_namespace(session: &Session, resource: &Resource, object: &mut Object) ->
     match object.namespace() {
         "" => object.set(&["metadata", "namespace"], session.namespace.clone()),
         named if session.namespace_is_forced && named != session.namespace => {
-            return Err(format!("metadata.namespace: it is {named:?}, but -n says {:?}", session.namespace));
+            return Err(format!("metadata.namespace: {named:?} does not match -n {:?}", session.namespace));
         }
         _ => {}
     }

@@ -101,14 +101,14 @@ async fn apply_object(
     manifest: &Object,
 ) -> Result<(Object, ApplyOutcome)> {
     if manifest.name().is_empty() {
-        bail!("metadata.name: missing: `xctl create` takes generateName");
+        bail!("metadata.name: missing: use `xctl create` for generateName");
     }
     let manifest = &encode_string_data(resource, manifest);
     let bytes = manifest.to_json().len();
     if bytes > MAX_ANNOTATIONS_BYTES {
         bail!(
-            "the manifest has {bytes} bytes, more than the {MAX_ANNOTATIONS_BYTES} that `xctl apply` can keep \
-             in an annotation for the next time: use `xctl create -f`"
+            "the manifest has {bytes} bytes, more than the {MAX_ANNOTATIONS_BYTES} that `xctl apply` can \
+             store in its last-applied annotation: use `xctl create -f`"
         );
     }
     retry_on_conflict(async || {

@@ -19,7 +19,7 @@ pub(crate) async fn run(session: &Session, args: &ProcessArgs, out: &mut Output)
     let container = pod_lookup::select_container(&pod, &args.container, out)?;
     let has = |field: &str| container_flag(&pod, &container, field);
     if args.stdin && !has("stdin") {
-        out.note(format!("error: container {container} has no stdin: its spec does not say `stdin: true`"))?;
+        out.note(format!("error: container {container} has no stdin: its spec does not set `stdin: true`"))?;
     }
     if args.tty && !has("tty") {
         out.note(format!("Unable to use a TTY - container {container} did not allocate one"))?;

@@ -128,7 +128,7 @@ async fn list_permissions(session: &Session, no_headers: bool, out: &mut Output)
     let answer = create_review(session, "authorization.k8s.io", "selfsubjectrulesreviews", spec).await?;
     let status = answer.get(&["status"]).unwrap_or(&Value::Null);
     if status["incomplete"] == true {
-        let why = status["evaluationError"].as_str().unwrap_or("the server does not know all of them");
+        let why = status["evaluationError"].as_str().unwrap_or("the server could not evaluate all rules");
         out.note(format!("warning: the list may be incomplete: {why}"))?;
     }
     let headers = ["Resources", "Non-Resource URLs", "Resource Names", "Verbs"];
@@ -165,8 +165,9 @@ fn rule_rows(status: &Value) -> Vec<Vec<String>> {
 
 async fn who_am_i(session: &Session, out: &mut Output) -> Result<ExitCode> {
     let answer = create_review(session, "authentication.k8s.io", "selfsubjectreviews", Value::Null).await?;
-    let user =
-        answer.get(&["status", "userInfo"]).ok_or_else(|| anyhow!("the server does not say who you are"))?;
+    let user = answer
+        .get(&["status", "userInfo"])
+        .ok_or_else(|| anyhow!("the server returned no user information"))?;
     let groups = user.get("groups").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let groups = groups.collect::<Vec<_>>().join(" ");
     let name = user.get("username").and_then(Value::as_str).unwrap_or_default();

@@ -47,8 +47,8 @@ async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Resul
     });
     removed.await?;
     Ok(out.line(format!(
-        "{name} is no master of this cluster any more; to take it in again: stop it, move its data folder aside, \
-         make a master token (`xctl token create --master`) into its token_file, and start it"
+        "{name} was removed from the cluster; to add it again, stop it, move its data directory aside, \
+         write a token from `xctl token create --master` to its token_file, and start it"
     ))?)
 }
 
@@ -82,8 +82,11 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
 }
 
 fn print_status(status: &ClusterStatusResponse, out: &mut Output) -> Result<()> {
-    let leader =
-        if status.leader.is_empty() { "none: no majority of the masters answers" } else { &status.leader };
+    let leader = if status.leader.is_empty() {
+        "none: a majority of the masters is unreachable"
+    } else {
+        &status.leader
+    };
     out.line(format!("cluster   {}", status.cluster_id))?;
     out.line(format!("version   {}", status.version))?;
     out.line(format!("leader    {leader} (term {})", status.term))?;

@@ -34,7 +34,7 @@ pub(crate) async fn run(session: &Session, out: &mut Output) -> Result<()> {
     for line in services.iter().filter_map(service_address) {
         out.line(line)?;
     }
-    Ok(out.note("\n`xctl cluster status` shows the masters, and which of them leads.")?)
+    Ok(out.note("\n`xctl cluster status` shows the masters and the current leader.")?)
 }
 
 /// Describes where a Service is reachable. Returns `None` for internal services.

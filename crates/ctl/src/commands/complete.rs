@@ -43,7 +43,7 @@ pub(crate) fn print_script(args: &CompletionArgs, out: &mut Output) -> Result<Ex
 
 /// The command by which the script calls this program. A name without a path is left to the shell's search
 /// path.
-#[allow(clippy::disallowed_methods, reason = "a script has to name this program as its user does")]
+#[allow(clippy::disallowed_methods, reason = "the script must call this program as the user did")]
 fn program_name() -> String {
     let word = std::env::args().next().unwrap_or_default();
     match std::fs::canonicalize(&word) {

@@ -89,7 +89,7 @@ pub(crate) struct SetContextArgs {
 pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output) -> Result<ExitCode> {
     let path = kubeconfig_path(global)?;
     let text = std::fs::read(&path).and_then(text_file::decode);
-    let text = text.with_context(|| format!("read {}", path.display()))?;
+    let text = text.with_context(|| format!("cannot read {}", path.display()))?;
     let mut config: Mapping =
         serde_yaml_ng::from_str(&text).with_context(|| format!("kubeconfig {}", path.display()))?;
     match command {
@@ -140,8 +140,8 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
                 .retain(|entry| entry.get("name").and_then(Value::as_str) != Some(args.name.as_str()));
             write(&path, &config)?;
             if current(&config) == args.name {
-                let next = "name another by `xctl config use-context`";
-                out.note(format!("warning: this removed the context in use: {next}"))?;
+                let next = "select another with `xctl config use-context`";
+                out.note(format!("warning: this removed the current context: {next}"))?;
             }
             out.line(format!("deleted context {} from {}", args.name, path.display()))?;
         }
@@ -200,7 +200,7 @@ fn entries<'a>(config: &'a mut Mapping, what: &str) -> Result<&'a mut Vec<Value>
         config.insert(what.into(), Value::Sequence(Vec::new()));
     }
     let list = config.get_mut(what).and_then(Value::as_sequence_mut);
-    list.ok_or_else(|| anyhow!("{what}: this is no list"))
+    list.ok_or_else(|| anyhow!("{what}: expected a list"))
 }
 
 fn add_context(config: &mut Mapping, name: &str) -> Result<()> {
@@ -214,7 +214,7 @@ fn add_context(config: &mut Mapping, name: &str) -> Result<()> {
 fn rename(config: &mut Mapping, args: &RenameArgs) -> Result<()> {
     context(config, &args.name)?;
     if context(config, &args.to).is_ok() {
-        bail!("there is a context named {:?} already", args.to);
+        bail!("context {:?} already exists", args.to);
     }
     for entry in entries(config, "contexts")? {
         if entry.get("name").and_then(Value::as_str) == Some(args.name.as_str())
@@ -269,7 +269,7 @@ fn write(path: &Path, config: &Mapping) -> Result<()> {
         file.sync_all()?;
         std::fs::rename(&temporary, path)
     };
-    write().with_context(|| format!("write {}", path.display()))
+    write().with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ impl NodeArgs {
         let params = ListParams { label_selector, ..ListParams::default() };
         let list = session.client.list(resource, "", &params).await?;
         if list.items.is_empty() {
-            bail!("no node has these labels: `xctl get nodes --show-labels` shows what there is");
+            bail!("no node has these labels: `xctl get nodes --show-labels` lists the existing labels");
         }
         Ok(list.items.iter().map(|node| node.name().to_owned()).collect())
     }
@@ -41,7 +41,7 @@ impl NodeArgs {
 fn node_name(word: &str) -> Result<String> {
     match word.split_once('/') {
         Some((kind, name)) if resource_arg::resolve_kind(kind)?.kind == "Node" => Ok(name.to_owned()),
-        Some(_) => bail!("{word:?}: this is no node: write NAME or node/NAME"),
+        Some(_) => bail!("{word:?} is not a node: expected NAME or node/NAME"),
         None => Ok(word.to_owned()),
     }
 }

@@ -61,7 +61,7 @@ pub(crate) async fn run(session: &Session, args: &CpArgs, out: &mut Output) -> R
             }
             Ok(())
         }
-        _ => bail!("one of the two must be in a pod: write [NAMESPACE/]POD:PATH for it"),
+        _ => bail!("exactly one of source and destination must be in a pod: use [NAMESPACE/]POD:PATH"),
     }
 }
 
@@ -101,8 +101,8 @@ impl Container {
         if to.ends_with('/') || self.is_folder(to).await? {
             destination.push(copied_name(&from)?);
         }
-        let (folder, name) = split_target(&destination).ok_or_else(|| anyhow!("{to:?} names no file"))?;
-        let folder = folder.to_str().ok_or_else(|| anyhow!("{to:?} is no text"))?;
+        let (folder, name) = split_target(&destination).ok_or_else(|| anyhow!("{to:?} has no file name"))?;
+        let folder = folder.to_str().ok_or_else(|| anyhow!("{to:?} is not valid UTF-8"))?;
         let how: &[&str] = if no_preserve { &["--no-same-permissions", "--no-same-owner"] } else { &[] };
         let command = [&["tar"], how, &["-xmf", "-", "-C", folder]].concat();
         let (sender, answers) = self.start(&command, true).await?;
@@ -160,9 +160,9 @@ impl Container {
         match ended.code {
             0 => Ok(()),
             127 => {
-                bail!("container {:?} of pod {} has no tar, which cp needs there", self.name, self.pod.name())
+                bail!("container {:?} of pod {} has no tar, which cp requires", self.name, self.pod.name())
             }
-            code => bail!("tar in pod {} ended with {code}: {}", self.pod.name(), output.trim()),
+            code => bail!("tar in pod {} exited with code {code}: {}", self.pod.name(), output.trim()),
         }
     }
 }
@@ -206,10 +206,10 @@ async fn collect_output(
                 stderr.truncate(MAX_STDERR_BYTES);
             }
             Some(exec_response::Message::ExitCode(exit)) => code = Some(exit),
-            None => bail!("the server sent something that this client does not know: use a newer xctl"),
+            None => bail!("the server sent an unknown message: upgrade xctl"),
         }
     }
-    let code = code.ok_or_else(|| anyhow!("the connection ended before the copy did: copy again"))?;
+    let code = code.ok_or_else(|| anyhow!("the connection closed before the copy finished: try again"))?;
     Ok(CommandResult { code, stderr })
 }
 

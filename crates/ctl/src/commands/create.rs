@@ -113,12 +113,12 @@ pub(crate) struct NameArgs {
 pub(crate) async fn run(session: &Session, args: &CreateArgs, out: &mut Output) -> Result<ExitCode> {
     let Some(kind) = &args.kind else {
         if args.files.is_empty() {
-            bail!("say what to create: -f FILE, or a kind: `xctl create --help` lists them");
+            bail!("specify -f FILE or a kind to create: see `xctl create --help`");
         }
         return create_from_manifests(session, args, out).await;
     };
     if !args.files.is_empty() {
-        bail!("give files, or a kind and its name, not both");
+        bail!("-f cannot be combined with a kind and a name");
     }
     if let CreateKind::Token(args) = kind {
         return token::run(session, args, out).await;
@@ -127,7 +127,7 @@ pub(crate) async fn run(session: &Session, args: &CreateArgs, out: &mut Output) 
     // The options may also come before the kind.
     let output_args = &args.output_args.with_defaults(output_args);
     let resource = resource_table::by_kind(object.api_version(), object.kind())
-        .ok_or_else(|| anyhow!("the resource table lacks a row"))?;
+        .ok_or_else(|| anyhow!("the resource table lacks this kind"))?;
     output_args.dry_run.set_namespace(session, resource, &mut object);
     if !output_args.dry_run.is_client() {
         object = output_args.dry_run.writing_session(session).client.create(resource, &object).await?;
@@ -152,7 +152,7 @@ async fn build_object<'a>(session: &Session, kind: &'a CreateKind) -> Result<(Ob
         CreateKind::Poddisruptionbudget(args) => (budget::build_budget(args)?, &args.output_args),
         CreateKind::Quota(args) => (quota::build_quota(args)?, &args.output_args),
         CreateKind::Priorityclass(args) => (priority::build_priority_class(args), &args.output_args),
-        CreateKind::Token(_) => bail!("a token is no object: it is made apart"),
+        CreateKind::Token(_) => bail!("a token is requested from the server, not built as an object"),
         CreateKind::Service(kind) => service::build_service(kind)?,
         CreateKind::Role(args) => (role::build_role("Role", args)?, &args.output_args),
         CreateKind::Clusterrole(args) => (role::build_role("ClusterRole", args)?, &args.output_args),

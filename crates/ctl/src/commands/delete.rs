@@ -182,7 +182,7 @@ async fn wait_for_deletion(
     }
     out.write_bytes(b"")?;
     let timeout_message =
-        "they are deleted but not gone yet: `xctl get` shows what holds them (finalizers, a grace period)";
+        "timed out waiting for the deletion: use `xctl get` to check for finalizers or a grace period";
     Ok(timeout(args.timeout, all).await.map_err(|_| anyhow!(timeout_message))??)
 }
 

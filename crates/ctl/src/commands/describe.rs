@@ -48,7 +48,7 @@ pub(crate) struct DescribeArgs {
 pub(crate) async fn run(session: &Session, args: &DescribeArgs, out: &mut Output) -> Result<()> {
     let objects = fetch_objects(session, args).await?;
     if objects.is_empty() {
-        bail!("there is nothing to describe: `xctl get` with the same words shows what there is");
+        bail!("no matching objects found: check the arguments with `xctl get`");
     }
     for (index, (resource, object)) in objects.iter().enumerate() {
         if index > 0 {

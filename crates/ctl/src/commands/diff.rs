@@ -28,7 +28,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
     let folder = private_dir::create("xctl-diff-")?;
     let (live, merged) = (folder.path().join("LIVE"), folder.path().join("MERGED"));
     for side in [&live, &merged] {
-        std::fs::create_dir(side).context("make a temporary folder")?;
+        std::fs::create_dir(side).context("cannot create a temporary directory")?;
     }
     for document in manifest::read_documents(session, &args.files).await? {
         let (resource, object) = match document {
@@ -49,7 +49,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
     }
     let mut command = Command::new("diff");
     command.args(["-u", "-N", "LIVE", "MERGED"]).current_dir(folder.path());
-    let output = command.output().context("run diff: it has to be installed")?;
+    let output = command.output().context("cannot run diff: check that it is installed")?;
     out.write_bytes(&output.stdout)?;
     out.write_error_bytes(&output.stderr)?;
     Ok(output
@@ -72,7 +72,7 @@ fn write_object(folder: &Path, resource: &Resource, object: &Object) -> Result<(
     let group = if resource.group.is_empty() { String::new() } else { format!("{}.", resource.group) };
     let name = format!("{group}{}.{}.{}", resource.singular, object.namespace(), object.name());
     let text = yaml::to_string(&object.into_value());
-    std::fs::write(folder.join(name), text).context("write a temporary file")
+    std::fs::write(folder.join(name), text).context("cannot write a temporary file")
 }
 
 /// Replaces the values of Secrets by marks that only show which values differ.

@@ -55,9 +55,10 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
     let mut complaint = String::new();
     loop {
         std::fs::write(&path, format!("{EDIT_INSTRUCTIONS}{complaint}{text}"))
-            .context("write the temporary file")?;
+            .context("cannot write the temporary file")?;
         open_editor(&path)?;
-        let edited = std::fs::read(&path).and_then(text_file::decode).context("read the temporary file")?;
+        let edited =
+            std::fs::read(&path).and_then(text_file::decode).context("cannot read the temporary file")?;
         let edited = without_comments(&edited);
         if edited.trim().is_empty() || edited == original {
             return Ok(false);
@@ -66,7 +67,11 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
             let why = complaint.trim_start_matches("# ").trim_end_matches(['#', '\n']).trim();
             // Keep the user's text.
             let kept = folder.keep().join(file);
-            bail!("{}: {why}; your text is kept in {}", reference(resource, object.name()), kept.display());
+            bail!(
+                "{}: {why}; your changes are saved in {}",
+                reference(resource, object.name()),
+                kept.display()
+            );
         }
         match update_from_text(session, resource, &edited).await {
             Ok(()) => return Ok(true),
@@ -83,7 +88,7 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
 async fn update_from_text(session: &Session, resource: &'static Resource, text: &str) -> Result<(), String> {
     let parsed = manifest::parse_value(text, Some(resource))?;
     for field in &parsed.duplicates {
-        warning(&format!("{field} is there twice: the last one counts"));
+        warning(&format!("{field} appears twice: the last value is used"));
     }
     let serde_json::Value::Object(map) = parsed.value else { return Err("expected an object".to_owned()) };
     let object = Object::from_map(map);
@@ -98,16 +103,17 @@ fn without_comments(text: &str) -> String {
 fn open_editor(path: &Path) -> Result<()> {
     let editor = editor();
     let mut words = editor.split_whitespace();
-    let program = words.next().ok_or_else(|| anyhow!("name your editor in $EDITOR"))?;
+    let program = words.next().ok_or_else(|| anyhow!("no editor is configured: set $EDITOR"))?;
     let status = Command::new(program).args(words).arg(path).status();
-    let status = status.with_context(|| format!("run the editor {editor:?}: name another in $EDITOR"))?;
+    let status =
+        status.with_context(|| format!("cannot run the editor {editor:?}: set $EDITOR to another one"))?;
     if !status.success() {
-        bail!("the editor {editor:?} ended with {status}: nothing was changed");
+        bail!("the editor {editor:?} failed with {status}: nothing was changed");
     }
     Ok(())
 }
 
-#[allow(clippy::disallowed_methods, reason = "a command line reads its environment")]
+#[allow(clippy::disallowed_methods, reason = "the environment selects the editor")]
 fn editor() -> String {
     let set = ["KUBE_EDITOR", "VISUAL", "EDITOR"].into_iter().find_map(|name| std::env::var(name).ok());
     set.filter(|editor| !editor.trim().is_empty()).unwrap_or_else(|| "vi".to_owned())

@@ -68,7 +68,7 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
 /// The field selector for `--for TYPE/NAME`.
 fn involved_object_selector(args: &EventsArgs) -> Result<String> {
     let Some(about) = &args.r#for else { return Ok(String::new()) };
-    let (kind, name) = about.split_once('/').ok_or_else(|| anyhow!("--for {about:?}: write TYPE/NAME"))?;
+    let (kind, name) = about.split_once('/').ok_or_else(|| anyhow!("--for {about:?}: expected TYPE/NAME"))?;
     Ok(format!("involvedObject.kind={},involvedObject.name={name}", resource_arg::resolve_kind(kind)?.kind))
 }
 

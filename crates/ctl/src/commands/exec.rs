@@ -35,7 +35,7 @@ pub(crate) async fn run(session: &Session, args: &ExecArgs, out: &mut Output) ->
     let (sender, answers) = start_command(session, &pod, &container, args.command.clone(), streams).await?;
     let code = container_process::relay_until_exit(answers, sender, to_request, streams, out).await?;
     let code =
-        code.ok_or_else(|| anyhow!("the connection ended before the command did: see `xctl get pods`"))?;
+        code.ok_or_else(|| anyhow!("the connection closed before the command exited: see `xctl get pods`"))?;
     Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)))
 }
 

@@ -93,10 +93,10 @@ fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
     let resource = resource_arg::resolve_kind(kind)?;
     let version = resource.versions.first().copied().unwrap_or_default();
     let schemas = VersionSchemas::load(resource.group, version)
-        .ok_or_else(|| anyhow!("nothing is known of {path:?}"))?;
+        .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
     let kind_schema = schemas
         .kind_schema(resource.kind, resource.group)
-        .ok_or_else(|| anyhow!("nothing is known of {path:?}"))?;
+        .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
     let (mut schema, mut field) = (kind_schema, None);
     for name in fields.split('.').filter(|name| !name.is_empty()) {
         let inner = schemas.element_schema(schema);

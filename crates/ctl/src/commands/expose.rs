@@ -98,7 +98,7 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
         None => declared_ports(resource, object),
     };
     if ports.is_empty() {
-        bail!("couldn't find port via --port flag or introspection: say --port NUMBER");
+        bail!("couldn't find port via --port flag or introspection: use --port NUMBER");
     }
     let named = ports.len() > 1;
     let ports: Vec<Value> = ports
@@ -146,7 +146,8 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
 
 fn parse_pairs(option: &str, words: &[String]) -> Result<Map<String, Value>> {
     let pair = |word: &String| {
-        let (key, value) = word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: write KEY=VALUE"))?;
+        let (key, value) =
+            word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected KEY=VALUE"))?;
         Ok((key.to_owned(), json!(value)))
     };
     words.iter().map(pair).collect()
@@ -158,16 +159,17 @@ fn pod_selector(resource: &Resource, object: &Object) -> Result<Map<String, Valu
         "Service" | "ReplicationController" => object.get(&["spec", "selector"]),
         "Deployment" | "ReplicaSet" => {
             if object.get(&["spec", "selector", "matchExpressions"]).is_some() {
-                bail!("couldn't convert expressions of the selector to a map: write the Service by hand");
+                bail!(
+                    "couldn't convert expressions of the selector to a map: create the Service from a \
+                     manifest"
+                );
             }
             object.get(&["spec", "selector", "matchLabels"])
         }
         _ => bail!("cannot expose a {}: expose deployments, replicasets, pods or services", resource.kind),
     };
     let found = found.and_then(Value::as_object).filter(|labels| !labels.is_empty());
-    found
-        .cloned()
-        .ok_or_else(|| anyhow!("{} has no labels by which its pods could be selected", object.name()))
+    found.cloned().ok_or_else(|| anyhow!("{} has no labels to select pods by: use --selector", object.name()))
 }
 
 fn declared_ports(resource: &Resource, object: &Object) -> Vec<i64> {

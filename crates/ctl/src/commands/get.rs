@@ -92,7 +92,7 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
         let resource_args = resource_arg::parse_resource_args(&args.words)?;
         is_named = resource_args.iter().any(|arg| !arg.names.is_empty());
         if args.watch || args.watch_only {
-            let [only] = resource_args.as_slice() else { bail!("-w follows one kind: name one") };
+            let [only] = resource_args.as_slice() else { bail!("-w can only watch one kind") };
             return watch::run(session, args, only, out).await;
         }
         for arg in &resource_args {
@@ -151,7 +151,7 @@ async fn fetch_objects(
             .items);
     }
     if args.all_namespaces || !args.selector.is_empty() || !args.field_selector.is_empty() {
-        bail!("give names, or -A, -l and --field-selector, not both");
+        bail!("names cannot be combined with -A, -l or --field-selector");
     }
     let mut found = Vec::new();
     for name in &arg.names {

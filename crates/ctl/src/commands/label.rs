@@ -34,12 +34,12 @@ pub(crate) async fn run(session: &Session, field: &str, args: &LabelArgs, out: &
     let (changes, words): (Vec<String>, Vec<String>) = args.words.iter().cloned().partition(is_change);
     if args.list {
         if !changes.is_empty() {
-            bail!("--list changes nothing: leave {} out", changes.join(" "));
+            bail!("--list cannot be combined with changes: remove {}", changes.join(" "));
         }
         return list_values(session, field, &words, args, out).await;
     }
     if changes.is_empty() {
-        bail!("say what to change: KEY=VALUE sets, KEY- removes");
+        bail!("specify at least one change: KEY=VALUE sets, KEY- removes");
     }
     let changes = parse_changes(&changes)?;
     for (resource, object) in object_selector::fetch_objects(session, &words, &args.object_selector).await? {
@@ -77,7 +77,7 @@ fn parse_changes(changes: &[String]) -> Result<Map<String, Value>> {
             None => (change.trim_end_matches('-'), Value::Null),
         };
         if key.is_empty() {
-            bail!("{change:?}: write KEY=VALUE or KEY-");
+            bail!("{change:?}: expected KEY=VALUE or KEY-");
         }
         map.insert(key.to_owned(), value);
     }
@@ -97,7 +97,7 @@ async fn label_object(
     let now = |key: &String| object.get(&["metadata", field, key]);
     for (key, value) in changes {
         if !args.overwrite && !value.is_null() && now(key).is_some_and(|now| now != value) {
-            bail!("{name} has {key} already: say --overwrite to replace its value");
+            bail!("{name} already has {key}: use --overwrite to replace its value");
         }
     }
     let word = match (field, changes.values().all(Value::is_null)) {

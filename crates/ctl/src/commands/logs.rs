@@ -88,7 +88,7 @@ pub(crate) async fn run(session: &Session, args: &LogsArgs, out: &mut Output) ->
     let most = args.max_log_requests;
     if all.len() > most {
         bail!(
-            "that is {} containers, more than {most}: narrow the selector, or allow more by --max-log-requests",
+            "{} containers exceed the limit of {most}: narrow the selector, or raise --max-log-requests",
             all.len()
         );
     }
@@ -109,7 +109,8 @@ pub(crate) async fn run(session: &Session, args: &LogsArgs, out: &mut Output) ->
         stream::iter(streams).flatten().boxed()
     };
     while let Some(chunk) = chunks.next().await {
-        let (prefix, data) = chunk.context("the stream of logs broke: run it again, with --since 10s")?;
+        let (prefix, data) =
+            chunk.context("the log stream was interrupted: run the command again with --since 10s")?;
         out.write_bytes(&prefix_lines(&prefix, &data))?;
     }
     Ok(())

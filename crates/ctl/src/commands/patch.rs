@@ -89,8 +89,8 @@ fn read_patch_text(args: &PatchArgs) -> Result<String> {
         (Some(text), _) => Ok(text.clone()),
         (None, Some(path)) => std::fs::read(path)
             .and_then(text_file::decode)
-            .with_context(|| format!("read {}", path.display())),
-        (None, None) => bail!("say what to change, with -p or --patch-file"),
+            .with_context(|| format!("cannot read {}", path.display())),
+        (None, None) => bail!("specify a patch with -p or --patch-file"),
     }
 }
 
@@ -99,14 +99,14 @@ fn parse_patch(text: &str, form: PatchType, resource: Option<&Resource>) -> Resu
     let ParsedValue { value, duplicates } = manifest::parse_value(text, resource)
         .map_err(|error| anyhow!("unable to parse {text:?}: {error}"))?;
     for field in duplicates.iter().filter(|_| resource.is_none()) {
-        warning(&format!("{field} is there twice: the last one counts"));
+        warning(&format!("{field} appears twice: the last value is used"));
     }
     match form {
         PatchType::Json if !value.is_array() => {
-            bail!("a JSON patch is a list of operations: [{{\"op\": …, \"path\": …, \"value\": …}}]")
+            bail!("a JSON patch must be a list of operations: [{{\"op\": …, \"path\": …, \"value\": …}}]")
         }
         PatchType::Strategic | PatchType::Merge if !value.is_object() => {
-            bail!("the change is to be an object, such as {{\"spec\": {{\"replicas\": 2}}}}")
+            bail!("the patch must be an object, such as {{\"spec\": {{\"replicas\": 2}}}}")
         }
         PatchType::Json => Ok(Patch::Json(value)),
         PatchType::Merge => Ok(Patch::Merge(value)),

@@ -91,7 +91,8 @@ async fn listen(addresses: &[String], port: u16) -> Result<Vec<TcpListener>> {
             }
             continue;
         }
-        let ip: IpAddr = address.parse().with_context(|| format!("--address {address}: not an IP"))?;
+        let ip: IpAddr =
+            address.parse().with_context(|| format!("--address {address}: not an IP address"))?;
         let listener = TcpListener::bind(SocketAddr::new(ip, port)).await;
         listeners.push(listener.map_err(|why| anyhow::anyhow!(listen_error(port, &why)))?);
     }
@@ -99,5 +100,5 @@ async fn listen(addresses: &[String], port: u16) -> Result<Vec<TcpListener>> {
 }
 
 fn listen_error(port: u16, why: &std::io::Error) -> String {
-    format!("unable to listen on port {port}: {why}: take another one, or :REMOTE for any")
+    format!("unable to listen on port {port}: {why}: choose another port, or use :REMOTE for any free port")
 }

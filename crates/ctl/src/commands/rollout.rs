@@ -91,7 +91,7 @@ pub(crate) async fn run(session: &Session, command: &RolloutCommand, out: &mut O
                 } else {
                     let timeout_error = || {
                         anyhow!(
-                            "{} is not rolled out yet: `xctl describe` says why",
+                            "{} is not rolled out yet: see `xctl describe` for details",
                             reference(resource, &name)
                         )
                     };
@@ -115,7 +115,7 @@ pub(crate) async fn run(session: &Session, command: &RolloutCommand, out: &mut O
         RolloutCommand::Undo(args) => {
             for (resource, name) in resolve_workloads(session, &args.workloads).await? {
                 if resource.kind == "StatefulSet" {
-                    bail!("undo: only deployments and daemonsets keep their older templates so far");
+                    bail!("undo is only supported for deployments and daemonsets so far");
                 }
                 let done = undo::run(session, resource, &name, args.to_revision).await?;
                 out.line(format!("{} {done}", reference(resource, &name)))?;
@@ -134,11 +134,11 @@ async fn resolve_workloads(
     for arg in resource_arg::parse_resource_args(&args.words)? {
         let resource = arg.resource;
         if resource.group != "apps" || !matches!(resource.kind, "Deployment" | "DaemonSet" | "StatefulSet") {
-            bail!("{} have no rollouts: deployments, daemonsets and statefulsets do", resource.plural);
+            bail!("{} have no rollouts: only deployments, daemonsets and statefulsets do", resource.plural);
         }
         if !arg.names.is_empty() {
             if !args.selector.is_empty() {
-                bail!("give names, or -l, not both");
+                bail!("names cannot be combined with -l");
             }
             named.extend(arg.names.into_iter().map(|name| (resource, name)));
             continue;
@@ -148,7 +148,7 @@ async fn resolve_workloads(
         named.extend(list.items.iter().map(|object| (resource, object.name().to_owned())));
     }
     if named.is_empty() {
-        bail!("there is none of these in namespace {}", session.namespace);
+        bail!("no matching workloads in namespace {}", session.namespace);
     }
     Ok(named)
 }
@@ -157,7 +157,7 @@ async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &
     let word = if paused { "paused" } else { "resumed" };
     for (resource, name) in resolve_workloads(session, args).await? {
         if resource.kind != "Deployment" {
-            bail!("{} cannot be {word}: deployments can", resource.plural);
+            bail!("{} cannot be {word}: only deployments can", resource.plural);
         }
         let changed = update_with_retry(session, resource, &name, |object| {
             if paused {
@@ -207,15 +207,15 @@ async fn follow_status(
     let mut live = out.progress();
     let outcome = loop {
         let Some(object) = cache.get(&session.namespace, name) else {
-            break Err(anyhow!("{} was deleted meanwhile", reference(resource, name)));
+            break Err(anyhow!("{} was deleted during the rollout", reference(resource, name)));
         };
         match progress::rollout_progress(&object) {
             RolloutProgress::Waiting(text) => live.update(out, text)?,
             RolloutProgress::Done(text) => break Ok(text),
-            RolloutProgress::Failed(text) => break Err(anyhow!("{text}: `xctl describe` says why")),
+            RolloutProgress::Failed(text) => break Err(anyhow!("{text}: see `xctl describe` for details")),
         }
         if let Err(RecvError::Closed) = changes.recv().await {
-            break Err(anyhow!("the watch ended: run it again"));
+            break Err(anyhow!("the watch ended: run the command again"));
         }
     };
     live.finish();

@@ -85,11 +85,11 @@ pub(crate) struct RunArgs {
 pub(crate) async fn run(session: &Session, args: &RunArgs, out: &mut Output) -> Result<ExitCode> {
     let follows = args.attach || args.stdin;
     if args.rm && !follows {
-        bail!("--rm deletes what was followed to its end: add --attach or -i");
+        bail!("--rm requires --attach or -i");
     }
     let is_dry_run = !args.output_args.dry_run.suffix().is_empty();
     if follows && is_dry_run {
-        bail!("--dry-run makes no pod that could be followed: leave --attach and -i out");
+        bail!("--dry-run cannot be combined with --attach or -i");
     }
     let pods = resource_arg::resolve_kind("pods")?;
     let pod = create_object(session, args, pods, build_pod(args)?).await?;
@@ -181,7 +181,7 @@ fn labels(args: &RunArgs) -> Result<Map<String, Value>> {
 
 fn parse_pairs(option: &str, form: &str, words: &[String]) -> Result<Vec<(String, Value)>> {
     let pair = |word: &String| {
-        let (key, value) = word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: write {form}"))?;
+        let (key, value) = word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected {form}"))?;
         Ok((key.to_owned(), json!(value)))
     };
     words.iter().map(pair).collect()

@@ -152,7 +152,7 @@ fn template_path(resource: &Resource) -> Result<&'static [&'static str]> {
 /// The matching containers and init containers of an object.
 fn containers_mut<'a>(object: &'a mut Object, pattern: &str) -> Result<Vec<&'a mut Value>> {
     let resource = xebec_api::resource_table::by_kind(object.api_version(), object.kind());
-    let path = template_path(resource.ok_or_else(|| anyhow::anyhow!("{} is no kind", object.kind()))?)?;
+    let path = template_path(resource.ok_or_else(|| anyhow::anyhow!("unknown kind {}", object.kind()))?)?;
     let name = object.name().to_owned();
     let spec = path.iter().try_fold(object.as_map_mut(), |map, key| map.get_mut(*key)?.as_object_mut());
     let lists = spec.into_iter().flat_map(serde_json::Map::iter_mut);

@@ -53,7 +53,7 @@ pub(crate) async fn run(session: &Session, args: &TaintArgs, out: &mut Output) -
     for target in object_selector::resolve_targets(session, &words, &args.object_selector).await? {
         let (resource, _, name) = target.map_err(|error| anyhow!(error))?;
         if resource.kind != "Node" {
-            bail!("{} have no taints: nodes do", resource.plural);
+            bail!("{} have no taints: only nodes do", resource.plural);
         }
         if update_with_retry(session, resource, &name, |node| apply_changes(node, &changes, args.overwrite))
             .await?
@@ -68,7 +68,7 @@ pub(crate) async fn run(session: &Session, args: &TaintArgs, out: &mut Output) -
 fn parse_change(word: &str) -> Result<TaintChange> {
     let wrong = || {
         anyhow!(
-            "{word:?}: write KEY[=VALUE]:EFFECT or KEY[:EFFECT]-, EFFECT being one of {}",
+            "{word:?}: expected KEY[=VALUE]:EFFECT or KEY[:EFFECT]-, where EFFECT is one of {}",
             EFFECTS.join(", ")
         )
     };
@@ -152,7 +152,8 @@ mod tests {
         assert_eq!(after("a:NoExecute-", false), "taint \"a:NoExecute\" not found");
         assert_eq!(
             after("a=1:Never", false),
-            "\"a=1:Never\": write KEY[=VALUE]:EFFECT or KEY[:EFFECT]-, EFFECT being one of NoSchedule, PreferNoSchedule, NoExecute"
+            "\"a=1:Never\": expected KEY[=VALUE]:EFFECT or KEY[:EFFECT]-, where EFFECT is one of \
+             NoSchedule, PreferNoSchedule, NoExecute"
         );
     }
 }

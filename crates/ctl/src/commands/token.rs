@@ -69,7 +69,7 @@ pub(crate) async fn run(session: &Session, command: &TokenCommand, out: &mut Out
 async fn create(session: &Session, args: &CreateTokenArgs, out: &mut Output) -> Result<()> {
     let request = CreateTokenRequest {
         r#use: if args.master { Use::Master } else { Use::Node }.into(),
-        ttl_seconds: u32::try_from(args.ttl.as_secs()).context("--ttl: at most 136 years")?,
+        ttl_seconds: u32::try_from(args.ttl.as_secs()).context("--ttl must not exceed 136 years")?,
         description: args.description.clone(),
         uses: args.uses.unwrap_or_default(),
     };
@@ -100,7 +100,7 @@ async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Res
         Some(StructuredFormat::Wide) | None => {}
     }
     if tokens.is_empty() {
-        return Ok(out.note("There are no tokens: `xctl token create` makes one.")?);
+        return Ok(out.note("No tokens found. Create one with `xctl token create`.")?);
     }
     let rows: Vec<Vec<String>> = tokens.iter().map(table_row).collect();
     for line in text_table::format_rows(&["ID", "FOR", "USED", "EXPIRES", "DESCRIPTION"], &rows) {
@@ -116,7 +116,7 @@ async fn remove(session: &Session, args: &RemoveTokensArgs, out: &mut Output) ->
             ClusterClient::new(channel).delete_token(DeleteTokenRequest { id: id.to_owned() }).await
         });
         removed.await?;
-        out.line(format!("token {id} is taken back"))?;
+        out.line(format!("token {id} revoked"))?;
     }
     Ok(())
 }

@@ -147,7 +147,7 @@ async fn show_pods(session: &Session, args: &TopPodsArgs, out: &mut Output) -> R
     }
     if answer.pods.is_empty() {
         if args.name.is_some() {
-            bail!("metrics not available yet: the pod does not run");
+            bail!("metrics not available yet: the pod is not running");
         }
         return Ok(out.note("No resources found")?);
     }

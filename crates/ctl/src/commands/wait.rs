@@ -94,7 +94,7 @@ async fn wait_for_object(
                 break Ok(true);
             }
             if let Err(RecvError::Closed) = changes.recv().await {
-                break Err(anyhow!("the watch ended: run it again"));
+                break Err(anyhow!("the watch ended: run the command again"));
             }
         }
     };

@@ -45,7 +45,7 @@ impl ParsedManifest {
     pub(super) fn parse(source: &str, text: &str) -> Self {
         let mut reader = ManifestReader { source, count: 0, documents: Self::default() };
         if is_web_page(text) {
-            let why = "this is a web page, no manifest: take the address of the raw file";
+            let why = "this is a web page, not a manifest: use the URL of the raw file";
             reader.fail(1, why.to_owned());
             return reader.documents;
         }
@@ -124,7 +124,7 @@ impl ManifestReader<'_> {
                     let message = message.split(" at line ").next().unwrap_or(&message);
                     self.fail(
                         first_line + error.line().saturating_sub(1),
-                        format!("this is no JSON: {message}"),
+                        format!("invalid JSON: {message}"),
                     );
                 }
             }
@@ -156,7 +156,9 @@ impl ManifestReader<'_> {
     fn add(&mut self, line: usize, parsed: ParsedValue) {
         let position = self.next_position(line);
         for field in parsed.duplicates {
-            self.documents.warnings.push(format!("{position}: {field} is there twice: the last one counts"));
+            self.documents
+                .warnings
+                .push(format!("{position}: {field} appears twice: the last value is used"));
         }
         match parsed.value {
             Value::Null => {}
@@ -179,9 +181,10 @@ impl ManifestReader<'_> {
 /// Recognises Markdown and templates, which contain YAML or produce it.
 fn explain_other_format(text: &str) -> Option<&'static str> {
     if text.lines().any(|line| line.starts_with("```")) {
-        return Some("lines that begin with ``` are Markdown: take them out");
+        return Some("lines that begin with ``` are Markdown: remove them");
     }
-    text.contains("{{").then_some("{{…}} makes it a template: render it first, as `helm template` does")
+    text.contains("{{")
+        .then_some("{{…}} is template syntax: render the file first, for example with `helm template`")
 }
 
 fn count_lines(text: &str) -> usize {
@@ -195,9 +198,9 @@ fn max_json_bytes(text: &str) -> usize {
 fn value_type_name(value: &Value) -> &'static str {
     match value {
         Value::Array(_) => "a list",
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::Number(_) => "a number",
-        _ => "something else",
+        _ => "a boolean or null",
     }
 }
 

@@ -69,20 +69,20 @@ impl Downloader {
     /// # Errors
     /// The message names the failed step.
     pub(super) async fn fetch(&mut self, address: &str) -> Result<Vec<u8>> {
-        let mut url = Url::parse(address).with_context(|| format!("{address} is no address"))?;
+        let mut url = Url::parse(address).with_context(|| format!("invalid URL {address}"))?;
         for _ in 0..=MAX_REDIRECTS {
             match self.request_with_retry(&url).await? {
                 FetchResponse::File(bytes) => return Ok(bytes),
-                FetchResponse::ServerError(status) => bail!("the server answers {status}: try again later"),
+                FetchResponse::ServerError(status) => bail!("the server returned {status}: try again later"),
                 FetchResponse::Redirect(location) => {
                     let next = url.join(&location).ok().filter(|next| is_url(next.as_str()));
                     url = next.ok_or_else(|| {
-                        anyhow!("the server leads to {location:?}, which is no web address")
+                        anyhow!("the server redirects to {location:?}, which is not an HTTP or HTTPS URL")
                     })?;
                 }
             }
         }
-        bail!("the server leads on more than {MAX_REDIRECTS} times: check the address")
+        bail!("the server redirects more than {MAX_REDIRECTS} times: check the URL")
     }
 
     async fn request_with_retry(&mut self, url: &Url) -> Result<FetchResponse> {
@@ -107,17 +107,18 @@ impl Downloader {
         let stream = connected
             .map_err(std::io::Error::from)
             .flatten()
-            .with_context(|| format!("connect to {name} port {port}"))?;
+            .with_context(|| format!("cannot connect to {name} port {port}"))?;
         if url.scheme() == "http" {
             return self.exchange(stream, request).await;
         }
         let server =
-            ServerName::try_from(name.to_owned()).with_context(|| format!("{name:?} is no host name"))?;
+            ServerName::try_from(name.to_owned()).with_context(|| format!("invalid host name {name:?}"))?;
         let connector = TlsConnector::from(self.tls()?);
         let stream = timeout(self.idle_timeout, connector.connect(server, stream)).await;
-        let stream = stream.map_err(std::io::Error::from).flatten().with_context(|| {
-            format!("{name} does not prove to be {name} by a certificate that this machine trusts")
-        })?;
+        let stream = stream
+            .map_err(std::io::Error::from)
+            .flatten()
+            .with_context(|| format!("{name} did not present a certificate that this machine trusts"))?;
         self.exchange(stream, request).await
     }
 
@@ -133,7 +134,7 @@ impl Downloader {
             let _ = connection.await;
             std::future::pending::<Infallible>().await
         };
-        let silent = || anyhow!("the server says nothing for {} s", self.idle_timeout.as_secs());
+        let silent = || anyhow!("the server sent no data for {} s", self.idle_timeout.as_secs());
         let answer = async {
             let response =
                 timeout(self.idle_timeout, sender.send_request(request)).await.map_err(|_| silent())??;
@@ -147,17 +148,17 @@ impl Downloader {
                 ));
             }
             if status != StatusCode::OK {
-                bail!("the server answers {status}: check the address");
+                bail!("the server returned {status}: check the URL");
             }
             let (mut body, mut bytes) = (response.into_body(), Vec::new());
             while let Some(frame) = timeout(self.idle_timeout, body.frame()).await.map_err(|_| silent())? {
-                let frame = frame.context("the file breaks off")?;
+                let frame = frame.context("the download was interrupted")?;
                 if let Some(data) = frame.data_ref() {
                     bytes.extend_from_slice(data);
                 }
                 if bytes.len() > self.max_bytes {
                     bail!(
-                        "the file has more than {} bytes: fetch it yourself, and name it by -f",
+                        "the file is larger than {} bytes: download it and pass its path to -f",
                         self.max_bytes
                     );
                 }
@@ -178,9 +179,7 @@ impl Downloader {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(found.certs);
         if roots.is_empty() {
-            bail!(
-                "this machine has no certificates to trust servers by: install the package ca-certificates"
-            );
+            bail!("this machine has no trusted root certificates: install the package ca-certificates");
         }
         let tls = client_config(roots)?;
         self.tls = Some(Arc::clone(&tls));

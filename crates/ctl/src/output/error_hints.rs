@@ -25,26 +25,30 @@ const KUBECTL_ALTERNATIVES: &[(&str, &str)] = &[
     ("argument '--kustomize'", KUSTOMIZE),
     (
         "argument '--record'",
-        "leave it out, and name the cause by `xctl annotate TYPE/NAME kubernetes.io/change-cause=WORDS`",
+        "omit it, and record the cause with `xctl annotate TYPE/NAME kubernetes.io/change-cause=TEXT`",
     ),
-    ("argument '--server-side'", "leave it out: apply merges by itself, the server does not so far"),
-    ("argument '--template'", "`xctl get` takes it, also as -o go-template=…"),
+    ("argument '--server-side'", "omit it: only client-side apply is supported so far"),
+    ("argument '--template'", "only `xctl get` supports it; try -o go-template=…"),
+    ("argument '--raw'", "use curl with the kubeconfig's certificate: see `With curl` in docs/api.md"),
+    ("argument '--validate'", "omit it: the server always validates objects"),
+    ("subcommand 'autoscale'", "autoscaling is not supported yet: set the replicas with `xctl scale`"),
     (
-        "argument '--raw'",
-        "curl asks for a path by the kubeconfig's certificate: see `With curl` in docs/api.md",
+        "subcommand 'debug'",
+        "use `xctl exec` to run a command in a container, or `xctl run` to start a separate pod",
     ),
-    ("argument '--validate'", "leave it out: the server checks everything that it takes"),
-    ("subcommand 'autoscale'", "nothing scales by itself so far: `xctl scale` sets how many there are"),
-    ("subcommand 'debug'", "`xctl exec` runs commands in a container, `xctl run` a pod beside it"),
     ("subcommand 'kustomize'", KUSTOMIZE),
     (
         "subcommand 'proxy'",
-        "`xctl port-forward` leads to a pod, and kubectl proxy to the API, with the same kubeconfig",
+        "use `xctl port-forward` to reach a pod, or `kubectl proxy` with the same kubeconfig to reach the \
+         API",
     ),
-    ("subcommand 'certificate'", "certificates are signed for nodes and masters alone: `xctl token create`"),
+    (
+        "subcommand 'certificate'",
+        "certificates are only issued to nodes and masters: see `xctl token create`",
+    ),
 ];
 
-const KUSTOMIZE: &str = "`kubectl kustomize DIR` builds it: pass what it prints on to `xctl apply -f -`";
+const KUSTOMIZE: &str = "pipe the output of `kubectl kustomize DIR` into `xctl apply -f -`";
 
 /// Formats an error of clap without the usage text, and refers to `--help`.
 pub(crate) fn format_usage_error(text: &str) -> String {
@@ -58,7 +62,7 @@ pub(crate) fn format_usage_error(text: &str) -> String {
         return format!("{first}: {instead}");
     }
     let command = command.map(|command| format!("{command} ")).unwrap_or_default();
-    format!("{}; `xctl {command}--help` shows how", words.join(" "))
+    format!("{}; see `xctl {command}--help`", words.join(" "))
 }
 
 fn alternative_for(text: &str, command: &str) -> Option<&'static str> {
@@ -66,9 +70,7 @@ fn alternative_for(text: &str, command: &str) -> Option<&'static str> {
     let argument = text.split("unexpected argument '").nth(1).filter(|word| !word.starts_with('-'));
     match (known, argument, command) {
         (Some((_, instead)), ..) => Some(*instead),
-        (None, Some(_), "exec" | "run") => {
-            Some("what is to run there stands behind --, as in `xctl exec web -- ls`")
-        }
+        (None, Some(_), "exec" | "run") => Some("put the command after --, as in `xctl exec web -- ls`"),
         _ => None,
     }
 }
@@ -78,25 +80,25 @@ fn hint_for(error: &ApiError) -> Option<String> {
     let detail = |key: &str| error.details.get(key).and_then(|value| value.as_str()).unwrap_or_default();
     match error.reason {
         Reason::NotFound if !detail("kind").is_empty() => {
-            Some(format!("`xctl get {}` shows what there is", detail("kind")))
+            Some(format!("`xctl get {}` lists the existing ones", detail("kind")))
         }
-        Reason::AlreadyExists => Some("`xctl apply` changes what is there already".to_owned()),
-        Reason::Unauthorized => Some(
-            "use a kubeconfig of this cluster, with a certificate or token that is still valid".to_owned(),
-        ),
+        Reason::AlreadyExists => Some("use `xctl apply` to update an existing object".to_owned()),
+        Reason::Unauthorized => {
+            Some("use a kubeconfig for this cluster with a valid certificate or token".to_owned())
+        }
         // Only errors about a user's permissions. A role binding does not help against admission errors such
         // as an exceeded quota.
         Reason::Forbidden if error.message.contains("User \"") => Some(
-            "ask who administers the cluster for a role binding, or use --kubeconfig of another user".into(),
+            "ask the cluster administrator for a role binding, or use another user's --kubeconfig".into(),
         ),
         Reason::ServiceUnavailable if detail("kind") == "nodes" => {
-            Some(format!("`xctl why node/{}` says what is wrong with it", detail("name")))
+            Some(format!("`xctl why node/{}` explains the problem", detail("name")))
         }
         Reason::ServiceUnavailable => {
-            Some("check that a majority of the masters runs, then try again".to_owned())
+            Some("check that a majority of the masters is running, then try again".to_owned())
         }
         Reason::TooManyRequests => Some("try again in a moment".to_owned()),
-        Reason::InternalError => Some("this is a defect of the server: see its log".to_owned()),
+        Reason::InternalError => Some("this is a bug in the server: check its log".to_owned()),
         _ => None,
     }
 }
@@ -111,34 +113,33 @@ mod tests {
     fn formats_usage_errors_as_one_line() {
         use clap::Parser as _;
         let cases = [
-            (
-                "get",
-                "the following required arguments were not provided: <WORDS>...; `xctl get --help` shows how",
-            ),
+            ("get", "the following required arguments were not provided: <WORDS>...; see `xctl get --help`"),
             (
                 "delte",
-                "unrecognized subcommand 'delte' tip: some similar subcommands exist: 'create', 'delete'; `xctl --help` shows how",
+                "unrecognized subcommand 'delte' tip: some similar subcommands exist: 'create', 'delete'; \
+                 see `xctl --help`",
             ),
             (
                 "get pods -o 5",
-                "invalid value '5' for '--output <OUTPUT>': the forms are wide, json, yaml, name, \
-                 jsonpath='{.items[*].metadata.name}', go-template='{{.metadata.name}}', custom-columns=NAME:.metadata.name; \
-                 `xctl --help` shows how",
+                "invalid value '5' for '--output <OUTPUT>': the supported formats are wide, json, yaml, \
+                 name, jsonpath='{.items[*].metadata.name}', go-template='{{.metadata.name}}', \
+                 custom-columns=NAME:.metadata.name; see `xctl --help`",
             ),
         ];
         for (words, told) in [
             (
                 "exec web ls",
-                "unexpected argument 'ls' found: what is to run there stands behind --, as in `xctl exec web -- ls`",
+                "unexpected argument 'ls' found: put the command after --, as in `xctl exec web -- ls`",
             ),
             (
                 "apply -k .",
-                "unexpected argument '-k' found: `kubectl kustomize DIR` builds it: pass what it prints on to `xctl apply -f -`",
+                "unexpected argument '-k' found: pipe the output of `kubectl kustomize DIR` into `xctl \
+                 apply -f -`",
             ),
             (
                 "proxy",
-                "unrecognized subcommand 'proxy': `xctl port-forward` leads to a pod, and kubectl proxy to the API, with \
-                 the same kubeconfig",
+                "unrecognized subcommand 'proxy': use `xctl port-forward` to reach a pod, or `kubectl \
+                 proxy` with the same kubeconfig to reach the API",
             ),
         ]
         .into_iter()
@@ -154,19 +155,19 @@ mod tests {
     fn an_unreachable_node_gets_its_own_hint() {
         let mut error = ApiError::new(Reason::ServiceUnavailable, "node n1 has no session with any master");
         let told = |error: &ApiError| format_error(&anyhow::Error::from(error.clone()));
-        assert!(told(&error).ends_with("; check that a majority of the masters runs, then try again"));
+        assert!(told(&error).ends_with("; check that a majority of the masters is running, then try again"));
         error.details.insert("kind".into(), "nodes".into());
         error.details.insert("name".into(), "n1".into());
         assert_eq!(
             told(&error),
-            "node n1 has no session with any master; `xctl why node/n1` says what is wrong with it"
+            "node n1 has no session with any master; `xctl why node/n1` explains the problem"
         );
     }
 
     #[test]
     fn only_missing_permissions_suggest_a_role_binding() {
         let told = |message: &str| hint_for(&ApiError::new(Reason::Forbidden, message));
-        let role = "ask who administers the cluster for a role binding, or use --kubeconfig of another user";
+        let role = "ask the cluster administrator for a role binding, or use another user's --kubeconfig";
         let lacking = "pods is forbidden: User \"a\" cannot list resource \"pods\" in API group \"\"";
         assert_eq!(told(lacking).as_deref(), Some(role));
         for refused in [
@@ -182,7 +183,8 @@ mod tests {
         let error = Err::<(), _>(ApiError::not_found("apps", "deployments", "web"))
             .context("scale")
             .expect_err("an error");
-        let words = "scale: deployments.apps \"web\" not found; `xctl get deployments` shows what there is";
+        let words =
+            "scale: deployments.apps \"web\" not found; `xctl get deployments` lists the existing ones";
         assert_eq!(format_error(&error), words);
         assert_eq!(format_error(&anyhow::anyhow!("first\n  second\n")), "first second");
     }

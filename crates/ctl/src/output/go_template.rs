@@ -89,14 +89,15 @@ fn exists(args: &[Item]) -> Result<Item, FuncError> {
 /// `.data.password | base64decode`: decodes Base64 text.
 fn base64decode(args: &[Item]) -> Result<Item, FuncError> {
     let [Item::String(text)] = args else {
-        return Err(FuncError::Generic("base64decode: expected one text".to_owned()));
+        return Err(FuncError::Generic("base64decode: expected one string".to_owned()));
     };
     let bytes = STANDARD
         .decode(text.replace(['\r', '\n'], ""))
         .map_err(|error| FuncError::Generic(format!("base64 decode failed: {error}")))?;
     let text = String::from_utf8(bytes).map_err(|_| {
         FuncError::Generic(
-            "base64decode: the value is no text: `-o jsonpath=… | base64 -d` gives its bytes".to_owned(),
+            "base64decode: the value is not UTF-8: `-o jsonpath=… | base64 -d` prints the raw bytes"
+                .to_owned(),
         )
     })?;
     Ok(text.into())
@@ -169,7 +170,7 @@ mod tests {
             ("{{nofunc 1}}", "nofunc"),
             ("{{.metadata.name.x}}", "fields"),
             (r#"{{base64decode "!"}}"#, "base64 decode failed"),
-            (r#"{{base64decode "/w=="}}"#, "the value is no text"),
+            (r#"{{base64decode "/w=="}}"#, "the value is not UTF-8"),
         ] {
             let error = print(template);
             assert!(error.contains(told), "{template}: {error}");

@@ -53,7 +53,7 @@ mod tests {
             `xctl logs web -c web -n shop`."]]
         .assert_eq(&wrap_text(text, Some(32)));
         assert_eq!(wrap_text(text, None), text);
-        assert_eq!(wrap_text(text, Some(3)), text, "that is no terminal to read on");
+        assert_eq!(wrap_text(text, Some(3)), text, "too narrow to wrap");
     }
 
     #[test]

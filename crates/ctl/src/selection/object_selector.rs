@@ -97,7 +97,7 @@ async fn select_objects(
         return Ok(documents.into_iter().map(|document| document.map(named)).collect());
     }
     if object_selector.all_namespaces && !object_selector.has_query() {
-        bail!("-A goes with -l, --field-selector or --all: names are of one namespace");
+        bail!("-A requires -l, --field-selector or --all: a name is only unique within a namespace");
     }
     let mut chosen = Vec::new();
     for arg in resource_arg::parse_resource_args(words)? {
@@ -112,8 +112,8 @@ async fn select_objects(
                 let found = list_matching(session, resource, object_selector).await?;
                 chosen.extend(found.into_iter().map(|object| Ok(SelectedObject::Found(resource, object))));
             }
-            (true, false) => bail!("name the {}, or say -l SELECTOR or --all", resource.plural),
-            (false, true) => bail!("give names, or -l, --field-selector and --all, not both"),
+            (true, false) => bail!("specify the {} by name, or use -l SELECTOR or --all", resource.plural),
+            (false, true) => bail!("names cannot be combined with -l, --field-selector or --all"),
         }
     }
     Ok(chosen)

@@ -39,7 +39,7 @@ pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Objec
     let selector = object.get(&["spec", "selector"]);
     let labels = selector.and_then(|selector| selector.get("matchLabels").or(Some(selector)));
     let labels = labels.and_then(Value::as_object).filter(|labels| !labels.is_empty());
-    let labels = labels.ok_or_else(|| anyhow!("{} have no pods of their own", owner.plural))?;
+    let labels = labels.ok_or_else(|| anyhow!("{} do not select pods", owner.plural))?;
     let pairs = labels.iter().filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
     let mut pods = list_selected_pods(session, pairs.collect::<Vec<_>>().join(",")).await?;
     pods.sort_by_key(|pod| pod.text(&["status", "phase"]) != "Running");
@@ -89,7 +89,7 @@ pub(crate) async fn list_selected_pods(session: &Session, label_selector: String
         session.client.list(resource_arg::resolve_kind("pods")?, &session.namespace, &params).await?.items;
     if pods.is_empty() {
         bail!(
-            "no pod matches in namespace {}: `xctl get pods --show-labels` shows what there is",
+            "no matching pods in namespace {}: `xctl get pods --show-labels` lists the existing labels",
             session.namespace
         );
     }

@@ -28,14 +28,14 @@ pub(crate) struct ResourceArg {
 /// Parses resource arguments.
 pub(crate) fn parse_resource_args(words: &[String]) -> Result<Vec<ResourceArg>> {
     let Some((first, names)) = words.split_first() else {
-        bail!("name a kind, such as `pods` or `deployments`: `xctl api-resources` lists them");
+        bail!("specify a kind, such as `pods` or `deployments`: `xctl api-resources` lists all kinds");
     };
     if words.iter().any(|word| word.contains('/')) {
         return parse_type_name_pairs(words);
     }
     let resources = resolve_kinds(first)?;
     if resources.len() > 1 && !names.is_empty() && first == "all" {
-        bail!("`all` takes no names: write TYPE/NAME for each object");
+        bail!("`all` takes no names: use TYPE/NAME for each object");
     }
     Ok(resources.into_iter().map(|resource| ResourceArg { resource, names: names.to_vec() }).collect())
 }
@@ -45,7 +45,7 @@ pub(crate) fn parse_named_objects(words: &[String]) -> Result<Vec<(&'static Reso
     let mut named = Vec::new();
     for arg in parse_resource_args(words)? {
         if arg.names.is_empty() {
-            bail!("name the {}: write {} NAME", arg.resource.singular, arg.resource.singular);
+            bail!("missing {} name: expected {} NAME", arg.resource.singular, arg.resource.singular);
         }
         named.extend(arg.names.into_iter().map(|name| (arg.resource, name)));
     }
@@ -58,7 +58,9 @@ fn parse_type_name_pairs(words: &[String]) -> Result<Vec<ResourceArg>> {
         let (kind, name) = word
             .split_once('/')
             .filter(|(kind, name)| !kind.is_empty() && !name.is_empty() && !name.contains('/'))
-            .ok_or_else(|| anyhow!("{word:?}: write every object as TYPE/NAME, or TYPE and then names"))?;
+            .ok_or_else(|| {
+                anyhow!("{word:?}: expected TYPE/NAME for every object, or one TYPE followed by names")
+            })?;
         let resource = resolve_kind(kind)?;
         match all.iter_mut().find(|arg| std::ptr::eq(arg.resource, resource)) {
             Some(arg) => arg.names.push(name.to_owned()),
@@ -91,7 +93,7 @@ pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
         });
         let guess =
             near.map(|resource| format!(" (did you mean {:?}?)", resource.plural)).unwrap_or_default();
-        anyhow!("there is no kind {word:?}{guess}: `xctl api-resources` lists them")
+        anyhow!("unknown kind {word:?}{guess}: `xctl api-resources` lists all kinds")
     })
 }
 
@@ -127,11 +129,11 @@ mod tests {
     #[test]
     fn suggests_valid_resource_arguments() {
         let cases = [
-            ("", "name a kind, such as `pods` or `deployments`: `xctl api-resources` lists them"),
-            ("pdos", "there is no kind \"pdos\" (did you mean \"pods\"?): `xctl api-resources` lists them"),
-            ("ships", "there is no kind \"ships\": `xctl api-resources` lists them"),
-            ("pod/a b", "\"b\": write every object as TYPE/NAME, or TYPE and then names"),
-            ("all web", "`all` takes no names: write TYPE/NAME for each object"),
+            ("", "specify a kind, such as `pods` or `deployments`: `xctl api-resources` lists all kinds"),
+            ("pdos", "unknown kind \"pdos\" (did you mean \"pods\"?): `xctl api-resources` lists all kinds"),
+            ("ships", "unknown kind \"ships\": `xctl api-resources` lists all kinds"),
+            ("pod/a b", "\"b\": expected TYPE/NAME for every object, or one TYPE followed by names"),
+            ("all web", "`all` takes no names: use TYPE/NAME for each object"),
         ];
         for (words, answer) in cases {
             assert_eq!(read(words), answer);

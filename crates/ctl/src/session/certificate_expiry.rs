@@ -19,13 +19,13 @@ pub(crate) fn expiry_warning(certificate: &[u8], kubeconfig: &Path, now: i64) ->
     let end = first.validity().not_after.timestamp();
     let ends = match end - now {
         left if left > WARNING_PERIOD_SECONDS => return None,
-        left if left > 0 => "ends",
-        _ => "has ended",
+        left if left > 0 => "expires",
+        _ => "expired",
     };
     let day = Timestamp::from_second(end).ok()?.strftime("%F");
     Some(format!(
-        "the client certificate of {} {ends} on {day}: `xebec kubeconfig --config FILE` on a master's host makes \
-         another for the admin",
+        "the client certificate of {} {ends} on {day}: run `xebec kubeconfig --config FILE` on a master to \
+         issue a new admin kubeconfig",
         kubeconfig.display()
     ))
 }
@@ -53,8 +53,8 @@ mod tests {
             2027-02-28: nothing
             2027-03-01: the client certificate of /k ends on 2027-03-31
             2027-03-30: the client certificate of /k ends on 2027-03-31
-            2027-03-31: the client certificate of /k has ended on 2027-03-31
-            2028-01-01: the client certificate of /k has ended on 2027-03-31
+            2027-03-31: the client certificate of /k expired on 2027-03-31
+            2028-01-01: the client certificate of /k expired on 2027-03-31
         "#]]
         .assert_eq(&told);
         assert_eq!(expiry_warning(b"no certificate", Path::new("/k"), 0), None);

@@ -60,7 +60,7 @@ struct Environment {
     home: Option<PathBuf>,
 }
 
-#[allow(clippy::disallowed_methods, reason = "a command line reads its environment, here only")]
+#[allow(clippy::disallowed_methods, reason = "the environment selects the kubeconfig")]
 fn environment() -> Environment {
     Environment {
         kubeconfig: std::env::var("KUBECONFIG").ok().filter(|value| !value.is_empty()),
@@ -83,7 +83,10 @@ fn find_kubeconfig(option: Option<&Path>, environment: &Environment) -> Result<P
     }
     places.iter().find(|path| path.exists()).cloned().ok_or_else(|| {
         let looked: Vec<String> = places.iter().map(|path| path.display().to_string()).collect();
-        anyhow!("no kubeconfig at {}: name one with --kubeconfig FILE or KUBECONFIG", looked.join(" or "))
+        anyhow!(
+            "no kubeconfig found at {}: specify one with --kubeconfig FILE or KUBECONFIG",
+            looked.join(" or ")
+        )
     })
 }
 
@@ -120,7 +123,7 @@ mod tests {
             request_timeout: Duration::from_secs(1),
         };
         let (_, expiry_warning) = open_session_with_warning(&global).expect("a session");
-        let begins = format!("the client certificate of {} has ended on 2020-01-01: ", path.display());
+        let begins = format!("the client certificate of {} expired on 2020-01-01: ", path.display());
         assert!(
             expiry_warning.as_ref().is_some_and(|expiry_warning| expiry_warning.starts_with(&begins)),
             "{expiry_warning:?}"
@@ -139,7 +142,7 @@ mod tests {
         assert_eq!(find_kubeconfig(None, &environment(Some(list))).expect("the second exists"), file);
         let error =
             find_kubeconfig(None, &environment(Some("/nowhere".into()))).expect_err("it is not there");
-        let words = "no kubeconfig at /nowhere: name one with --kubeconfig FILE or KUBECONFIG";
+        let words = "no kubeconfig found at /nowhere: specify one with --kubeconfig FILE or KUBECONFIG";
         assert_eq!(error.to_string(), words);
     }
 }

@@ -102,14 +102,14 @@ pub(crate) async fn relay_until_exit<T: Send + 'static>(
         let message = tokio::select! {
             message = answers.message() => message.map_err(|status| from_status(&status))?,
             _ = terminated.recv() => bail!("terminated"),
-            _ = hung_up.recv() => bail!("the terminal is gone"),
+            _ = hung_up.recv() => bail!("the terminal was closed"),
         };
         let Some(message) = message else { return Ok(code) };
         match message.message {
             Some(exec_response::Message::Stdout(bytes)) => out.write_bytes(&bytes)?,
             Some(exec_response::Message::Stderr(bytes)) => out.write_error_bytes(&bytes)?,
             Some(exec_response::Message::ExitCode(exit)) => code = Some(exit),
-            None => bail!("the server sent something that this client does not know: use a newer xctl"),
+            None => bail!("the server sent an unknown message: upgrade xctl"),
         }
     }
 }

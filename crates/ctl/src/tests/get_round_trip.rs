@@ -97,7 +97,8 @@ async fn replace_force_deletes_nothing_if_validation_fails() {
         .write("paint.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: paint, labels: {a b: c}}}");
     let before = cluster.xctl("get cm paint -o yaml").await;
     let told = cluster.xctl("replace --force -f DIR/paint.yaml").await;
-    let why = "error: configmap/paint: nothing is deleted, as it could not be created anew: ConfigMap \"paint\" is invalid";
+    let why = "error: configmap/paint: nothing was deleted because the new object was rejected: ConfigMap \
+         \"paint\" is invalid";
     assert!(told.starts_with(why), "{told}");
     assert_eq!(cluster.xctl("get cm paint -o yaml").await, before);
 }
@@ -116,7 +117,7 @@ async fn replace_force_restores_the_old_object_if_creation_fails() {
     cluster.xctl("create -f DIR/a.yaml,DIR/b.yaml").await;
     cluster.write("a.yaml", &service("a", "10.43.0.78"));
     let told = cluster.xctl("replace --force -f DIR/a.yaml").await;
-    assert!(told.starts_with("error: service/a: not created anew: "), "{told}");
-    assert!(told.contains("; the object is back as it was"), "{told}");
+    assert!(told.starts_with("error: service/a: cannot recreate the object: "), "{told}");
+    assert!(told.contains("; the old object was restored"), "{told}");
     assert_eq!(cluster.xctl("get svc a -o jsonpath={.spec.clusterIP}").await, "10.43.0.77");
 }

@@ -121,7 +121,7 @@ async fn removes_a_master_once_and_explains_how_it_rejoins() {
         xctl("cluster remove-master m9").await,
     ];
     expect![[r#"
-        m2 is no master of this cluster any more; to take it in again: stop it, move its data folder aside, make a master token (`xctl token create --master`) into its token_file, and start it
+        m2 was removed from the cluster; to add it again, stop it, move its data directory aside, write a token from `xctl token create --master` to its token_file, and start it
         error: SERVER: no answer from the leader: it is not known whether the request took effect, look before trying again
         [failed]
         error: there is no master "m9": the masters are m1, m2, m3
@@ -147,8 +147,8 @@ async fn lists_and_removes_tokens_by_id() {
         4e5f6a7b   master   1/2    2026-11-24T10:00:00Z   rack 2
         0a1b2c3d
         4e5f6a7b
-        token 0a1b2c3d is taken back
-        token 4e5f6a7b is taken back
+        token 0a1b2c3d revoked
+        token 4e5f6a7b revoked
     "#]]
     .assert_eq(&told.concat());
     let json: serde_json::Value = serde_json::from_str(&xctl("token ls -o json").await).expect("JSON");

@@ -64,7 +64,7 @@ async fn selects_many_objects_at_once() {
         deployment.apps/shop condition met
         deployment.apps/web condition met
         $ xctl wait deploy web -A --for create
-        error: -A goes with -l, --field-selector or --all: names are of one namespace
+        error: -A requires -l, --field-selector or --all: a name is only unique within a namespace
         [failed]
         $ xctl rollout restart deployment
         deployment.apps/shop restarted
@@ -73,10 +73,10 @@ async fn selects_many_objects_at_once() {
         Waiting for deployment spec update to be observed...
         Waiting for deployment spec update to be observed...
         $ xctl rollout status ds
-        error: there is none of these in namespace default
+        error: no matching workloads in namespace default
         [failed]
         $ xctl rollout restart rs
-        error: replicasets have no rollouts: deployments, daemonsets and statefulsets do
+        error: replicasets have no rollouts: only deployments, daemonsets and statefulsets do
         [failed]
         $ xctl delete cm -l tier=none
         No resources found
@@ -132,12 +132,12 @@ async fn every_command_reads_manifests() {
         configmap/paint
         node/n1
         $ xctl create -f DIR/other.yaml configmap x
-        error: give files, or a kind and its name, not both
+        error: -f cannot be combined with a kind and a name
         [failed]
         $ xctl get cm -o name
         configmap/paint
         $ xctl apply
-        error: name what is meant by -f: a file, a folder, an address, or - for standard input
+        error: specify manifests with -f: a file, a directory, a URL, or - for standard input
         [failed]
         $ xctl replace -f DIR/none.yaml
         error: read DIR/none.yaml: No such file or directory (os error 2)
@@ -184,7 +184,7 @@ async fn errors_about_missing_objects_contain_a_hint() {
         &fake,
         "get pods web db",
         expect![[r#"
-            error: pods "web" not found; `xctl get pods` shows what there is; pods "db" not found; `xctl get pods` shows what there is
+            error: pods "web" not found; `xctl get pods` lists the existing ones; pods "db" not found; `xctl get pods` lists the existing ones
             [failed]
         "#]],
     )
@@ -201,7 +201,7 @@ async fn errors_about_missing_objects_contain_a_hint() {
         &fake,
         "scale configmap x --replicas 2",
         expect![[r"
-        error: configmaps do not scale: deployments, replicasets and statefulsets do
+        error: configmaps cannot be scaled: only deployments, replicasets and statefulsets can
         [failed]
     "]],
     )

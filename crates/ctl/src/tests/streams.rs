@@ -113,7 +113,8 @@ async fn requests_logs_of_the_selected_pods() {
     assert_eq!(asked("logs web-2 b").await, "[2]");
     assert_eq!(asked("logs web-2 --all-containers=true").await, "[2, 2, 2]");
     assert_eq!(asked("logs -l app=web --all-containers").await, "[1, 1, 1, 2, 2, 2]");
-    let many = "error: that is 6 containers, more than 5: narrow the selector, or allow more by --max-log-requests\n";
+    let many =
+        "error: 6 containers exceed the limit of 5: narrow the selector, or raise --max-log-requests\n";
     assert_eq!(
         asked("logs -l app=web --all-containers --max-log-requests 5").await,
         format!("{many}[failed]\n[]")

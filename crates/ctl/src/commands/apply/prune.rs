@@ -72,7 +72,7 @@ impl Pruner {
         }
         if !args.all && args.selector.is_empty() {
             bail!(
-                "--prune deletes objects: say which by -l SELECTOR, or --all for every one that apply made"
+                "--prune deletes objects: select them with -l SELECTOR, or use --all for all applied objects"
             );
         }
         let default = || {
@@ -80,7 +80,8 @@ impl Pruner {
         };
         if kinds.is_empty() && session.namespace_is_forced {
             warning(
-                "--prune deletes namespaces and volumes too, which no -n holds: --prune-allowlist names the kinds",
+                "--prune also deletes Namespaces and PersistentVolumes, regardless of -n: restrict the \
+                 kinds with --prune-allowlist",
             );
         }
         Ok(Some(Self {
@@ -138,12 +139,13 @@ fn parse_kind(text: &str) -> Result<&'static Resource> {
     let parts: Vec<&str> = text.split('/').collect();
     let [group, version, kind] = parts.as_slice() else {
         bail!(
-            "--prune-allowlist {text:?}: write GROUP/VERSION/KIND, such as apps/v1/Deployment or core/v1/ConfigMap"
+            "--prune-allowlist {text:?}: expected GROUP/VERSION/KIND, such as apps/v1/Deployment or \
+             core/v1/ConfigMap"
         );
     };
     let api_version =
         if matches!(*group, "core" | "") { (*version).to_owned() } else { format!("{group}/{version}") };
     resource_table::by_kind(&api_version, kind).ok_or_else(|| {
-        anyhow!("--prune-allowlist {text:?}: there is no such kind: `xctl api-resources` lists the kinds there are")
+        anyhow!("--prune-allowlist {text:?}: unknown kind: `xctl api-resources` lists all kinds")
     })
 }

@@ -60,7 +60,7 @@ pub(super) fn cluster(config: &mut Mapping, args: &SetClusterArgs) -> Result<()>
 pub(super) fn credentials(config: &mut Mapping, args: &SetCredentialsArgs) -> Result<()> {
     let files = [("client-certificate", &args.client_certificate), ("client-key", &args.client_key)];
     if args.embed_certs && files.iter().all(|(_, path)| path.is_none()) {
-        bail!("--embed-certs: name files by --client-certificate and --client-key");
+        bail!("--embed-certs requires --client-certificate or --client-key");
     }
     let user = entry_settings(config, "users", "user", &args.name)?;
     for (key, path) in files {
@@ -99,7 +99,7 @@ fn entry_settings<'a>(
         }
     };
     let found = all[at].get_mut(word).and_then(Value::as_mapping_mut);
-    found.ok_or_else(|| anyhow!("{list}[{name}].{word}: this is no map"))
+    found.ok_or_else(|| anyhow!("{list}[{name}].{word}: expected a map"))
 }
 
 /// Stores a file's path or its embedded content, and removes the other one.

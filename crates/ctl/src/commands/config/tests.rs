@@ -128,9 +128,9 @@ fn shows_and_changes_contexts() {
         $ view --raw -o jsonpath={.users[0].user.token}
         secret
         $ view -o name
-        error: it is shown as yaml, json, jsonpath=… or go-template=…
+        error: unsupported output format: use yaml, json, jsonpath=… or go-template=…
         $ delete-context there
-        warning: this removed the context in use: name another by `xctl config use-context`
+        warning: this removed the current context: select another with `xctl config use-context`
         deleted context there from FILE
         $ view --minify
         error: no context exists with the name: "there"
@@ -158,7 +158,7 @@ fn creates_and_updates_clusters_and_users() {
     assert_eq!(typed("set-context dev --cluster dev --user ann"), "Context \"dev\" created.\n");
     assert_eq!(
         typed("set-credentials ann --embed-certs"),
-        "error: --embed-certs: name files by --client-certificate and --client-key\n"
+        "error: --embed-certs requires --client-certificate or --client-key\n"
     );
     expect![[r#"
         apiVersion: v1

@@ -48,7 +48,7 @@ fn append_path(
             archive.append_data(&mut header, name, io::empty())
         }
         EntryType::Fifo => archive.append_data(&mut header, name, io::empty()),
-        _ => Err(io::Error::other("sockets and devices are not copied")),
+        _ => Err(io::Error::other("sockets and devices cannot be copied")),
     }
 }
 
@@ -95,12 +95,13 @@ pub(super) fn unpack(from: impl Read, packed: &Path, to: &Path) -> Result<Skippe
     let root = relative_path(packed).unwrap_or_default();
     let mut is_first = true;
     for entry in archive.entries()? {
-        let mut entry = entry.context("the archive from the container broke off")?;
+        let mut entry = entry.context("the archive from the container is truncated")?;
         let path = entry.path()?.into_owned();
         let below = relative_path(&path)
             .and_then(|relative_path| Some(relative_path.strip_prefix(&root).ok()?.to_owned()));
-        let below =
-            below.ok_or_else(|| anyhow!("the container sent {}, which was not asked for", path.display()))?;
+        let below = below.ok_or_else(|| {
+            anyhow!("the container sent {}, which is outside the requested path", path.display())
+        })?;
         // A single file is copied into an existing directory.
         let into = is_first && !entry.header().entry_type().is_dir() && to.is_dir();
         let destination = match packed.file_name().filter(|_| into) {
@@ -112,7 +113,7 @@ pub(super) fn unpack(from: impl Read, packed: &Path, to: &Path) -> Result<Skippe
         unpack_entry(&mut entry, &path, &destination, to, &root, &mut skipped)
             .with_context(|| format!("cannot write {}", destination.display()))?;
     }
-    if is_first { Err(anyhow!("the container sent nothing")) } else { Ok(skipped) }
+    if is_first { Err(anyhow!("the container sent an empty archive")) } else { Ok(skipped) }
 }
 
 fn unpack_entry(
@@ -270,10 +271,10 @@ mod tests {
         for path in ["tmp/x/../../../beside", "tmp/y", "/etc/shadow", "tmp/x/a/../../b"] {
             let bytes = sent(&[(path, EntryType::Regular, "text")]);
             let error = unpack(&bytes[..], Path::new("/tmp/x"), &to).expect_err(path);
-            assert!(error.to_string().contains("which was not asked for"), "{path}: {error:#}");
+            assert!(error.to_string().contains("which is outside the requested path"), "{path}: {error:#}");
         }
         assert!(fs::read_dir(folder.path()).expect("there").next().is_none());
         let nothing = unpack(&sent(&[])[..], Path::new("/tmp/x"), &to).expect_err("nothing came");
-        assert_eq!(nothing.to_string(), "the container sent nothing");
+        assert_eq!(nothing.to_string(), "the container sent an empty archive");
     }
 }

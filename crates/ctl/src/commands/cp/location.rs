@@ -32,7 +32,7 @@ impl CopyLocation {
         let is_path = word.starts_with(['/', '.']);
         let Some((pod, path)) = word.split_once(':').filter(|_| !is_path) else {
             if word.is_empty() {
-                bail!("a path is empty: write what to copy, and where to");
+                bail!("a path is empty: specify a source and a destination");
             }
             return Ok(Self::Local(word.into()));
         };
@@ -42,7 +42,7 @@ impl CopyLocation {
         };
         let named = !pod.is_empty() && !pod.contains('/') && namespace.as_deref() != Some("");
         if !named || path.is_empty() {
-            bail!("{word:?}: write [NAMESPACE/]POD:PATH, or ./{word} for a file of that name");
+            bail!("{word:?}: expected [NAMESPACE/]POD:PATH, or ./{word} for a local file");
         }
         Ok(Self::Remote(ContainerPath { namespace, pod: pod.to_owned(), path: path.to_owned() }))
     }

@@ -40,9 +40,13 @@ pub(super) fn build_binding(session: &Session, kind: &str, args: &BindingArgs) -
     let (role_kind, role) = match (&args.clusterrole, &args.role) {
         (Some(role), _) => ("ClusterRole", role),
         (None, Some(role)) if kind == "RoleBinding" => ("Role", role),
-        (None, Some(_)) => bail!("--role: the whole cluster has only ClusterRoles: say --clusterrole NAME"),
-        (None, None) if kind == "RoleBinding" => bail!("say which role: --clusterrole NAME or --role NAME"),
-        (None, None) => bail!("say which role: --clusterrole NAME"),
+        (None, Some(_)) => {
+            bail!("--role: a ClusterRoleBinding can only refer to a ClusterRole: use --clusterrole NAME")
+        }
+        (None, None) if kind == "RoleBinding" => {
+            bail!("specify a role with --clusterrole NAME or --role NAME")
+        }
+        (None, None) => bail!("specify a role with --clusterrole NAME"),
     };
     let mut object = new_object(RBAC_API_VERSION, kind, &args.name);
     object.set(&["roleRef"], json!({"apiGroup": GROUP, "kind": role_kind, "name": role}));
@@ -59,12 +63,15 @@ fn subjects(session: &Session, args: &BindingArgs) -> Result<Vec<Value>> {
         let pair =
             written.split_once(':').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
         let (namespace, name) = pair.ok_or_else(|| {
-            anyhow!("--serviceaccount {written}: write NAMESPACE:NAME, such as {}:default", session.namespace)
+            anyhow!(
+                "--serviceaccount {written}: expected NAMESPACE:NAME, such as {}:default",
+                session.namespace
+            )
         })?;
         subjects.push(json!({"kind": "ServiceAccount", "namespace": namespace, "name": name}));
     }
     if subjects.is_empty() {
-        bail!("say who has it: --user, --group or --serviceaccount NAMESPACE:NAME");
+        bail!("specify a subject with --user, --group or --serviceaccount NAMESPACE:NAME");
     }
     Ok(subjects)
 }

@@ -29,7 +29,7 @@ pub(crate) struct BudgetArgs {
 pub(super) fn build_budget(args: &BudgetArgs) -> Result<Object> {
     let pair = |word: &String| {
         let (key, value) =
-            word.split_once('=').ok_or_else(|| anyhow!("--selector {word}: write KEY=VALUE"))?;
+            word.split_once('=').ok_or_else(|| anyhow!("--selector {word}: expected KEY=VALUE"))?;
         // `KEY==VALUE` is the same as `KEY=VALUE`.
         Ok((key.to_owned(), json!(value.trim_start_matches('='))))
     };

@@ -63,18 +63,18 @@ pub(super) fn read_entries(args: &DataArgs) -> Result<Vec<(String, Vec<u8>)>> {
     };
     for literal in &args.from_literal {
         let pair = literal.split_once('=').filter(|(key, _)| !key.is_empty());
-        let (key, value) = pair.ok_or_else(|| anyhow!("--from-literal {literal:?}: write KEY=VALUE"))?;
+        let (key, value) = pair.ok_or_else(|| anyhow!("--from-literal {literal:?}: expected KEY=VALUE"))?;
         add(key, value.as_bytes().to_vec())?;
     }
     for named in &args.from_file {
         for (key, path) in files_of_argument(named)? {
-            let value = std::fs::read(&path).with_context(|| format!("read {}", path.display()))?;
+            let value = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
             add(&key, value)?;
         }
     }
     for path in &args.from_env_file {
         let text = std::fs::read(path).and_then(text_file::decode);
-        let text = text.with_context(|| format!("read {}", path.display()))?;
+        let text = text.with_context(|| format!("cannot read {}", path.display()))?;
         for (key, value) in parse_env_lines(&text).with_context(|| path.display().to_string())? {
             add(key, value.as_bytes().to_vec())?;
         }
@@ -91,7 +91,7 @@ fn parse_env_lines(text: &str) -> Result<Vec<(&str, &str)>> {
             continue;
         }
         let pair = line.split_once('=').filter(|(key, _)| !key.is_empty());
-        pairs.push(pair.ok_or_else(|| anyhow!("line {}: write KEY=VALUE", index + 1))?);
+        pairs.push(pair.ok_or_else(|| anyhow!("line {}: expected KEY=VALUE", index + 1))?);
     }
     Ok(pairs)
 }
@@ -104,12 +104,12 @@ fn files_of_argument(named: &str) -> Result<Vec<(String, PathBuf)>> {
     let path = PathBuf::from(named);
     let key = |path: &PathBuf| {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
-        name.ok_or_else(|| anyhow!("--from-file {named:?}: it has no file name, write KEY=FILE"))
+        name.ok_or_else(|| anyhow!("--from-file {named:?}: the path has no file name: use KEY=FILE"))
     };
     if !path.is_dir() {
         return Ok(vec![(key(&path)?, path)]);
     }
-    let entries = std::fs::read_dir(&path).with_context(|| format!("read the folder {named}"))?;
+    let entries = std::fs::read_dir(&path).with_context(|| format!("cannot read the directory {named}"))?;
     let mut files = Vec::new();
     for entry in entries {
         let path = entry?.path();

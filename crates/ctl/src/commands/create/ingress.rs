@@ -43,7 +43,7 @@ pub(super) fn build_ingress(args: &IngressArgs) -> Result<Object> {
     let mut object = new_object("networking.k8s.io/v1", "Ingress", &args.name);
     for pair in &args.annotation {
         let (key, value) =
-            pair.split_once('=').ok_or_else(|| anyhow!("--annotation {pair}: write KEY=VALUE"))?;
+            pair.split_once('=').ok_or_else(|| anyhow!("--annotation {pair}: expected KEY=VALUE"))?;
         object.set(&["metadata", "annotations", key], value);
     }
     if let Some(class) = &args.class {
@@ -51,7 +51,7 @@ pub(super) fn build_ingress(args: &IngressArgs) -> Result<Object> {
     }
     if let Some(text) = &args.default_backend {
         let backend =
-            parse_backend(text).ok_or_else(|| anyhow!("--default-backend {text}: write SERVICE:PORT"))?;
+            parse_backend(text).ok_or_else(|| anyhow!("--default-backend {text}: expected SERVICE:PORT"))?;
         object.set(&["spec", "defaultBackend"], backend);
     }
     if !rules.is_empty() {
@@ -65,7 +65,8 @@ pub(super) fn build_ingress(args: &IngressArgs) -> Result<Object> {
 }
 
 fn parse_rule(text: &str) -> Result<IngressRule> {
-    let wrong = || anyhow!("--rule {text}: write HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls");
+    let wrong =
+        || anyhow!("--rule {text}: expected HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls");
     let (place, rest) = text.split_once('=').ok_or_else(wrong)?;
     let (target, tls) = rest.split_once(',').map_or((rest, None), |(target, tls)| (target, Some(tls)));
     let at = place.find('/').ok_or_else(wrong)?;

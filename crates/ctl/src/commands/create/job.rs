@@ -81,7 +81,7 @@ fn pod_spec(name: &str, image: &str, command: &[String], restart: &str) -> Value
 }
 
 async fn job_from_cron_job(session: &Session, name: &str, from: &str) -> Result<Object> {
-    let wrong = || anyhow!("--from {from}: write cronjob/NAME");
+    let wrong = || anyhow!("--from {from}: expected cronjob/NAME");
     let (kind, of) = from.split_once('/').ok_or_else(wrong)?;
     let resource = resource_arg::resolve_kind(kind)?;
     if resource.kind != "CronJob" {

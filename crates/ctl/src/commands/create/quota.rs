@@ -26,7 +26,7 @@ pub(crate) struct QuotaArgs {
 pub(super) fn build_quota(args: &QuotaArgs) -> Result<Object> {
     let pair = |word: &String| {
         let (resource, amount) =
-            word.split_once('=').ok_or_else(|| anyhow!("--hard {word}: write RESOURCE=AMOUNT"))?;
+            word.split_once('=').ok_or_else(|| anyhow!("--hard {word}: expected RESOURCE=AMOUNT"))?;
         Ok((resource.to_owned(), json!(amount)))
     };
     let hard = args.hard.iter().map(pair).collect::<Result<Map<String, Value>>>()?;

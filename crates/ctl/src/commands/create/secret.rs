@@ -19,7 +19,7 @@ use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
 
 /// The advice for a damaged PEM file.
-const COPY_AGAIN: &str = "copy it anew from where it came";
+const COPY_AGAIN: &str = "copy the file again from its source";
 
 #[derive(Subcommand)]
 pub(crate) enum SecretKind {
@@ -102,8 +102,8 @@ fn build_tls_secret(args: &TlsArgs) -> Result<Object> {
 }
 
 fn read_pem_file(flag: &str, path: &Path) -> Result<Vec<u8>> {
-    let bytes = std::fs::read(path)
-        .with_context(|| format!("{flag} {}: name a file that can be read", path.display()))?;
+    let bytes =
+        std::fs::read(path).with_context(|| format!("{flag} {}: cannot read the file", path.display()))?;
     // Servers do not find a PEM block behind a byte-order mark or in UTF-16.
     text_file::to_utf8(bytes).with_context(|| format!("{flag} {}", path.display()))
 }
@@ -115,11 +115,11 @@ fn parse_chain(bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>> {
         Err(error @ (PemError::Unfinished | PemError::Damaged)) => bail!("{error}: {COPY_AGAIN}"),
     }
     if matches!(pem::key(bytes), Ok(_) | Err(PemError::Encrypted)) {
-        bail!("this is a private key: name it by --key, and the certificate by --cert");
+        bail!("this is a private key: pass it to --key, and the certificate to --cert");
     }
     bail!(
-        "this is no certificate in PEM (-----BEGIN CERTIFICATE-----): name one, or make one of a DER file by \
-         `openssl x509 -inform der -in FILE -out FILE.pem`"
+        "expected a PEM certificate (-----BEGIN CERTIFICATE-----): to convert a DER file, run `openssl \
+         x509 -inform der -in FILE -out FILE.pem`"
     )
 }
 
@@ -127,18 +127,17 @@ fn parse_key(bytes: &[u8]) -> Result<PrivateKeyDer<'static>> {
     match pem::key(bytes) {
         Ok(key) => return Ok(key),
         Err(PemError::NoBlock) => {}
-        Err(PemError::Encrypted) => bail!(
-            "this key has a passphrase, which nobody would enter: `openssl pkey -in FILE -out FILE.pem` \
-             takes it away"
-        ),
+        Err(PemError::Encrypted) => {
+            bail!("the key is encrypted: remove its passphrase with `openssl pkey -in FILE -out FILE.pem`")
+        }
         Err(error @ (PemError::Unfinished | PemError::Damaged)) => bail!("{error}: {COPY_AGAIN}"),
     }
     if pem::certificates(bytes).is_ok() {
-        bail!("this is a certificate: name it by --cert, and its private key by --key");
+        bail!("this is a certificate: pass it to --cert, and its private key to --key");
     }
     bail!(
-        "this is no private key in PEM (-----BEGIN PRIVATE KEY-----): name one, or make one of a DER file by \
-         `openssl pkey -inform der -in FILE -out FILE.pem`"
+        "expected a PEM private key (-----BEGIN PRIVATE KEY-----): to convert a DER file, run `openssl \
+         pkey -inform der -in FILE -out FILE.pem`"
     )
 }
 
@@ -147,8 +146,8 @@ fn parse_key(bytes: &[u8]) -> Result<PrivateKeyDer<'static>> {
 fn check_key_matches(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<()> {
     match CertifiedKey::from_der(chain, key, &xebec_rpc::tls::provider()) {
         Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => bail!(
-            "this key is not that of the certificate in --cert: name the one that it was made with, and in \
-             --cert the server's own certificate first"
+            "the key does not match the certificate: use the matching key, and put the server's \
+             certificate first in --cert"
         ),
         _ => Ok(()),
     }

@@ -73,7 +73,7 @@ pub(super) fn build_service(kind: &ServiceKind) -> Result<(Object, &DryRunOutput
             let mut object = new_service("NodePort", &args.ports, true)?;
             if let Some(node_port) = args.node_port {
                 let [port] = args.ports.tcp.as_slice() else {
-                    bail!("--node-port is for one port: give one --tcp with it");
+                    bail!("--node-port requires exactly one --tcp port");
                 };
                 let mut port = self::parse_port(port)?;
                 port["nodePort"] = node_port.into();
@@ -93,7 +93,7 @@ pub(super) fn build_service(kind: &ServiceKind) -> Result<(Object, &DryRunOutput
 
 fn new_service(r#type: &str, args: &PortsArgs, needs_ports: bool) -> Result<Object> {
     if needs_ports && args.tcp.is_empty() {
-        bail!("say which port: --tcp PORT or PORT:TARGET, such as 80:8080");
+        bail!("specify a port with --tcp PORT or PORT:TARGET, such as 80:8080");
     }
     let ports: Vec<Value> = args.tcp.iter().map(|pair| parse_port(pair)).collect::<Result<_>>()?;
     let labels = json!({"app": args.name});
@@ -110,7 +110,7 @@ fn new_service(r#type: &str, args: &PortsArgs, needs_ports: bool) -> Result<Obje
 fn parse_port(pair: &str) -> Result<Value> {
     let (port, target) = pair.split_once(':').unwrap_or((pair, pair));
     let number = port.parse::<u16>().ok().filter(|number| *number > 0).ok_or_else(|| {
-        anyhow!("--tcp {pair}: write PORT or PORT:TARGET, with a port from 1 to 65535, such as 80:8080")
+        anyhow!("--tcp {pair}: expected PORT or PORT:TARGET, with a port from 1 to 65535, such as 80:8080")
     })?;
     let target = target.parse::<u16>().map_or_else(|_| json!(target), |number| json!(number));
     let name = pair.replace(':', "-");

@@ -32,7 +32,7 @@ pub(super) async fn run(session: &Session, args: &TokenArgs, out: &mut Output) -
     let made = session.client.create_subresource(accounts, &session.namespace, &args.name, "token", &request);
     let made = made.await?;
     let token = made.get(&["status", "token"]).and_then(Value::as_str);
-    out.line(token.ok_or_else(|| anyhow!("the server has made no token"))?)?;
+    out.line(token.ok_or_else(|| anyhow!("the server returned no token"))?)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -54,7 +54,7 @@ impl OutputFormat {
                 format!("{form}={text}").parse().map(Some)
             }
             (Some(Self::TemplateOption(form)), _) => {
-                Err(format!("write -o {form}=… with what to show: {FORMS}"))
+                Err(format!("-o {form}=… requires a value; the supported formats are {FORMS}"))
             }
             (None, Some(text)) => GoTemplate::parse(text).map(Self::GoTemplate).map(Some),
             (output, _) => Ok(output.cloned()),
@@ -67,10 +67,10 @@ impl OutputFormat {
     /// The format is unknown or prints only lists, or its template is invalid.
     pub(crate) fn parse_for_object(text: &str) -> Result<Self, String> {
         if text.starts_with("custom-columns") {
-            return Err(format!("the forms are {FORMS_FOR_ONE}"));
+            return Err(format!("the supported formats are {FORMS_FOR_ONE}"));
         }
         match Self::parse(text, FORMS_FOR_ONE)? {
-            Self::TemplateOption(form) => Err(format!("write -o {form}=… with what to show")),
+            Self::TemplateOption(form) => Err(format!("-o {form}=… requires a value")),
             view => Ok(view),
         }
     }
@@ -89,7 +89,7 @@ impl OutputFormat {
             }
             Self::GoTemplate(template) => template.print(value).map_err(|why| anyhow!(why)),
             Self::Wide | Self::Name | Self::Columns(_) | Self::TemplateOption(_) => {
-                bail!("it is shown as yaml, json, jsonpath=… or go-template=…")
+                bail!("unsupported output format: use yaml, json, jsonpath=… or go-template=…")
             }
         }
     }
@@ -102,7 +102,9 @@ impl OutputFormat {
             ("json", "") => Ok(Self::Json),
             ("yaml", "") => Ok(Self::Yaml),
             ("name", "") => Ok(Self::Name),
-            ("custom-columns", "") => Err(format!("write {form}=… with what to show: {forms}")),
+            ("custom-columns", "") => {
+                Err(format!("{form}=… requires a value; the supported formats are {forms}"))
+            }
             (
                 "jsonpath" | "jsonpath-file" | "go-template" | "go-template-file" | "template"
                 | "templatefile",
@@ -119,7 +121,7 @@ impl OutputFormat {
             ("custom-columns", columns) => {
                 columns.split(',').map(column).collect::<Result<_, _>>().map(Self::Columns)
             }
-            _ => Err(format!("the forms are {forms}")),
+            _ => Err(format!("the supported formats are {forms}")),
         }
     }
 }
@@ -141,15 +143,16 @@ fn columns_of_lines(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
     let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let (headings, paths) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
     if headings.is_empty() || headings.len() != paths.len() {
-        return Err("write headings in the first line, and as many paths in the second".to_owned());
+        return Err(
+            "expected headers in the first line and the same number of paths in the second".to_owned()
+        );
     }
     let columns = headings.into_iter().zip(paths);
     columns.map(|(heading, path)| Ok((heading.to_owned(), JsonPath::parse(path)?))).collect()
 }
 
 fn column(text: &str) -> Result<(String, JsonPath), String> {
-    let (heading, path) =
-        text.split_once(':').ok_or_else(|| format!("{text:?}: write a column as HEADING:PATH"))?;
+    let (heading, path) = text.split_once(':').ok_or_else(|| format!("{text:?}: expected HEADING:PATH"))?;
     Ok((heading.to_owned(), JsonPath::parse(path)?))
 }
 
@@ -171,19 +174,19 @@ mod tests {
         assert_eq!(columns_of_lines(lines), Ok(expected));
         assert!(columns_of_lines("NAME N\n.metadata.name\n").is_err());
         let refusal = |text: &str| text.parse::<OutputFormat>().expect_err("refused");
-        assert_eq!(refusal("table"), format!("the forms are {FORMS}"));
+        assert_eq!(refusal("table"), format!("the supported formats are {FORMS}"));
         let template = |text: &str| OutputFormat::GoTemplate(GoTemplate::parse(text).expect("a template"));
         assert_eq!("go-template={{.kind}}".parse(), Ok(template("{{.kind}}")));
         assert!(refusal("go-template={{.kind").contains("unclosed"));
-        assert!(refusal("custom-columns").starts_with("write custom-columns=…"));
-        assert_eq!(refusal("custom-columns=NAME"), "\"NAME\": write a column as HEADING:PATH");
+        assert!(refusal("custom-columns").starts_with("custom-columns=…"));
+        assert_eq!(refusal("custom-columns=NAME"), "\"NAME\": expected HEADING:PATH");
     }
 
     #[test]
     fn single_objects_support_every_format_except_tables() {
         let object = serde_json::json!({"kind": "Pod", "note": "\u{7f}"});
         let print = |form: &str| {
-            OutputFormat::parse_for_object(form).map(|view| view.render(&object).expect("a text"))
+            OutputFormat::parse_for_object(form).map(|view| view.render(&object).expect("a string"))
         };
         for (form, text) in [
             ("json", "{\n  \"kind\": \"Pod\",\n  \"note\": \"\\u007f\"\n}\n"),
@@ -195,9 +198,9 @@ mod tests {
             assert_eq!(print(form), Ok(text.to_owned()), "{form}");
         }
         for form in ["table", "custom-columns", "custom-columns=A:.kind"] {
-            assert_eq!(print(form), Err(format!("the forms are {FORMS_FOR_ONE}")), "{form}");
+            assert_eq!(print(form), Err(format!("the supported formats are {FORMS_FOR_ONE}")), "{form}");
         }
-        assert_eq!(print("go-template"), Err("write -o go-template=… with what to show".to_owned()));
+        assert_eq!(print("go-template"), Err("-o go-template=… requires a value".to_owned()));
     }
 
     #[test]
@@ -217,6 +220,6 @@ mod tests {
             (Ok(Some(OutputFormat::Json)), Ok(None))
         );
         let error = view(Some("jsonpath"), None).expect_err("no template");
-        assert!(error.starts_with("write -o jsonpath=… with what to show"), "{error}");
+        assert!(error.starts_with("-o jsonpath=… requires a value"), "{error}");
     }
 }

@@ -27,7 +27,7 @@ pub(super) async fn run(
     let field_selector = match arg.names.as_slice() {
         [] => args.field_selector.clone(),
         [name] => format!("metadata.name={name}"),
-        _ => bail!("-w follows one name or all: name one"),
+        _ => bail!("-w can only watch one object, or all objects of a kind"),
     };
     let namespace = super::request_namespace(session, args, arg.resource);
     let params = ListParams { label_selector: args.selector.clone(), field_selector: field_selector.clone() };
@@ -144,7 +144,7 @@ impl WatchPrinter {
                 }
             }
             Some(OutputFormat::JsonPathAsJson(_)) => {
-                bail!("jsonpath-as-json cannot be followed with -w: use -o jsonpath")
+                bail!("jsonpath-as-json cannot be combined with -w: use -o jsonpath")
             }
             Some(OutputFormat::Columns(columns)) => {
                 let rows = objects.iter().map(|object| column_cells(columns, &value(object))).collect();

@@ -47,7 +47,7 @@ fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<P
     let local = match local {
         None => asked,
         Some("") => 0,
-        Some(text) => text.parse().with_context(|| format!("{word:?}: {text:?} is no port"))?,
+        Some(text) => text.parse().with_context(|| format!("{word:?}: {text:?} is not a valid port"))?,
     };
     Ok(PortMapping { local, remote })
 }
@@ -56,7 +56,7 @@ fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<P
 fn container_port(port: &Value, pod: &Object) -> Result<u16> {
     let digits = port.as_str().map_or_else(|| port.to_string(), str::to_owned);
     if let Ok(number) = digits.parse::<u16>() {
-        return if number > 0 { Ok(number) } else { Err(anyhow!("0 is no port of a pod")) };
+        return if number > 0 { Ok(number) } else { Err(anyhow!("0 is not a valid container port")) };
     }
     let containers = pod.get(&["spec", "containers"]).and_then(Value::as_array);
     let ports = containers.into_iter().flatten().filter_map(|it| it["ports"].as_array()).flatten();
@@ -106,8 +106,8 @@ mod tests {
         assert_eq!(read("http", None), Ok((8080, 8080)));
         assert_eq!(read("1:http", None), Ok((1, 8080)));
         assert_eq!(read("ftp", None), Err("pod p has no port named \"ftp\"".into()));
-        assert_eq!(read("x:80", None), Err("\"x:80\": \"x\" is no port".into()));
-        assert_eq!(read("0", None), Err("0 is no port of a pod".into()));
+        assert_eq!(read("x:80", None), Err("\"x:80\": \"x\" is not a valid port".into()));
+        assert_eq!(read("0", None), Err("0 is not a valid container port".into()));
     }
 
     #[test]

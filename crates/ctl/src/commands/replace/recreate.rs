@@ -54,7 +54,8 @@ async fn validate_create(
     let trial = DryRunArgs { dry_run: DryRunMode::Server }.writing_session(session);
     match trial.client.create(resource, new).await {
         Err(mut error) if error.reason != Reason::AlreadyExists => {
-            error.message = format!("nothing is deleted, as it could not be created anew: {}", error.message);
+            error.message =
+                format!("nothing was deleted because the new object was rejected: {}", error.message);
             Err(error)
         }
         _ => Ok(()),
@@ -70,15 +71,19 @@ async fn restore(
     mut error: ApiError,
 ) -> ApiError {
     let outcome = match session.client.create(resource, &without_server_fields(old)).await {
-        Ok(_) => "the object is back as it was".to_owned(),
+        Ok(_) => "the old object was restored".to_owned(),
         Err(refusal) => {
             let is_taken = refusal.reason == Reason::AlreadyExists;
-            let now = if is_taken { "an object with its name is still there" } else { "it is deleted" };
+            let now =
+                if is_taken { "an object with this name still exists" } else { "the object was deleted" };
             let path = copy.keep();
-            format!("{now}, and {} has what it was: `xctl create -f` makes it again", path.display())
+            format!(
+                "{now}, and the old version is saved in {}: restore it with `xctl create -f`",
+                path.display()
+            )
         }
     };
-    error.message = format!("not created anew: {}; {outcome}", error.message);
+    error.message = format!("cannot recreate the object: {}; {outcome}", error.message);
     error
 }
 
@@ -98,8 +103,7 @@ impl SavedObject {
             Ok(Self { folder, name })
         };
         write().map_err(|error| {
-            let why =
-                format!("nothing is deleted, as the object could not be saved to a file before: {error}");
+            let why = format!("nothing was deleted because the backup file could not be written: {error}");
             ApiError::new(Reason::BadRequest, why)
         })
     }

@@ -52,7 +52,7 @@ fn find_revision(revisions: &[(i64, Object)], to: i64) -> Result<&Object> {
         } else {
             format!("there is no revision {to}")
         };
-        anyhow!("{what}: the revisions are {known}")
+        anyhow!("{what}; available revisions: {known}")
     })
 }
 
@@ -82,8 +82,11 @@ mod tests {
         let expected = |n: i64| Ok(Some(json!({"metadata": {"labels": {"app": "web"}}, "spec": {"n": n}})));
         assert_eq!(taken(&sets, 0), expected(7));
         assert_eq!(taken(&sets, 2), expected(2));
-        assert_eq!(taken(&sets, 9), Err("there is no revision 9: the revisions are 10, 7, 2".to_owned()));
-        assert_eq!(taken(&sets[..1], 0), Err("there is no earlier revision: the revisions are 2".to_owned()));
+        assert_eq!(taken(&sets, 9), Err("there is no revision 9; available revisions: 10, 7, 2".to_owned()));
+        assert_eq!(
+            taken(&sets[..1], 0),
+            Err("there is no earlier revision; available revisions: 2".to_owned())
+        );
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub(super) fn parse_changes(changes: &[String]) -> Result<Vec<EnvChange>> {
             Ok((name.to_owned(), Some(json!({"name": name, "value": value}))))
         }
         None if change.len() > 1 => Ok((change.trim_end_matches('-').to_owned(), None)),
-        _ => bail!("{change:?}: write NAME=VALUE or NAME-"),
+        _ => bail!("{change:?}: expected NAME=VALUE or NAME-"),
     };
     changes.iter().map(read).collect()
 }
@@ -40,7 +40,7 @@ pub(super) async fn variables_from(
     prefix: &str,
     keys: &[String],
 ) -> Result<Vec<EnvChange>> {
-    let wrong = || anyhow!("--from {source}: write configmap/NAME or secret/NAME");
+    let wrong = || anyhow!("--from {source}: expected configmap/NAME or secret/NAME");
     let (kind, name) = source.split_once('/').ok_or_else(wrong)?;
     let resource = resource_arg::resolve_kind(kind)?;
     let reference = match (resource.group, resource.kind) {

@@ -19,7 +19,7 @@ pub(super) fn parse_changes(changes: &[String]) -> Result<Vec<(String, String)>>
         Some((container, image)) if !container.is_empty() && !image.is_empty() => {
             Ok((container.to_owned(), image.to_owned()))
         }
-        _ => bail!("{change:?}: write CONTAINER=IMAGE"),
+        _ => bail!("{change:?}: expected CONTAINER=IMAGE"),
     };
     changes.iter().map(read).collect()
 }

@@ -30,7 +30,7 @@ fn parse_amounts(option: &str, text: &str) -> Result<Vec<(String, Quantity, Stri
     pairs
         .map(|pair| {
             let (name, amount) =
-                pair.split_once('=').ok_or_else(|| anyhow!("{option} {pair:?}: write NAME=AMOUNT"))?;
+                pair.split_once('=').ok_or_else(|| anyhow!("{option} {pair:?}: expected NAME=AMOUNT"))?;
             let quantity = Quantity::parse(amount).map_err(|error| anyhow!("{option} {name}: {error}"))?;
             Ok((name.to_owned(), quantity, amount.to_owned()))
         })

@@ -34,7 +34,7 @@ fn sets_images_by_container() {
     expect![[r#"{"containers":[{"env":[{"name":"A","value":"1"},{"name":"B","value":"2"}],"image":"web:2","name":"web","resources":{"requests":{"cpu":"1"}}},{"image":"log:1","name":"log"}],"initContainers":[{"image":"setup:2","name":"setup"}]}"#]].assert_eq(&set("web=web:2 setup=setup:2"));
     expect![[r#"{"containers":[{"env":[{"name":"A","value":"1"},{"name":"B","value":"2"}],"image":"all:1","name":"web","resources":{"requests":{"cpu":"1"}}},{"image":"all:1","name":"log"}],"initContainers":[{"image":"all:1","name":"setup"}]}"#]].assert_eq(&set("*=all:1"));
     expect![[r#"web has no container "wbe""#]].assert_eq(&set("wbe=web:2"));
-    expect![[r#""web=": write CONTAINER=IMAGE"#]].assert_eq(&set("web="));
+    expect![[r#""web=": expected CONTAINER=IMAGE"#]].assert_eq(&set("web="));
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn sets_and_removes_variables() {
     };
     expect![[r#"{"containers":[{"env":[{"name":"A","value":"x=y"},{"name":"C","value":"3"}],"image":"web:1","name":"web","resources":{"requests":{"cpu":"1"}}},{"image":"log:1","name":"log"}],"initContainers":[{"image":"setup:1","name":"setup"}]}"#]].assert_eq(&set("w*", "A=x=y B- C=3"));
     expect![[r#"{"containers":[{"image":"web:1","name":"web","resources":{"requests":{"cpu":"1"}}},{"image":"log:1","name":"log"}],"initContainers":[{"image":"setup:1","name":"setup"}]}"#]].assert_eq(&set("web", "A- B-"));
-    expect![[r#""=1": write NAME=VALUE or NAME-"#]].assert_eq(&set("*", "=1"));
+    expect![[r#""=1": expected NAME=VALUE or NAME-"#]].assert_eq(&set("*", "=1"));
 }
 
 #[test]

@@ -40,7 +40,9 @@ impl WaitCondition {
         match text {
             "delete" => Ok(Self::Delete),
             "create" => Ok(Self::Create),
-            _ => Err("write condition=NAME[=VALUE], jsonpath='{PATH}'[=VALUE], create or delete".to_owned()),
+            _ => {
+                Err("expected condition=NAME[=VALUE], jsonpath='{PATH}'[=VALUE], create or delete".to_owned())
+            }
         }
     }
 
@@ -111,6 +113,6 @@ mod tests {
         ];
         assert_eq!((yes.map(reached), no.map(reached)), ([true; 7], [false; 6]));
         assert!(WaitCondition::Delete.is_met(None) && !WaitCondition::Create.is_met(None));
-        assert!(WaitCondition::parse("ready").expect_err("no goal").starts_with("write condition="));
+        assert!(WaitCondition::parse("ready").expect_err("no goal").starts_with("expected condition="));
     }
 }

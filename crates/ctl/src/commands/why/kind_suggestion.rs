@@ -52,9 +52,9 @@ pub(super) async fn check_words(session: &Session, words: &[String]) -> Result<(
     let flag = if session.namespace_is_forced { format!(" -n {}", session.namespace) } else { String::new() };
     match offered.split_first() {
         None => Ok(()),
-        Some((first, [])) => bail!("write the kind of {name:?}, too: `xctl why {first}{flag}`"),
+        Some((first, [])) => bail!("missing kind for {name:?}: try `xctl why {first}{flag}`"),
         Some((first, rest)) => {
-            bail!("write the kind of {name:?}, too: `xctl why {first}{flag}`, or {}", rest.join(" or "))
+            bail!("missing kind for {name:?}: try `xctl why {first}{flag}`, or {}", rest.join(" or "))
         }
     }
 }

@@ -56,10 +56,10 @@ fn reads_consecutive_json_objects() {
         told("{\"a\": 1}\n{\"b\": 2\n\"c\": 3}\n"),
         [
             "f: document 1 (line 1): {\"a\":1}",
-            "f: document 2 (line 3): error: this is no JSON: expected `,` or `}`"
+            "f: document 2 (line 3): error: invalid JSON: expected `,` or `}`"
         ]
     );
-    assert_eq!(told("{\"a\": \"\\q\"}"), ["f: document 1 (line 1): error: this is no JSON: invalid escape"]);
+    assert_eq!(told("{\"a\": \"\\q\"}"), ["f: document 1 (line 1): error: invalid JSON: invalid escape"]);
 }
 
 #[test]
@@ -88,8 +88,8 @@ fn warns_about_duplicate_fields() {
     assert_eq!(
         documents.warnings,
         [
-            "f: document 2 (line 3): b.c is there twice: the last one counts",
-            "f: document 3 (line 6): d is there twice: the last one counts",
+            "f: document 2 (line 3): b.c appears twice: the last value is used",
+            "f: document 3 (line 6): d appears twice: the last value is used",
         ]
     );
     assert_eq!(documents.objects.len(), 3);
@@ -102,12 +102,12 @@ fn recognises_markdown_and_templates() {
             "```yaml\na: 1\n```\n---\na: {{ .Values.a }}\n---\n{{- if .Values.b }}\nb: 1\n{{- end }}\n---\nc: '{{d}}'\n"
         ),
         [
-            "f: document 1 (line 1): error: found character that cannot start any token: \
-             lines that begin with ``` are Markdown: take them out",
-            "f: document 2 (line 5): error: a key is a list or a map: expected a text: \
-             {{…}} makes it a template: render it first, as `helm template` does",
-            "f: document 3 (line 7): error: did not find expected node content: \
-             {{…}} makes it a template: render it first, as `helm template` does",
+            "f: document 1 (line 1): error: found character that cannot start any token: lines that begin \
+             with ``` are Markdown: remove them",
+            "f: document 2 (line 5): error: a key is a list or a map: expected a text: {{…}} is template \
+             syntax: render the file first, for example with `helm template`",
+            "f: document 3 (line 7): error: did not find expected node content: {{…}} is template syntax: \
+             render the file first, for example with `helm template`",
             "f: document 4 (line 11): {\"c\":\"{{d}}\"}",
         ]
     );
@@ -118,6 +118,6 @@ fn recognises_web_pages() {
     let told = told("\n<!DOCTYPE html>\n<html>…");
     assert_eq!(
         told,
-        ["f: document 1 (line 1): error: this is a web page, no manifest: take the address of the raw file"]
+        ["f: document 1 (line 1): error: this is a web page, not a manifest: use the URL of the raw file"]
     );
 }

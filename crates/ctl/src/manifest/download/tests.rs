@@ -107,11 +107,11 @@ async fn follows_a_limited_number_of_redirects() {
     assert_eq!(fetch(&server.address("/a/b/web.yaml")).await, "a: 1\n");
     assert!(server.requests()[1].starts_with("GET /a/other/web.yaml "), "{:?}", server.requests());
     let round = WebServer::start(&[moved], None).await;
-    let message = "the server leads on more than 10 times: check the address";
+    let message = "the server redirects more than 10 times: check the URL";
     assert_eq!(fetch(&round.address("/a")).await, message);
     let file = "HTTP/1.1 301 Moved\r\nlocation: file:///etc/passwd\r\ncontent-length: 0\r\n\r\n";
     let away = WebServer::start(&[file], None).await;
-    let message = "the server leads to \"file:///etc/passwd\", which is no web address";
+    let message = "the server redirects to \"file:///etc/passwd\", which is not an HTTP or HTTPS URL";
     assert_eq!(fetch(&away.address("/")).await, message);
 }
 
@@ -122,24 +122,24 @@ async fn retries_only_server_errors() {
     let server = WebServer::start(&[busy, busy, FILE], None).await;
     assert_eq!(fetch(&server.address("/")).await, "a: 1\n");
     let server = WebServer::start(&[busy], None).await;
-    let message = "the server answers 503 Service Unavailable: try again later";
+    let message = "the server returned 503 Service Unavailable: try again later";
     assert_eq!(
         (fetch(&server.address("/")).await.as_str(), server.requests().len()),
         (message, MAX_ATTEMPTS)
     );
     let server = WebServer::start(&[missing], None).await;
-    let message = "the server answers 404 Not Found: check the address";
+    let message = "the server returned 404 Not Found: check the URL";
     assert_eq!((fetch(&server.address("/")).await.as_str(), server.requests().len()), (message, 1));
     let gone = TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("bound");
     let message = fetch(&format!("http://{gone}/")).await;
-    assert!(message.starts_with(&format!("connect to 127.0.0.1 port {}: ", gone.port())), "{message}");
+    assert!(message.starts_with(&format!("cannot connect to 127.0.0.1 port {}: ", gone.port())), "{message}");
 }
 
 #[tokio::test]
 async fn rejects_large_files_and_silent_servers() {
     let server = WebServer::start(&[FILE], None).await;
     let error = Downloader { max_bytes: 4, ..downloader() }.fetch(&server.address("/")).await;
-    let message = "the file has more than 4 bytes: fetch it yourself, and name it by -f";
+    let message = "the file is larger than 4 bytes: download it and pass its path to -f";
     assert_eq!(error.expect_err("too long").to_string(), message);
     let server = WebServer::start(&[""], None).await;
     let error = Downloader { idle_timeout: Duration::from_millis(1), ..downloader() }
@@ -148,7 +148,7 @@ async fn rejects_large_files_and_silent_servers() {
     assert!(error.is_err());
     let short = WebServer::start(&["HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\na: 1\n"], None).await;
     let message = fetch(&short.address("/")).await;
-    assert!(message.starts_with("the file breaks off: "), "{message}");
+    assert!(message.starts_with("the download was interrupted: "), "{message}");
 }
 
 #[tokio::test]
@@ -172,6 +172,6 @@ async fn verifies_the_servers_certificate() {
     let nobody = client_config(RootCertStore::empty()).expect("a configuration");
     let error =
         Downloader { tls: Some(nobody), ..downloader() }.fetch(&address).await.expect_err("not trusted");
-    let message = "localhost does not prove to be localhost by a certificate that this machine trusts";
+    let message = "localhost did not present a certificate that this machine trusts";
     assert_eq!(error.to_string(), message);
 }

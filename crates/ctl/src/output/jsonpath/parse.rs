@@ -13,7 +13,7 @@ pub(super) fn parse_relaxed(text: &str) -> Result<JsonPath, String> {
     let inner = text.trim();
     let inner = inner.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(inner);
     if inner.contains(['{', '}']) {
-        return Err(format!("{text:?}: write one path, such as .metadata.name"));
+        return Err(format!("{text:?}: expected a single path, such as .metadata.name"));
     }
     let begins = inner.starts_with(['.', '[', '$', '@']);
     let full = if begins { inner.to_owned() } else { format!(".{inner}") };
@@ -34,12 +34,8 @@ struct PathParser<'a> {
 
 impl<'a> PathParser<'a> {
     fn unexpected(&self) -> String {
-        let what = self.rest.chars().next().map_or("its end".to_owned(), |c| format!("{c:?}"));
-        format!(
-            "{:?}: {what} is not expected at character {}",
-            self.whole,
-            self.whole.len() - self.rest.len() + 1
-        )
+        let what = self.rest.chars().next().map_or("end of input".to_owned(), |c| format!("{c:?}"));
+        format!("{:?}: unexpected {what} at character {}", self.whole, self.whole.len() - self.rest.len() + 1)
     }
 
     fn eat(&mut self, token: &str) -> bool {
@@ -58,7 +54,7 @@ impl<'a> PathParser<'a> {
 
     fn path(&mut self, depth: usize) -> Result<JsonPath, String> {
         if depth > MAX_DEPTH {
-            return Err(format!("{:?}: brackets in more than {MAX_DEPTH} brackets", self.whole));
+            return Err(format!("{:?}: brackets are nested more than {MAX_DEPTH} levels deep", self.whole));
         }
         let _ = self.eat("$") || self.eat("@");
         let mut steps = Vec::new();
@@ -186,8 +182,9 @@ impl<'a> PathParser<'a> {
             Some(text) => Value::String(text),
             None => {
                 let word = self.word(|c| c != ')' && c != ' ');
-                serde_json::from_str(&word)
-                    .map_err(|_| format!("{:?}: {word:?} is no value: put it in quotes", self.whole))?
+                serde_json::from_str(&word).map_err(|_| {
+                    format!("{:?}: {word:?} is not a valid value: put it in quotes", self.whole)
+                })?
             }
         };
         self.skip_spaces();

@@ -85,7 +85,7 @@ fn next_block(text: &str) -> Result<Option<(&str, &str, &str)>, String> {
             (None, _) => {}
         }
     }
-    Err(format!("{text:?}: a brace is not closed"))
+    Err(format!("{text:?}: unclosed brace"))
 }
 
 /// Parses the content of a block: a quoted text or a path.

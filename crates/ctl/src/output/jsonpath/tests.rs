@@ -52,12 +52,12 @@ fn finds_the_same_values_as_kubectl() {
 #[test]
 fn errors_name_the_position() {
     let cases = [
-        (".items[", "\".items[\": its end is not expected at character 8"),
-        (".items[x]", "\".items[x]\": 'x' is not expected at character 8"),
-        (".a b", "\".a b\": ' ' is not expected at character 3"),
-        (".a[?(b)]", "\".a[?(b)]\": 'b' is not expected at character 6"),
-        (".a[?(@.b==c)]", "\".a[?(@.b==c)]\": \"c\" is no value: put it in quotes"),
-        ("{.a}{.b}", "\"{.a}{.b}\": write one path, such as .metadata.name"),
+        (".items[", "\".items[\": unexpected end of input at character 8"),
+        (".items[x]", "\".items[x]\": unexpected 'x' at character 8"),
+        (".a b", "\".a b\": unexpected ' ' at character 3"),
+        (".a[?(b)]", "\".a[?(b)]\": unexpected 'b' at character 6"),
+        (".a[?(@.b==c)]", "\".a[?(@.b==c)]\": \"c\" is not a valid value: put it in quotes"),
+        ("{.a}{.b}", "\"{.a}{.b}\": expected a single path, such as .metadata.name"),
     ];
     for (path, error) in cases {
         assert_eq!(found(path), error);
@@ -82,7 +82,7 @@ fn templates_print_text_and_ranges() {
     assert_eq!(print(r#"{"}"}{.kind}"#), "}List");
     assert_eq!(print("{range .items[*]}{.kind}"), "{range PATH} without an {end}");
     assert_eq!(print("{end}"), "{end} without a {range PATH} before it");
-    assert_eq!(print("{.kind"), "\"{.kind\": a brace is not closed");
+    assert_eq!(print("{.kind"), "\"{.kind\": unclosed brace");
 }
 
 proptest! {

@@ -36,7 +36,7 @@ async fn apply_reports_every_document() {
     let told = |text: String| text.replace(&path.display().to_string(), "all.yaml");
     expect![[r#"
         configmap/greeting created
-        error: all.yaml: document 2 (line 7): there is no kind "Ship" in "v1": `xctl api-resources` lists the kinds there are
+        error: all.yaml: document 2 (line 7): unknown kind "Ship" in "v1": `xctl api-resources` lists all kinds
         error: all.yaml: document 3 (line 14): did not find expected ',' or '}'
         secret/password created
         [failed]
@@ -93,7 +93,7 @@ metadata: {name: fine, namespace: nowhere}
     expect![[r#"
         error: deployment.apps/web: Deployment.apps "web" is invalid: spec.replcas: unknown field (did you mean "replicas"?)
         error: service/Web: Service "Web" is invalid: metadata.name: Invalid value: "Web": a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?'); spec.ports[0].port: Invalid value: 99999: must be between 1 and 65535, inclusive; spec.ports[0].targetPort: Invalid value: 99999: must be between 1 and 65535, inclusive
-        error: configmap/fine: namespaces "nowhere" not found; `xctl get namespaces` shows what there is
+        error: configmap/fine: namespaces "nowhere" not found; `xctl get namespaces` lists the existing ones
         [failed]
     "#]].assert_eq(&told);
 }

@@ -42,10 +42,10 @@ async fn prunes_only_objects_with_the_label() {
         $ xctl label configmap by-hand app=shop
         configmap/by-hand labeled
         $ xctl apply -f DIR/less.yaml --prune
-        error: --prune deletes objects: say which by -l SELECTOR, or --all for every one that apply made
+        error: --prune deletes objects: select them with -l SELECTOR, or use --all for all applied objects
         [failed]
         $ xctl apply -f DIR/less.yaml --prune -l app=shop --prune-allowlist apps/v1/Ship
-        error: --prune-allowlist "apps/v1/Ship": there is no such kind: `xctl api-resources` lists the kinds there are
+        error: --prune-allowlist "apps/v1/Ship": unknown kind: `xctl api-resources` lists all kinds
         [failed]
         $ xctl apply -f DIR/less.yaml --prune -l app=shop --dry-run=client
         configmap/a unchanged (dry run)
@@ -104,7 +104,7 @@ async fn prunes_nothing_after_an_error_or_in_other_namespaces() {
         configmap/b created
         $ xctl apply -f DIR/wrong.yaml --prune -l app=shop
         configmap/a unchanged
-        error: DIR/wrong.yaml: document 2 (line 5): there is no kind "Ship" in "v1": `xctl api-resources` lists the kinds there are
+        error: DIR/wrong.yaml: document 2 (line 5): unknown kind "Ship" in "v1": `xctl api-resources` lists all kinds
         [failed]
         $ xctl apply -f DIR/a.yaml --prune -l app=shop
         configmap/a unchanged

@@ -34,7 +34,7 @@ async fn cluster_info_prints_addresses() {
         ingress is running at port 30880 and 30443 of every node
         kube-dns is running at 10.43.0.10
 
-        `xctl cluster status` shows the masters, and which of them leads.
+        `xctl cluster status` shows the masters and the current leader.
     "]]
     .assert_eq(&typed(client, "cluster-info").await.replace(&server, "SERVER"));
 }

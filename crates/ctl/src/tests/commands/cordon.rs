@@ -26,10 +26,10 @@ async fn selects_nodes_by_label_or_name() {
         $ xctl uncordon nodes/n1
         node/n1 uncordoned
         $ xctl cordon pod/n1
-        error: "pod/n1": this is no node: write NAME or node/NAME
+        error: "pod/n1" is not a node: expected NAME or node/NAME
         [failed]
         $ xctl cordon -l tier=none
-        error: no node has these labels: `xctl get nodes --show-labels` shows what there is
+        error: no node has these labels: `xctl get nodes --show-labels` lists the existing labels
         [failed]
         $ xctl drain -l tier=front --dry-run=client
         node/n1 cordoned (dry run)
@@ -64,7 +64,7 @@ async fn cordons_and_uncordons_a_node() {
         $ xctl get node n1 -o jsonpath={.spec.unschedulable}{"\n"}
 
         $ xctl cordon n2
-        error: nodes "n2" not found; `xctl get nodes` shows what there is
+        error: nodes "n2" not found; `xctl get nodes` lists the existing ones
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await);

@@ -50,25 +50,25 @@ async fn creates_a_tls_secret() {
         $ xctl create secret tls shop --cert DIR/shop.crt --key DIR/shop.key
         secret/shop created
         $ xctl create secret tls other --cert DIR/shop.key --key DIR/shop.crt
-        error: --cert DIR/shop.key: this is a private key: name it by --key, and the certificate by --cert
+        error: --cert DIR/shop.key: this is a private key: pass it to --key, and the certificate to --cert
         [failed]
         $ xctl create secret tls other --cert DIR/shop.crt --key DIR/shop.crt
-        error: --key DIR/shop.crt: this is a certificate: name it by --cert, and its private key by --key
+        error: --key DIR/shop.crt: this is a certificate: pass it to --cert, and its private key to --key
         [failed]
         $ xctl create secret tls other --cert DIR/shop.der --key DIR/shop.key
-        error: --cert DIR/shop.der: this is no certificate in PEM (-----BEGIN CERTIFICATE-----): name one, or make one of a DER file by `openssl x509 -inform der -in FILE -out FILE.pem`
+        error: --cert DIR/shop.der: expected a PEM certificate (-----BEGIN CERTIFICATE-----): to convert a DER file, run `openssl x509 -inform der -in FILE -out FILE.pem`
         [failed]
         $ xctl create secret tls other --cert DIR/shop.crt --key DIR/shop.der
-        error: --key DIR/shop.der: this is no private key in PEM (-----BEGIN PRIVATE KEY-----): name one, or make one of a DER file by `openssl pkey -inform der -in FILE -out FILE.pem`
+        error: --key DIR/shop.der: expected a PEM private key (-----BEGIN PRIVATE KEY-----): to convert a DER file, run `openssl pkey -inform der -in FILE -out FILE.pem`
         [failed]
         $ xctl create secret tls other --cert DIR/shop.crt --key DIR/locked.key
-        error: --key DIR/locked.key: this key has a passphrase, which nobody would enter: `openssl pkey -in FILE -out FILE.pem` takes it away
+        error: --key DIR/locked.key: the key is encrypted: remove its passphrase with `openssl pkey -in FILE -out FILE.pem`
         [failed]
         $ xctl create secret tls other --cert DIR/shop.crt --key DIR/other.key
-        error: --key DIR/other.key: this key is not that of the certificate in --cert: name the one that it was made with, and in --cert the server's own certificate first
+        error: --key DIR/other.key: the key does not match the certificate: use the matching key, and put the server's certificate first in --cert
         [failed]
         $ xctl create secret tls other --cert DIR/shop.crt --key DIR/cut.key
-        error: --key DIR/cut.key: a block has no end: copy it anew from where it came
+        error: --key DIR/cut.key: a block has no end: copy the file again from its source
         [failed]
         $ xctl create secret tls other --cert DIR/none.crt --key DIR/shop.key
         error: --cert DIR/none.crt: name a file that can be read: No such file or directory (os error 2)
@@ -80,7 +80,7 @@ async fn creates_a_tls_secret() {
     let secret = got(&cluster, "secret shop").await;
     assert_eq!(secret["type"], "kubernetes.io/tls");
     let decoded = |field: &str| {
-        let packed = secret["data"][field].as_str().expect("a text");
+        let packed = secret["data"][field].as_str().expect("a string");
         STANDARD.decode(packed).expect("base64")
     };
     assert_eq!((decoded("tls.crt"), decoded("tls.key")), (certificate.into_bytes(), key.into_bytes()));
@@ -107,7 +107,7 @@ async fn created_services_select_created_deployments() {
         $ xctl create service nodeport outside --tcp=80 --tcp=443:https
         service/outside created
         $ xctl create service clusterip broken --tcp=http
-        error: --tcp http: write PORT or PORT:TARGET, with a port from 1 to 65535, such as 80:8080
+        error: --tcp http: expected PORT or PORT:TARGET, with a port from 1 to 65535, such as 80:8080
         [failed]
         $ xctl create serviceaccount robot
         serviceaccount/robot created
@@ -116,7 +116,7 @@ async fn created_services_select_created_deployments() {
         $ xctl create deployment tried --image web --dry-run=client
         deployment.apps/tried created (dry run)
         $ xctl get deploy tried
-        error: deployments.apps "tried" not found; `xctl get deployments` shows what there is
+        error: deployments.apps "tried" not found; `xctl get deployments` lists the existing ones
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await);
@@ -161,7 +161,7 @@ async fn creates_config_maps_from_env_files() {
         $ xctl get secret user -o jsonpath={.type}{"\n"}
         example.com/paint
         $ xctl create configmap bad --from-env-file DIR/bad.env
-        error: DIR/bad.env: line 2: write KEY=VALUE
+        error: DIR/bad.env: line 2: expected KEY=VALUE
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await.replace(&folder, "DIR"));
@@ -193,10 +193,10 @@ async fn creates_jobs_from_images_and_cron_jobs() {
         $ xctl create job now --from=cronjob/often
         job.batch/now created
         $ xctl create job other --from=often
-        error: --from often: write cronjob/NAME
+        error: --from often: expected cronjob/NAME
         [failed]
         $ xctl create job other --from=cronjob/none
-        error: cronjobs.batch "none" not found; `xctl get cronjobs` shows what there is
+        error: cronjobs.batch "none" not found; `xctl get cronjobs` lists the existing ones
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await.replace(&folder, "DIR"));
@@ -228,10 +228,10 @@ async fn creates_an_ingress_from_rules() {
         $ xctl create ingress web --class=xebec --rule=a.com/*=web:80,tls=web --rule=a.com/api=api:http --rule=b.com/=web:80,tls --default-backend=web:80
         ingress.networking.k8s.io/web created
         $ xctl create ingress bad --rule=a.com=web:80
-        error: --rule a.com=web:80: write HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls
+        error: --rule a.com=web:80: expected HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls
         [failed]
         $ xctl create ingress bad --rule=a.com/=web:80,ssl
-        error: --rule a.com/=web:80,ssl: write HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls
+        error: --rule a.com/=web:80,ssl: expected HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls
         [failed]
     "]]
     .assert_eq(&cluster.session(lines).await);
@@ -270,12 +270,12 @@ async fn creates_budgets_quotas_and_priority_classes() {
         $ xctl create pdb db --selector=app=db --max-unavailable=1
         poddisruptionbudget.policy/db created
         $ xctl create pdb bad --selector=app --max-unavailable=1
-        error: --selector app: write KEY=VALUE
+        error: --selector app: expected KEY=VALUE
         [failed]
         $ xctl create quota small --hard=cpu=2,memory=4Gi,pods=10
         resourcequota/small created
         $ xctl create quota bad --hard=cpu
-        error: --hard cpu: write RESOURCE=AMOUNT
+        error: --hard cpu: expected RESOURCE=AMOUNT
         [failed]
         $ xctl create priorityclass high --value=1000 --description=first
         priorityclass.scheduling.k8s.io/high created
@@ -310,12 +310,12 @@ async fn creates_services_of_every_type() {
         $ xctl create service clusterip db --clusterip=None
         service/db created
         $ xctl create service clusterip web
-        error: say which port: --tcp PORT or PORT:TARGET, such as 80:8080
+        error: specify a port with --tcp PORT or PORT:TARGET, such as 80:8080
         [failed]
         $ xctl create service nodeport web --tcp=80:8080 --node-port=30123
         service/web created
         $ xctl create service nodeport two --tcp=80,81 --node-port=30124
-        error: --node-port is for one port: give one --tcp with it
+        error: --node-port requires exactly one --tcp port
         [failed]
         $ xctl create service loadbalancer lb --tcp=80
         service/lb created
@@ -352,23 +352,23 @@ async fn creates_roles_and_bindings() {
         $ xctl create clusterrole nodes --verb=* --resource=nodes --resource-name=n1
         clusterrole.rbac.authorization.k8s.io/nodes created
         $ xctl create role odd --verb=get --resource=ships
-        error: there is no kind "ships": `xctl api-resources` lists them
+        error: unknown kind "ships": `xctl api-resources` lists all kinds
         [failed]
         $ xctl create rolebinding readers --role reader --user ann --serviceaccount default:web
         rolebinding.rbac.authorization.k8s.io/readers created
         $ xctl create clusterrolebinding nodes --clusterrole nodes --group ops
         clusterrolebinding.rbac.authorization.k8s.io/nodes created
         $ xctl create clusterrolebinding other --role reader --group ops
-        error: --role: the whole cluster has only ClusterRoles: say --clusterrole NAME
+        error: --role: a ClusterRoleBinding can only refer to a ClusterRole: use --clusterrole NAME
         [failed]
         $ xctl create rolebinding other --user ann
-        error: say which role: --clusterrole NAME or --role NAME
+        error: specify a role with --clusterrole NAME or --role NAME
         [failed]
         $ xctl create rolebinding other --role reader
-        error: say who has it: --user, --group or --serviceaccount NAMESPACE:NAME
+        error: specify a subject with --user, --group or --serviceaccount NAMESPACE:NAME
         [failed]
         $ xctl create rolebinding other --role reader --serviceaccount web
-        error: --serviceaccount web: write NAMESPACE:NAME, such as default:default
+        error: --serviceaccount web: expected NAMESPACE:NAME, such as default:default
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await);

@@ -52,7 +52,7 @@ async fn describes_objects_by_name_prefix_or_manifest() {
     };
     assert_eq!(names(&xctl("describe pod web").await), ["web-1", "web-2"]);
     assert_eq!(names(&xctl("describe pod web-2").await), ["web-2"]);
-    let none = "error: pods \"shop\" not found; `xctl get pods` shows what there is\n[failed]\n";
+    let none = "error: pods \"shop\" not found; `xctl get pods` lists the existing ones\n[failed]\n";
     assert_eq!(xctl("describe pod shop").await, none);
     let told = xctl("describe pod web-2").await;
     assert!(told.contains("BackOff   5s (x3 over 2m)"), "{told}");

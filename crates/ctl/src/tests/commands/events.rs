@@ -71,7 +71,7 @@ async fn lists_events_oldest_first() {
         $ xctl events --for pod/none
         No events found in default namespace.
         $ xctl events --for web
-        error: --for "web": write TYPE/NAME
+        error: --for "web": expected TYPE/NAME
         [failed]
     "#]]
     .assert_eq(&told.concat());

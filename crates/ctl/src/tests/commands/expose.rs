@@ -26,7 +26,7 @@ async fn creates_a_service_with_the_given_options() {
         $ xctl get svc inner -o jsonpath={.spec.selector}{.metadata.labels}{.spec.clusterIP}{"\n"}
         {"app":"web","tier":"back"}{"team":"red"}None
         $ xctl expose deployment web --name odd --port 80 --selector=app
-        error: --selector app: write KEY=VALUE
+        error: --selector app: expected KEY=VALUE
         [failed]
         $ xctl delete svc inner
         service/inner deleted

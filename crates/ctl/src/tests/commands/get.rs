@@ -58,7 +58,7 @@ async fn missing_named_objects_are_not_an_empty_list() {
     ";
     expect![[r#"
         $ xctl get cm none -o yaml
-        error: configmaps "none" not found; `xctl get configmaps` shows what there is
+        error: configmaps "none" not found; `xctl get configmaps` lists the existing ones
         [failed]
         $ xctl get cm/none -o jsonpath={.data} --ignore-not-found
         $ xctl get cm none --ignore-not-found

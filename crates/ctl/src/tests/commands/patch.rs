@@ -28,7 +28,7 @@ async fn applies_every_patch_type() {
         $ xctl patch cm paint --type json -p [{"op":"remove","path":"/data/color"}]
         configmap/paint patched
         $ xctl patch cm paint --type json -p {}
-        error: a JSON patch is a list of operations: [{"op": …, "path": …, "value": …}]
+        error: a JSON patch must be a list of operations: [{"op": …, "path": …, "value": …}]
         [failed]
     "#]]
 .assert_eq(&cluster.session(lines).await);

@@ -43,7 +43,7 @@ async fn restarts_a_deployment_and_follows_its_rollout() {
         $ xctl rollout status deploy/web --watch=false
         Waiting for deployment spec update to be observed...
         $ xctl rollout status deploy/none
-        error: deployments.apps "none" not found; `xctl get deployments` shows what there is
+        error: deployments.apps "none" not found; `xctl get deployments` lists the existing ones
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await);
@@ -100,7 +100,7 @@ async fn scales_restarts_and_follows_deployments() {
         &fake,
         "rollout undo deploy web",
         expect![[r"
-        error: there is no earlier revision: the revisions are none
+        error: there is no earlier revision; available revisions: none
         [failed]
     "]],
     )
@@ -229,7 +229,7 @@ async fn rollout_history_lists_only_owned_revisions() {
           - image: log:1
             name: log
         $ xctl rollout history deployment/none
-        error: deployments.apps "none" not found; `xctl get deployments` shows what there is
+        error: deployments.apps "none" not found; `xctl get deployments` lists the existing ones
         [failed]
     "#]]
     .assert_eq(&told.concat());
@@ -266,7 +266,7 @@ async fn reverts_a_daemon_set_to_an_older_template() {
     cluster.write("log.yaml", LOG);
     assert_eq!(cluster.xctl("apply -f DIR/log.yaml").await, "daemonset.apps/log created\n");
     let alone = cluster.xctl("rollout undo ds/log").await;
-    assert_eq!(alone, "error: there is no earlier revision: the revisions are none\n[failed]\n");
+    assert_eq!(alone, "error: there is no earlier revision; available revisions: none\n[failed]\n");
     let set: Value = serde_json::from_str(&cluster.xctl("get ds log -o json").await).expect("JSON");
     keep(&cluster, &set, 2, |_| {}).await;
     // A patch without the directive would keep fields of the newer container.
@@ -297,17 +297,17 @@ async fn reverts_a_daemon_set_to_an_older_template() {
         $ xctl rollout undo ds log --to-revision 1
         daemonset.apps/log skipped rollback (current template already matches)
         $ xctl rollout undo ds log --to-revision 7
-        error: there is no revision 7: the revisions are 2, 1
+        error: there is no revision 7; available revisions: 2, 1
         [failed]
         $ xctl rollout undo ds log --to-revision 2
         daemonset.apps/log rolled back
         $ xctl get ds log -o jsonpath={.spec.template.spec.containers[*].name}:{.spec.template.spec.containers[*].image}{"\n"}
         log:example.com/log:2
         $ xctl rollout undo ds/none
-        error: daemonsets.apps "none" not found; `xctl get daemonsets` shows what there is
+        error: daemonsets.apps "none" not found; `xctl get daemonsets` lists the existing ones
         [failed]
         $ xctl rollout undo statefulset/web
-        error: undo: only deployments and daemonsets keep their older templates so far
+        error: undo is only supported for deployments and daemonsets so far
         [failed]
     "#]]
     .assert_eq(&cluster.session(lines).await);

@@ -63,14 +63,11 @@ async fn runs_a_pod_with_all_options() {
     for (words, wanted) in [
         (
             "run other --image web:1 --attach --dry-run=client",
-            "error: --dry-run makes no pod that could be followed: leave --attach and -i out",
+            "error: --dry-run cannot be combined with --attach or -i",
         ),
         ("run web --image web:1", "error: pods \"web\" already exists"),
-        (
-            "run other --image web:1 --rm",
-            "error: --rm deletes what was followed to its end: add --attach or -i",
-        ),
-        ("run other --image web:1 --env A", "error: --env A: write NAME=VALUE"),
+        ("run other --image web:1 --rm", "error: --rm requires --attach or -i"),
+        ("run other --image web:1 --env A", "error: --env A: expected NAME=VALUE"),
         ("run Other --image web:1", "error: Pod \"Other\" is invalid: metadata.name: "),
     ] {
         let told = xctl(words).await;

@@ -40,7 +40,7 @@ async fn changes_the_pod_template() {
         error: --keys: configmap/paint has no key "shape"
         [failed]
         $ xctl set env deploy web --from=node/n1
-        error: --from node/n1: write configmap/NAME or secret/NAME
+        error: --from node/n1: expected configmap/NAME or secret/NAME
         [failed]
         $ xctl set image deploy web web=example.com/web:9 --dry-run=server
         deployment.apps/web image updated (server dry run)

@@ -26,7 +26,7 @@ async fn wait_ends_when_the_condition_is_met() {
         error: timed out waiting for the condition on deployments/web
         [failed]
         $ xctl wait cm/none --for condition=Ready
-        error: configmaps "none" not found; `xctl get configmaps` shows what there is
+        error: configmaps "none" not found; `xctl get configmaps` lists the existing ones
         [failed]
         $ xctl wait cm/paint --for create --timeout=-1s
         configmap/paint condition met

@@ -40,7 +40,7 @@ async fn why_suggests_objects_for_a_plain_name() {
     "#]]
     .assert_eq(&xctl("why ledgr").await);
     expect![[r#"
-        error: there is no kind "zebra": `xctl api-resources` lists them
+        error: unknown kind "zebra": `xctl api-resources` lists all kinds
         [failed]
     "#]]
     .assert_eq(&xctl("why zebra").await);
