@@ -77,8 +77,8 @@ impl Explanation {
             reasons.push(if index == 0 { format!("As a result, {effect}") } else { effect });
         }
         let missing_log = missing_log.or(cause.missing_log);
-        let all = Self { subject, healthy, reasons, fixes: cause.fixes, missing_log };
-        fixes.into_iter().fold(all, Self::fix)
+        let combined = Self { subject, healthy, reasons, fixes: cause.fixes, missing_log };
+        fixes.into_iter().fold(combined, Self::fix)
     }
 
     /// Adds the reasons and fixes of another explanation.
@@ -93,9 +93,9 @@ impl Explanation {
         let mut sentences = self.reasons.clone();
         let mut fixes = self.fixes.iter();
         if !self.healthy
-            && let Some((cause, cure)) = sentences.first_mut().zip(self.fixes.first())
+            && let Some((cause, fix)) = sentences.first_mut().zip(self.fixes.first())
         {
-            *cause = format!("{}; {}", cause.trim_end_matches('.'), uncapitalized(cure));
+            *cause = format!("{}; {}", cause.trim_end_matches('.'), uncapitalized(fix));
             fixes.next();
         }
         sentences.extend(fixes.cloned());

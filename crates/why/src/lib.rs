@@ -33,10 +33,10 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     match object.kind() {
         "Pod" => pod::explain(facts, object),
         "Namespace" => namespace::explain(facts, object),
-        _ if object.is_terminating() => terminating::any(facts, object),
+        _ if object.is_terminating() => terminating::explain(facts, object),
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" => workload::explain(facts, object),
-        "Job" => job::job(facts, object),
-        "CronJob" => job::cron_job(facts, object),
+        "Job" => job::explain_job(facts, object),
+        "CronJob" => job::explain_cron_job(facts, object),
         "Service" => service::explain(facts, object),
         "Ingress" => ingress::explain(facts, object),
         "Node" => node::explain(facts, object),
@@ -51,6 +51,9 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
 /// it.
 pub fn explain_missing(facts: &ClusterFacts, kind: &str, namespace: &str, name: &str) -> Vec<String> {
     let names = facts.objects(kind).filter(|object| object.namespace() == namespace).map(Object::name);
-    let near = similar_name(name, names).map(|near| format!("Did you mean {near}?"));
-    near.into_iter().chain(config_map::users_of_missing(facts, kind, namespace, name)).collect()
+    let suggestion = similar_name(name, names).map(|suggestion| format!("Did you mean {suggestion}?"));
+    suggestion
+        .into_iter()
+        .chain(config_map::describe_dangling_references(facts, kind, namespace, name))
+        .collect()
 }

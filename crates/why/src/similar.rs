@@ -6,8 +6,8 @@ use xebec_api::object::Object;
 const MIN_SIMILARITY: f64 = 0.6;
 
 /// Returns the most similar name, if any is similar enough.
-pub fn similar_name<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let scored = names.into_iter().map(|name| (similarity(written, name), name));
+pub fn similar_name<'a>(input: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let scored = names.into_iter().map(|name| (similarity(input, name), name));
     let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(a.1)))?;
     (best.0 >= MIN_SIMILARITY).then_some(best.1)
 }
@@ -15,8 +15,8 @@ pub fn similar_name<'a>(written: &str, names: impl IntoIterator<Item = &'a str>)
 /// The similarity of two words, from 0 to 1. A prefix counts as similar.
 fn similarity(a: &str, b: &str) -> f64 {
     let (short, long) = if a.len() < b.len() { (a, b) } else { (b, a) };
-    let begins = if !short.is_empty() && long.starts_with(short) { MIN_SIMILARITY } else { 0.0 };
-    strsim::normalized_damerau_levenshtein(a, b).max(begins)
+    let prefix_score = if !short.is_empty() && long.starts_with(short) { MIN_SIMILARITY } else { 0.0 };
+    strsim::normalized_damerau_levenshtein(a, b).max(prefix_score)
 }
 
 /// Returns the labels that are most similar to a selector, formatted as `app=web`, and the names of
@@ -29,8 +29,9 @@ pub(crate) fn similar_labels(
     let scored = scored.filter(|(score, _)| *score > 0.0);
     let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.name().cmp(a.1.name())))?;
     let nearest = nearest_pairs(selector, best.1);
-    let has = |object: &&Object| nearest.iter().all(|pair| object.labels().any(|label| label == *pair));
-    let names = objects.iter().copied().filter(has).map(|object| object.name().to_owned()).collect();
+    let has_labels =
+        |object: &&Object| nearest.iter().all(|pair| object.labels().any(|label| label == *pair));
+    let names = objects.iter().copied().filter(has_labels).map(|object| object.name().to_owned()).collect();
     let pairs: Vec<String> = nearest.iter().map(|(key, value)| format!("{key}={value}")).collect();
     Some((pairs.join(","), names))
 }
@@ -73,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_is_found_and_what_is_not_near_is_not() {
+    fn suggests_only_similar_names_and_labels() {
         assert_eq!(similar_name("websiet", ["webshop", "website", "api"]), Some("website"));
         assert_eq!(similar_name("web", ["website", "db"]), Some("website"));
         assert_eq!(similar_name("shop", ["db"]), None);

@@ -24,13 +24,13 @@ struct Situation {
 
 /// The current time, ten minutes after the creation of all objects.
 const NOW: &str = "2026-11-24T10:10:00Z";
-const MADE: &str = "2026-11-24T10:00:00Z";
+const CREATED_AT: &str = "2026-11-24T10:00:00Z";
 
 impl Situation {
     fn with(mut self, value: Value) -> Self {
         let mut object = Object::from_json(value.to_string().as_bytes()).expect("an object");
         if object.get(&["metadata", "creationTimestamp"]).is_none() {
-            object.set(&["metadata", "creationTimestamp"], MADE);
+            object.set(&["metadata", "creationTimestamp"], CREATED_AT);
         }
         if object.uid().is_empty() {
             let uid = format!("{}-{}", object.kind(), object.name());
@@ -45,35 +45,35 @@ impl Situation {
         self
     }
 
-    fn answer(&self, kind: &str, name: &str) -> super::Explanation {
+    fn explain(&self, kind: &str, name: &str) -> super::Explanation {
         let now = xebec_api::time::parse(NOW).expect("a time").as_second();
         let mut facts = ClusterFacts::new(now, Some("default".to_owned()));
         for kind in KINDS {
-            let own = self.objects.iter().filter(|object| object.kind() == *kind).cloned();
-            facts.set_objects(kind, own.collect());
+            let objects = self.objects.iter().filter(|object| object.kind() == *kind).cloned();
+            facts.set_objects(kind, objects.collect());
         }
         let subject =
             self.objects.iter().find(|it| it.kind() == kind && it.name() == name).expect("it is there");
-        let mut answer = explain(&facts, subject);
-        while let (Some(wanted), Some(lines)) = (answer.missing_log.clone(), &self.log) {
-            facts.add_log(wanted, lines.clone());
-            answer = explain(&facts, subject);
+        let mut explanation = explain(&facts, subject);
+        while let (Some(key), Some(lines)) = (explanation.missing_log.clone(), &self.log) {
+            facts.add_log(key, lines.clone());
+            explanation = explain(&facts, subject);
         }
-        answer
+        explanation
     }
 
     /// Checks the paragraph. Explanations of healthy objects are marked with `(healthy)`.
-    fn check(&self, what: &str, expected: &Expect) -> &Self {
-        let (kind, name) = what.split_once('/').expect("KIND/NAME");
-        let answer = self.answer(kind, name);
-        let mark = if answer.healthy { "(healthy) " } else { "" };
-        let lines: Vec<String> = answer.reasons.iter().chain(&answer.fixes).cloned().collect();
+    fn check(&self, subject: &str, expected: &Expect) -> &Self {
+        let (kind, name) = subject.split_once('/').expect("KIND/NAME");
+        let explanation = self.explain(kind, name);
+        let mark = if explanation.healthy { "(healthy) " } else { "" };
+        let lines: Vec<String> = explanation.reasons.iter().chain(&explanation.fixes).cloned().collect();
         assert!(
             lines.iter().all(|line| line.ends_with('.') || line.ends_with(':')),
             "incomplete sentence: {lines:#?}"
         );
-        assert!(answer.healthy || !answer.fixes.is_empty(), "a problem needs a fix: {lines:#?}");
-        let paragraph = answer.paragraph();
+        assert!(explanation.healthy || !explanation.fixes.is_empty(), "a problem needs a fix: {lines:#?}");
+        let paragraph = explanation.paragraph();
         expected.assert_eq(&format!("{mark}{paragraph}"));
         self
     }
@@ -104,7 +104,7 @@ const KINDS: &[&str] = &[
 fn node(name: &str, cpu: &str, memory: &str) -> Value {
     json!({"kind": "Node", "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}}, "spec": {},
         "status": {"allocatable": {"cpu": cpu, "memory": memory, "pods": "110"},
-            "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": MADE}]}})
+            "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": CREATED_AT}]}})
 }
 
 /// A pod with one container, `web`.
@@ -116,10 +116,10 @@ fn pod(name: &str) -> Value {
 }
 
 /// A pod whose container has this state.
-fn pod_in(name: &str, state: &Value, more: &Value) -> Value {
+fn pod_with_state(name: &str, state: &Value, overrides: &Value) -> Value {
     let mut status =
         json!({"name": "web", "state": state, "ready": false, "started": false, "restartCount": 0});
-    for (key, value) in more.as_object().into_iter().flatten() {
+    for (key, value) in overrides.as_object().into_iter().flatten() {
         status[key] = value.clone();
     }
     let mut pod = pod(name);
@@ -128,14 +128,15 @@ fn pod_in(name: &str, state: &Value, more: &Value) -> Value {
 }
 
 fn ready(name: &str) -> Value {
-    let running = json!({"running": {"startedAt": MADE}});
-    let mut pod = pod_in(name, &running, &json!({"ready": true, "started": true}));
-    pod["status"]["conditions"] = json!([{"type": "Ready", "status": "True", "lastTransitionTime": MADE}]);
+    let running = json!({"running": {"startedAt": CREATED_AT}});
+    let mut pod = pod_with_state(name, &running, &json!({"ready": true, "started": true}));
+    pod["status"]["conditions"] =
+        json!([{"type": "Ready", "status": "True", "lastTransitionTime": CREATED_AT}]);
     pod
 }
 
-fn event(of: &str, reason: &str, message: &str, count: u32) -> Value {
-    let (kind, name) = of.split_once('/').expect("KIND/NAME");
+fn event(subject: &str, reason: &str, message: &str, count: u32) -> Value {
+    let (kind, name) = subject.split_once('/').expect("KIND/NAME");
     json!({"kind": "Event", "metadata": {"name": format!("{name}.{reason}.{}", message.len()), "namespace": "default"},
         "involvedObject": {"kind": kind, "name": name, "namespace": "default"}, "type": "Warning", "reason": reason,
         "message": message, "count": count, "lastTimestamp": "2026-11-24T10:09:50Z"})

@@ -4,10 +4,10 @@ use xebec_api::object::Object;
 use xebec_api::time;
 
 /// The maximum number of names in a list.
-const MOST_NAMED: usize = 4;
+const MAX_LISTED: usize = 4;
 
 /// `Pod web`.
-pub(crate) fn named(object: &Object) -> String {
+pub(crate) fn kind_and_name(object: &Object) -> String {
     format!("{} {}", object.kind(), object.name())
 }
 
@@ -18,39 +18,40 @@ pub(crate) fn count(number: usize, noun: &str) -> String {
 
 /// `a`, `a and b`, `a, b and c`, `a, b, c, d and 3 more`.
 pub(crate) fn list<S: AsRef<str>>(items: &[S]) -> String {
-    joined(items, "and")
+    join_with(items, "and")
 }
 
 /// `a`, `a or b`.
-pub(crate) fn either<S: AsRef<str>>(items: &[S]) -> String {
-    joined(items, "or")
+pub(crate) fn alternatives<S: AsRef<str>>(items: &[S]) -> String {
+    join_with(items, "or")
 }
 
-fn joined<S: AsRef<str>>(items: &[S], word: &str) -> String {
-    let mut shown: Vec<String> = items.iter().take(MOST_NAMED).map(|item| item.as_ref().to_owned()).collect();
-    if items.len() > MOST_NAMED {
-        shown.push(format!("{} more", items.len() - MOST_NAMED));
+fn join_with<S: AsRef<str>>(items: &[S], conjunction: &str) -> String {
+    let mut listed: Vec<String> =
+        items.iter().take(MAX_LISTED).map(|item| item.as_ref().to_owned()).collect();
+    if items.len() > MAX_LISTED {
+        listed.push(format!("{} more", items.len() - MAX_LISTED));
     }
-    match shown.split_last() {
+    match listed.split_last() {
         None => String::new(),
         Some((last, [])) => last.clone(),
-        Some((last, rest)) => format!("{} {word} {last}", rest.join(", ")),
+        Some((last, rest)) => format!("{} {conjunction} {last}", rest.join(", ")),
     }
 }
 
 /// Selects the singular or plural form, such as `has` or `have`.
-pub(crate) fn verb(number: usize, one: &'static str, many: &'static str) -> &'static str {
+pub(crate) fn singular_or_plural(number: usize, one: &'static str, many: &'static str) -> &'static str {
     if number == 1 { one } else { many }
 }
 
 /// The time since a timestamp, such as `5m`. `None` if the timestamp is missing.
-pub(crate) fn ago(then: &str, now: i64) -> Option<String> {
-    time::parse(then).map(|_| time::age(then, now))
+pub(crate) fn ago(timestamp: &str, now: i64) -> Option<String> {
+    time::parse(timestamp).map(|_| time::age(timestamp, now))
 }
 
 /// The time since a timestamp as ` for 5m`, or an empty string.
-pub(crate) fn since(then: &str, now: i64) -> String {
-    ago(then, now).map(|age| format!(" for {age}")).unwrap_or_default()
+pub(crate) fn since(timestamp: &str, now: i64) -> String {
+    ago(timestamp, now).map(|age| format!(" for {age}")).unwrap_or_default()
 }
 
 /// A quantity with its resource: `1.5 CPUs`, `64Mi of memory`.
@@ -67,7 +68,7 @@ pub(crate) fn amount(resource: &str, amount: i128) -> String {
 pub(crate) fn bare_amount(resource: &str, amount: i128) -> String {
     match resource {
         "cpu" => thousandths(amount),
-        "memory" | "ephemeral-storage" => bytes(amount),
+        "memory" | "ephemeral-storage" => format_bytes(amount),
         _ => amount.to_string(),
     }
 }
@@ -80,7 +81,7 @@ pub(crate) fn thousandths(millis: i128) -> String {
 }
 
 /// Formats bytes with the largest suitable suffix.
-pub(crate) fn bytes(amount: i128) -> String {
+pub(crate) fn format_bytes(amount: i128) -> String {
     const SUFFIXES: [&str; 5] = ["", "Ki", "Mi", "Gi", "Ti"];
     let mut unit = 0;
     while unit + 1 < SUFFIXES.len() && amount.abs() >= 1 << (10 * (unit + 1)) {
@@ -94,7 +95,7 @@ pub(crate) fn bytes(amount: i128) -> String {
 }
 
 /// Formats a quoted message for the end of a sentence: on one line, without a final period.
-pub(crate) fn quoted(text: &str) -> String {
+pub(crate) fn inline_message(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     words.join(" ").trim_end_matches('.').to_owned()
 }
@@ -115,20 +116,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_and_amounts_read_as_people_write_them() {
+    fn formats_lists_counts_and_amounts() {
         assert_eq!(list(&["a"]), "a");
         assert_eq!(list(&["a", "b", "c"]), "a, b and c");
         assert_eq!(list(&["a", "b", "c", "d", "e", "f"]), "a, b, c, d and 2 more");
-        assert_eq!(either(&["a", "b"]), "a or b");
+        assert_eq!(alternatives(&["a", "b"]), "a or b");
         assert_eq!((count(1, "pod").as_str(), count(0, "pod").as_str()), ("1 pod", "0 pods"));
         assert_eq!(amount("cpu", 64_000), "64 CPUs");
         assert_eq!(amount("cpu", 1000), "1 CPU");
         assert_eq!((amount("cpu", 1900), amount("cpu", -250)), ("1.9 CPUs".into(), "-0.25 CPUs".into()));
         assert_eq!(amount("example.com/gpu", 2), "2 of example.com/gpu");
         assert_eq!(amount("memory", 64 << 20), "64Mi of memory");
-        assert_eq!(bytes((3 << 30) + (1 << 29)), "3.5Gi");
-        assert_eq!((bytes(0), bytes(1023), bytes(-(1 << 20))), ("0".into(), "1023".into(), "-1Mi".into()));
-        assert_eq!(quoted(" a\n b. "), "a b");
+        assert_eq!(format_bytes((3 << 30) + (1 << 29)), "3.5Gi");
+        assert_eq!(
+            (format_bytes(0), format_bytes(1023), format_bytes(-(1 << 20))),
+            ("0".into(), "1023".into(), "-1Mi".into())
+        );
+        assert_eq!(inline_message(" a\n b. "), "a b");
         assert_eq!((uncapitalized("Give it"), uncapitalized("`x` y")), ("give it".into(), "`x` y".into()));
     }
 }

@@ -4,13 +4,14 @@
 use xebec_api::object::Object;
 
 use crate::explanation::Explanation;
-use crate::wording::{named, quoted};
+use crate::wording::{inline_message, kind_and_name};
 
 /// Explains the failure. `None` if the pod has no reason of its own, and its containers explain it.
 pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
-    let (reason, message) = (pod.text(&["status", "reason"]), quoted(pod.text(&["status", "message"])));
+    let (reason, message) =
+        (pod.text(&["status", "reason"]), inline_message(pod.text(&["status", "message"])));
     let lower = message.to_lowercase();
-    let (what, fix) = match reason {
+    let (outcome, fix) = match reason {
         "" => return None,
         "Evicted" if lower.contains("memory") => (
             "was evicted",
@@ -37,6 +38,6 @@ pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
         ),
         _ => ("was marked as failed by its node", "Delete the pod so that its controller replaces it."),
     };
-    let why = if message.is_empty() { reason } else { &message };
-    Some(Explanation::unhealthy(pod, format!("{} {what}: {why}.", named(pod))).fix(fix))
+    let cause = if message.is_empty() { reason } else { &message };
+    Some(Explanation::unhealthy(pod, format!("{} {outcome}: {cause}.", kind_and_name(pod))).fix(fix))
 }

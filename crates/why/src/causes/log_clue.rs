@@ -16,7 +16,7 @@ pub(crate) struct LogClue {
 
 /// Patterns in lower case, with cause and fix. `permission denied` only counts together with a
 /// path, since databases print it, too.
-const PHRASES: &[(&[&str], &str, &str)] = &[
+const KNOWN_ERRORS: &[(&[&str], &str, &str)] = &[
     (
         &["exec format error"],
         "runs a binary for a different CPU architecture",
@@ -49,13 +49,16 @@ const PHRASES: &[(&[&str], &str, &str)] = &[
 /// Returns the newest clue of a log.
 pub(crate) fn find(facts: &ClusterFacts, pod: &Object, lines: &[String]) -> Option<LogClue> {
     lines.iter().rev().find_map(|line| {
-        missing_right(facts, pod, line).or_else(|| unknown_name(facts, pod, line)).or_else(|| phrase(line))
+        missing_permission(facts, pod, line)
+            .or_else(|| unresolved_host(facts, pod, line))
+            .or_else(|| known_error(line))
     })
 }
 
-fn phrase(line: &str) -> Option<LogClue> {
+fn known_error(line: &str) -> Option<LogClue> {
     let line = line.to_lowercase();
-    let (_, cause, fix) = PHRASES.iter().find(|(words, ..)| words.iter().all(|word| line.contains(word)))?;
+    let (_, cause, fix) =
+        KNOWN_ERRORS.iter().find(|(words, ..)| words.iter().all(|word| line.contains(word)))?;
     Some(LogClue { cause: (*cause).to_owned(), fix: (*fix).to_owned() })
 }
 
@@ -64,39 +67,41 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
 }
 
 /// `… is forbidden: User "system:serviceaccount:shop:web" cannot list resource "pods" in API group "" in the namespace "shop"`.
-fn missing_right(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClue> {
+fn missing_permission(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClue> {
     // Log formats often escape quotation marks.
     let line = line.replace('\\', "");
     let (namespace, account) = between(&line, "system:serviceaccount:", "\"")?.split_once(':')?;
     // A log can contain any text, so permissions are only suggested for the pod's own
     // ServiceAccount.
-    let own =
-        Some(pod.text(&["spec", "serviceAccountName"])).filter(|own| !own.is_empty()).unwrap_or("default");
-    if (namespace, account) != (pod.namespace(), own) {
+    let pod_account = Some(pod.text(&["spec", "serviceAccountName"]))
+        .filter(|pod_account| !pod_account.is_empty())
+        .unwrap_or("default");
+    if (namespace, account) != (pod.namespace(), pod_account) {
         return None;
     }
     let verb = between(&line, "cannot ", " resource ")?;
     let resource = between(&line, "resource \"", "\"")?;
     let group = between(&line, "API group \"", "\"").unwrap_or_default();
-    let within = between(&line, "in the namespace \"", "\"");
+    let target_namespace = between(&line, "in the namespace \"", "\"");
     let kind = if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") };
     // Only plain words may become part of a suggested command.
     let is_word =
         |word: &str| word.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'/'));
-    let words = [namespace, account, verb, &kind, within.unwrap_or_default()];
+    let words = [namespace, account, verb, &kind, target_namespace.unwrap_or_default()];
     if !words.into_iter().all(is_word) {
         return None;
     }
     // Clients that read need all three verbs: they list first, then watch.
     let verbs = if ["get", "list", "watch"].contains(&verb) { "get,list,watch" } else { verb };
     let name = format!("{account}-{}", resource.replace('/', "-"));
-    let (role, place, scope) = match within {
-        Some(within) => ("role", within, format!("in namespace {within}")),
+    let (role, role_namespace, scope) = match target_namespace {
+        Some(target_namespace) => ("role", target_namespace, format!("in namespace {target_namespace}")),
         None => ("clusterrole", "", "at the cluster scope".to_owned()),
     };
-    let create = facts.command(place, format!("create {role} {name} --verb {verbs} --resource {kind}"));
+    let create =
+        facts.command(role_namespace, format!("create {role} {name} --verb {verbs} --resource {kind}"));
     let bind = facts.command(
-        place,
+        role_namespace,
         format!("create {role}binding {name} --{role} {name} --serviceaccount {namespace}:{account}"),
     );
     Some(LogClue {
@@ -106,7 +111,7 @@ fn missing_right(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogCl
 }
 
 /// The text before a host name in messages about failed name resolution.
-const BEFORE_NAMES: &[&str] = &[
+const HOST_PREFIXES: &[&str] = &[
     "bad address ",
     "lookup ",
     "ENOTFOUND ",
@@ -119,7 +124,7 @@ const BEFORE_NAMES: &[&str] = &[
     "unknown host ",
 ];
 /// Phrases in lower case that indicate a failed name resolution.
-const UNRESOLVED: &[&str] = &[
+const RESOLUTION_ERRORS: &[&str] = &[
     "bad address",
     "no such host",
     "enotfound",
@@ -134,12 +139,12 @@ const UNRESOLVED: &[&str] = &[
     "name does not resolve",
 ];
 
-fn unknown_name(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClue> {
+fn unresolved_host(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClue> {
     let lower = line.to_lowercase();
-    if !UNRESOLVED.iter().any(|phrase| lower.contains(phrase)) {
+    if !RESOLUTION_ERRORS.iter().any(|phrase| lower.contains(phrase)) {
         return None;
     }
-    let after = BEFORE_NAMES.iter().find_map(|before| line.split_once(before)).map(|(_, after)| after)?;
+    let after = HOST_PREFIXES.iter().find_map(|before| line.split_once(before)).map(|(_, after)| after)?;
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '.' | '_');
     let host =
         after.trim_start_matches(['\'', '"', '`', '‘', '“']).split(|letter| !is_name(letter)).next()?;
@@ -150,32 +155,38 @@ fn unknown_name(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<LogClu
     let cause = format!("cannot resolve the host name {host}");
     let mut labels = host.split('.');
     let (service, namespace) = (labels.next()?, labels.next().unwrap_or(pod.namespace()));
-    let all: Vec<&Object> = facts.objects("Service").collect();
+    let services: Vec<&Object> = facts.objects("Service").collect();
     // The second label is a namespace if one with this name exists.
-    let is_short = host.matches('.').count() == 1 && all.iter().any(|known| known.namespace() == namespace);
-    let is_inside = !host.contains('.') || is_short || host.ends_with(".svc") || host.contains(".svc.");
-    if all.iter().any(|known| known.name() == service && known.namespace() == namespace) {
+    let is_short =
+        host.matches('.').count() == 1 && services.iter().any(|known| known.namespace() == namespace);
+    let is_cluster_name = !host.contains('.') || is_short || host.ends_with(".svc") || host.contains(".svc.");
+    if services.iter().any(|known| known.name() == service && known.namespace() == namespace) {
         return None;
     }
-    let elsewhere: Vec<&&Object> = all.iter().filter(|known| known.name() == service).collect();
-    if let Some(known) = elsewhere.first().filter(|_| is_inside) {
-        let there = known.namespace();
+    let elsewhere: Vec<&&Object> = services.iter().filter(|known| known.name() == service).collect();
+    if let Some(known) = elsewhere.first().filter(|_| is_cluster_name) {
+        let other_namespace = known.namespace();
         return Some(LogClue {
-            cause: format!("{cause}: the Service {service} is in namespace {there}, not in {namespace}"),
-            fix: format!("Change the host name to {service}.{there}."),
+            cause: format!(
+                "{cause}: the Service {service} is in namespace {other_namespace}, not in {namespace}"
+            ),
+            fix: format!("Change the host name to {service}.{other_namespace}."),
         });
     }
-    if !is_inside {
+    if !is_cluster_name {
         return Some(LogClue {
             cause,
             fix: format!("Correct the name {host}, or check that the node itself can resolve it."),
         });
     }
-    let names = all.iter().filter(|known| known.namespace() == namespace).map(|known| known.name());
+    let names = services.iter().filter(|known| known.namespace() == namespace).map(|known| known.name());
     Some(match similar::similar_name(service, names) {
-        Some(near) => LogClue {
-            cause: format!("{cause}: the Service in namespace {namespace} is named {near}"),
-            fix: format!("Change the host name to {near}{}.", host.strip_prefix(service).unwrap_or_default()),
+        Some(suggestion) => LogClue {
+            cause: format!("{cause}: the Service in namespace {namespace} is named {suggestion}"),
+            fix: format!(
+                "Change the host name to {suggestion}{}.",
+                host.strip_prefix(service).unwrap_or_default()
+            ),
         },
         None => LogClue {
             cause: format!("{cause}: namespace {namespace} has no Service {service}"),
@@ -204,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn the_host_is_found_however_a_program_says_it() {
+    fn finds_the_host_in_common_resolver_errors() {
         let (facts, pod) = facts();
         for line in [
             "wget: bad address 'redis:6379'",
@@ -229,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_denied_is_not_a_table_that_is() {
+    fn permission_denied_counts_only_with_a_path() {
         let (facts, pod) = facts();
         let clue_text = |line: &str| find(&facts, &pod, &[line.to_owned()]).map(|clue| clue.cause);
         let denied = clue_text("open /data/log: Permission denied (os error 13)");
@@ -242,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_nobody_and_of_the_world_outside() {
+    fn suggests_fixes_for_misspelled_missing_and_external_hosts() {
         let (facts, pod) = facts();
         let clue = |line: &str| find(&facts, &pod, &[line.to_owned()]);
         let clue_text = |line: &str| clue(line).map(|clue| clue.fix).unwrap_or_default();
@@ -258,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_is_given_by_commands_that_hold_nothing_else() {
+    fn a_log_cannot_inject_text_into_suggested_commands() {
         let (facts, mut pod) = facts();
         pod.set(&["metadata", "namespace"], "shop");
         pod.set(&["spec", "serviceAccountName"], "web");
@@ -285,7 +296,7 @@ mod tests {
             )
         );
         assert_eq!(clue_text(line("list`; rm -rf x; `", "at the cluster scope")), None);
-        let of_another = line("get", "at the cluster scope").replace(":shop:", ":evil:");
-        assert_eq!(clue_text(of_another), None, "a log must not obtain permissions for another account");
+        let other_account = line("get", "at the cluster scope").replace(":shop:", ":evil:");
+        assert_eq!(clue_text(other_account), None, "a log must not obtain permissions for another account");
     }
 }

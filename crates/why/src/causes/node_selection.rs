@@ -5,58 +5,64 @@ use serde_json::Value;
 use xebec_api::object::Object;
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{items, items_of, text};
+use crate::evidence::json_fields::{items, object_items, text};
 use crate::similar;
-use crate::wording::{either, list};
+use crate::wording::{alternatives, list};
 
-/// Returns the unmatched requirement, as the end of a sentence about the pod, and the fix. `free`
+/// Returns the unmatched requirement, as the end of a sentence about the pod, and the fix. `candidates`
 /// lists the nodes that satisfy all other requirements.
-pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, free: &[&str]) -> (String, String) {
+pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, candidates: &[&str]) -> (String, String) {
     let pairs: Vec<(&str, &str)> = pod.text_map(&["spec", "nodeSelector"]).collect();
-    let has =
+    let is_on_any_node =
         |pair: &(&str, &str)| facts.objects("Node").any(|node| node.labels().any(|label| label == *pair));
-    let missing: Vec<(&str, &str)> = pairs.iter().copied().filter(|pair| !has(pair)).collect();
+    let missing: Vec<(&str, &str)> = pairs.iter().copied().filter(|pair| !is_on_any_node(pair)).collect();
     match (missing.first(), pairs.is_empty()) {
         (Some((key, value)), _) => {
-            let summary = format!("its nodeSelector requires {}, which no node has", written(&missing));
-            (summary, correct(facts, key, value, &missing, free))
+            let summary = format!("its nodeSelector requires {}, which no node has", format_labels(&missing));
+            (summary, suggest_fix(facts, key, value, &missing, candidates))
         }
         (None, false) if !has_affinity(pod) => (
-            format!("its nodeSelector requires {}, and no node has all of them", written(&pairs)),
+            format!("its nodeSelector requires {}, and no node has all of them", format_labels(&pairs)),
             "Remove one of them from the nodeSelector.".to_owned(),
         ),
         _ => (
-            format!("its node affinity requires {}, which no node satisfies", terms(pod)),
+            format!("its node affinity requires {}, which no node satisfies", format_terms(pod)),
             "Change the affinity, or label a node so that it matches.".to_owned(),
         ),
     }
 }
 
-fn written(pairs: &[(&str, &str)]) -> String {
+fn format_labels(pairs: &[(&str, &str)]) -> String {
     let pairs: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     list(&pairs)
 }
 
-fn correct(facts: &ClusterFacts, key: &str, value: &str, missing: &[(&str, &str)], free: &[&str]) -> String {
-    let mut known: Vec<&str> = facts
+fn suggest_fix(
+    facts: &ClusterFacts,
+    key: &str,
+    value: &str,
+    missing: &[(&str, &str)],
+    candidates: &[&str],
+) -> String {
+    let mut existing_values: Vec<&str> = facts
         .objects("Node")
         .flat_map(Object::labels)
         .filter(|label| label.0 == key)
         .map(|label| label.1)
         .collect();
-    known.sort_unstable();
-    known.dedup();
-    if is_identity(key) && known.is_empty() {
+    existing_values.sort_unstable();
+    existing_values.dedup();
+    if is_system_label(key) && existing_values.is_empty() {
         return format!(
             "Remove {key} from the nodeSelector, because the nodes of this cluster do not have that label."
         );
     }
-    if !known.is_empty() {
-        let near =
-            similar::similar_name(value, known.iter().copied()).map_or_else(|| either(&known), str::to_owned);
-        return format!("Change {key} to {near} in the nodeSelector.");
+    if !existing_values.is_empty() {
+        let suggestion = similar::similar_name(value, existing_values.iter().copied())
+            .map_or_else(|| alternatives(&existing_values), str::to_owned);
+        return format!("Change {key} to {suggestion} in the nodeSelector.");
     }
-    match free.first() {
+    match candidates.first() {
         Some(node) => {
             let pairs: Vec<String> = missing.iter().map(|(key, value)| format!("{key}={value}")).collect();
             format!(
@@ -70,14 +76,14 @@ fn correct(facts: &ClusterFacts, key: &str, value: &str, missing: &[(&str, &str)
 }
 
 /// Whether the cluster sets a label itself. Some label prefixes of Kubernetes are for users.
-fn is_identity(key: &str) -> bool {
+fn is_system_label(key: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
-    let is_own = |own: &str| domain == own || domain.ends_with(&format!(".{own}"));
+    let is_under = |parent: &str| domain == parent || domain.ends_with(&format!(".{parent}"));
     let is_for_users = domain == "node-role.kubernetes.io" || domain == "node-restriction.kubernetes.io";
-    (is_own("kubernetes.io") || is_own("k8s.io")) && !is_for_users
+    (is_under("kubernetes.io") || is_under("k8s.io")) && !is_for_users
 }
 
-const REQUIRED: [&str; 5] = [
+const REQUIRED_TERMS_PATH: [&str; 5] = [
     "spec",
     "affinity",
     "nodeAffinity",
@@ -86,21 +92,22 @@ const REQUIRED: [&str; 5] = [
 ];
 
 fn has_affinity(pod: &Object) -> bool {
-    items_of(pod, &REQUIRED).next().is_some()
+    object_items(pod, &REQUIRED_TERMS_PATH).next().is_some()
 }
 
 /// Formats the terms as `disk In ssd or nvme`.
-fn terms(pod: &Object) -> String {
-    let one = |expression: &Value| {
+fn format_terms(pod: &Object) -> String {
+    let format_expression = |expression: &Value| {
         let values: Vec<&str> = items(expression, "/values").filter_map(Value::as_str).collect();
-        let words = [text(expression, "/key"), text(expression, "/operator"), &either(&values)].join(" ");
+        let words =
+            [text(expression, "/key"), text(expression, "/operator"), &alternatives(&values)].join(" ");
         words.trim_end().to_owned()
     };
     let term = |term: &Value| {
         let all = items(term, "/matchExpressions").chain(items(term, "/matchFields"));
-        list(&all.map(one).collect::<Vec<_>>())
+        list(&all.map(format_expression).collect::<Vec<_>>())
     };
-    either(&items_of(pod, &REQUIRED).map(term).collect::<Vec<_>>())
+    alternatives(&object_items(pod, &REQUIRED_TERMS_PATH).map(term).collect::<Vec<_>>())
 }
 
 #[cfg(test)]
@@ -108,12 +115,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_node_is_stays_as_it_is() {
+    fn distinguishes_system_labels_from_user_labels() {
         for key in ["kubernetes.io/hostname", "topology.kubernetes.io/zone", "node.k8s.io/x"] {
-            assert!(is_identity(key), "{key}");
+            assert!(is_system_label(key), "{key}");
         }
         for key in ["disk", "example.com/disk", "node-role.kubernetes.io/db", "notkubernetes.io/x"] {
-            assert!(!is_identity(key), "{key}");
+            assert!(!is_system_label(key), "{key}");
         }
     }
 }

@@ -6,12 +6,12 @@ use xebec_api::object::Object;
 use xebec_api::time;
 
 use super::{log_clue, service_dependency};
-use crate::evidence::cluster_facts::{ClusterFacts, times};
-use crate::evidence::container::{ContainerInfo, port_words};
+use crate::evidence::cluster_facts::{ClusterFacts, occurrences};
+use crate::evidence::container::{ContainerInfo, format_ports};
 use crate::evidence::json_fields::{items, text};
 use crate::evidence::{event_time, log_tail};
 use crate::explanation::Explanation;
-use crate::wording::{ago, count, either, named, quoted, since};
+use crate::wording::{ago, alternatives, count, inline_message, kind_and_name, since};
 
 /// The time after its start in which a container may not listen yet.
 const STARTING_SECONDS: i64 = 30;
@@ -33,8 +33,8 @@ pub(crate) enum ProbeResult {
 
 impl ProbeResult {
     pub(crate) fn from_event(event: &Object) -> Self {
-        let words = failure_text(event);
-        let lower = words.to_ascii_lowercase();
+        let output = failure_text(event);
+        let lower = output.to_ascii_lowercase();
         let after = lower.split_once("statuscode: ").or_else(|| lower.split_once("status code: "));
         let code = after.and_then(|(_, code)| code.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
         if let Some(code) = code {
@@ -49,14 +49,14 @@ impl ProbeResult {
         {
             return Self::Timeout;
         }
-        Self::Other(words)
+        Self::Other(output)
     }
 }
 
 /// The message of a probe event, without the common prefix.
 fn failure_text(event: &Object) -> String {
     let message = event.text(&["message"]);
-    quoted(message.split_once("probe failed: ").map_or(message, |(_, heard)| heard))
+    inline_message(message.split_once("probe failed: ").map_or(message, |(_, detail)| detail))
 }
 
 /// Explains why a running container is not ready.
@@ -65,51 +65,56 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     let (kind, probe) = match (starting, container.spec.get("readinessProbe")) {
         (Some(probe), _) => ("Startup", probe),
         (None, Some(probe)) => ("Readiness", probe),
-        (None, None) => return just_started(facts, pod, container),
+        (None, None) => return explain_just_started(facts, pod, container),
     };
-    let words = log_tail::of_current_run(facts, pod, container);
-    let Some(event) = failure(facts, pod, container, kind) else {
+    let log = log_tail::for_current_run(facts, pod, container);
+    let Some(event) = latest_failure(facts, pod, container, kind) else {
         let since = since(container.status_text("/state/running/startedAt"), facts.now);
         let summary = format!(
             "{} is not ready yet: its {} has been running{since} and has not passed its {} probe ({}).",
-            named(pod),
-            container.named(),
+            kind_and_name(pod),
+            container.description(),
             kind.to_ascii_lowercase(),
             describe_request(probe)
         );
         return Explanation::unhealthy(pod, summary)
             .fix("Check again in a few seconds, since nothing has failed so far.");
     };
-    let what = ProbeResult::from_event(event);
+    let result = ProbeResult::from_event(event);
     // An application that answers with an error or not at all often waits for another service.
     let may_wait =
-        matches!(what, ProbeResult::Status(500..=599) | ProbeResult::Timeout | ProbeResult::Other(_));
-    let waits = may_wait.then(|| service_dependency::explain(facts, pod, container, &words.lines)).flatten();
-    let explained = match waits {
-        Some(waits) => waits,
+        matches!(result, ProbeResult::Status(500..=599) | ProbeResult::Timeout | ProbeResult::Other(_));
+    let dependency =
+        may_wait.then(|| service_dependency::explain(facts, pod, container, &log.lines)).flatten();
+    let explanation = match dependency {
+        Some(dependency) => dependency,
         None => {
-            let clue = log_clue::find(facts, pod, &words.lines).filter(|_| may_wait);
+            let clue = log_clue::find(facts, pod, &log.lines).filter(|_| may_wait);
             let (cause, fix) = match clue {
                 Some(clue) => (clue.cause, clue.fix),
-                None => cause_and_fix(facts, pod, container, probe, &what),
+                None => cause_and_fix(facts, pod, container, probe, &result),
             };
-            let summary = format!("{} is not ready: its {} {cause}.", named(pod), container.named());
+            let summary =
+                format!("{} is not ready: its {} {cause}.", kind_and_name(pod), container.description());
             Explanation::unhealthy(pod, summary).fix(fix)
         }
     };
-    let which = format!("Its {} probe ({})", kind.to_ascii_lowercase(), describe_request(probe));
-    let explained = explained.reason(describe_failures(facts, &which, event));
+    let subject = format!("Its {} probe ({})", kind.to_ascii_lowercase(), describe_request(probe));
+    let explanation = explanation.reason(describe_failures(facts, &subject, event));
     if !may_wait {
-        return explained;
+        return explanation;
     }
-    let last = words.last_line().map(|line| format!("Its log ends with: {line}."));
-    words.request_log(explained.reason_if_some(last))
+    let last = log.last_line().map(|line| format!("Its log ends with: {line}."));
+    log.request_log(explanation.reason_if_some(last))
 }
 
-fn just_started(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+fn explain_just_started(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let since = since(container.status_text("/state/running/startedAt"), facts.now);
-    let summary =
-        format!("{} is not ready yet: its {} has been running{since}.", named(pod), container.named());
+    let summary = format!(
+        "{} is not ready yet: its {} has been running{since}.",
+        kind_and_name(pod),
+        container.description()
+    );
     Explanation::unhealthy(pod, summary).fix("Check again in a few seconds, since nothing has failed so far.")
 }
 
@@ -119,14 +124,14 @@ fn cause_and_fix(
     pod: &Object,
     container: &ContainerInfo<'_>,
     probe: &Value,
-    what: &ProbeResult,
+    result: &ProbeResult,
 ) -> (String, String) {
-    if let Some(fix) = undeclared_port_fix(container, probe, what) {
+    if let Some(fix) = undeclared_port_fix(container, probe, result) {
         return ("is probed on a port where nothing is listening".to_owned(), fix);
     }
     let logs = facts.command(pod.namespace(), format!("logs {} -c {}", pod.name(), container.name()));
-    let port = port(probed_port(probe));
-    match what {
+    let port = format_port(probed_port(probe));
+    match result {
         ProbeResult::Refused if is_starting(facts, container) => (
             format!("has just started and is not listening on port {port} yet"),
             "Check again in a few seconds.".to_owned(),
@@ -162,12 +167,12 @@ fn cause_and_fix(
                 format!("Run {logs} to see what delays it, or raise the probe's timeoutSeconds."),
             )
         }
-        ProbeResult::Other(words) if probe.get("exec").is_some() => (
-            format!("fails its exec probe: {words}"),
+        ProbeResult::Other(output) if probe.get("exec").is_some() => (
+            format!("fails its exec probe: {output}"),
             format!("Fix the reported problem, or correct the probe's command (see {logs})."),
         ),
-        ProbeResult::Other(words) => (
-            format!("fails its probe: {words}"),
+        ProbeResult::Other(output) => (
+            format!("fails its probe: {output}"),
             format!("Correct the probe, or check the container's log with {logs}."),
         ),
         ProbeResult::Unknown => ("fails its probe".to_owned(), format!("Check its log with {logs}.")),
@@ -182,7 +187,7 @@ fn is_starting(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> bool {
 /// Whether the readiness probe has failed since the container started.
 pub(crate) fn fails_readiness(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
     let started = time::parse(container.status_text("/state/running/startedAt"));
-    let event = failure(facts, pod, container, "Readiness");
+    let event = latest_failure(facts, pod, container, "Readiness");
     container.is_running()
         && event.is_some_and(|event| time::parse(event_time::last_observed_at(event)) >= started)
 }
@@ -194,33 +199,33 @@ pub(crate) fn is_about(event: &Object, container: &ContainerInfo<'_>) -> bool {
 }
 
 /// The newest failure event of a kind of probe.
-pub(crate) fn failure<'a>(
+pub(crate) fn latest_failure<'a>(
     facts: &'a ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
     kind: &str,
 ) -> Option<&'a Object> {
-    let lead = format!("{kind} probe failed");
+    let opening = format!("{kind} probe failed");
     let events = facts.events(pod).filter(|event| {
         event.text(&["reason"]) == "Unhealthy"
-            && event.text(&["message"]).starts_with(&lead)
+            && event.text(&["message"]).starts_with(&opening)
             && is_about(event, container)
     });
     events.max_by_key(|event| event_time::last_observed_at(event))
 }
 
 /// Formats failures as `The probe failed 12 times, most recently 2s ago: Connection refused.`
-pub(crate) fn describe_failures(facts: &ClusterFacts, which: &str, event: &Object) -> String {
-    let times = count(usize::try_from(times(event)).unwrap_or(1), "time");
+pub(crate) fn describe_failures(facts: &ClusterFacts, subject: &str, event: &Object) -> String {
+    let times = count(usize::try_from(occurrences(event)).unwrap_or(1), "time");
     let ago = ago(event_time::last_observed_at(event), facts.now)
         .map(|ago| format!(", most recently {ago} ago"))
         .unwrap_or_default();
-    format!("{which} failed {times}{ago}: {}.", failure_text(event))
+    format!("{subject} failed {times}{ago}: {}.", failure_text(event))
 }
 
 /// Describes what a probe requests.
 pub(crate) fn describe_request(probe: &Value) -> String {
-    let port = port(probed_port(probe));
+    let port = format_port(probed_port(probe));
     if let Some(get) = probe.get("httpGet") {
         let path = Some(text(get, "/path")).filter(|path| !path.is_empty()).unwrap_or("/");
         format!("HTTP GET {path} on port {port}")
@@ -229,8 +234,8 @@ pub(crate) fn describe_request(probe: &Value) -> String {
     } else if probe.get("grpc").is_some() {
         format!("gRPC health check on port {port}")
     } else {
-        let words: Vec<&str> = items(probe, "/exec/command").filter_map(Value::as_str).collect();
-        format!("the command `{}`", words.join(" "))
+        let command: Vec<&str> = items(probe, "/exec/command").filter_map(Value::as_str).collect();
+        format!("the command `{}`", command.join(" "))
     }
 }
 
@@ -238,7 +243,7 @@ fn probed_port(probe: &Value) -> Option<&Value> {
     ["/httpGet/port", "/tcpSocket/port", "/grpc/port"].into_iter().find_map(|pointer| probe.pointer(pointer))
 }
 
-fn port(value: Option<&Value>) -> String {
+fn format_port(value: Option<&Value>) -> String {
     match value {
         Some(Value::String(name)) => name.clone(),
         Some(other) => other.to_string(),
@@ -251,26 +256,26 @@ fn port(value: Option<&Value>) -> String {
 pub(crate) fn undeclared_port_fix(
     container: &ContainerInfo<'_>,
     probe: &Value,
-    what: &ProbeResult,
+    result: &ProbeResult,
 ) -> Option<String> {
-    let asked = probed_port(probe)?;
+    let probed = probed_port(probe)?;
     let declared = container.ports();
-    let is_known = match asked {
+    let is_declared = match probed {
         Value::Number(number) => declared.iter().any(|(port, _)| Some(*port) == number.as_i64()),
         Value::String(name) => declared.iter().any(|(_, known)| known == name),
         _ => true,
     };
     // An answer shows that the port is open, declared or not.
-    let is_silent = match what {
+    let is_unanswered = match result {
         ProbeResult::Status(_) => false,
-        ProbeResult::Other(words) => words.contains("there is no port"),
+        ProbeResult::Other(output) => output.contains("there is no port"),
         ProbeResult::Refused | ProbeResult::Timeout | ProbeResult::Unknown => true,
     };
-    (is_silent && !is_known && !declared.is_empty()).then(|| {
+    (is_unanswered && !is_declared && !declared.is_empty()).then(|| {
         format!(
             "Point the probe at the declared port {} instead of {}.",
-            either(&port_words(&declared)),
-            port(Some(asked))
+            alternatives(&format_ports(&declared)),
+            format_port(Some(probed))
         )
     })
 }

@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 use xebec_api::time;
 
 use super::probe::{
-    ProbeResult, describe_failures, describe_request, failure, is_about, undeclared_port_fix,
+    ProbeResult, describe_failures, describe_request, is_about, latest_failure, undeclared_port_fix,
 };
 use super::service_dependency;
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -21,9 +21,9 @@ use crate::explanation::Explanation;
 /// The exit codes of processes that were ended by `SIGKILL` or `SIGTERM`.
 const KILL_EXIT_CODES: [i64; 2] = [137, 143];
 /// How long events are kept.
-const EVENT_SECONDS: i64 = 3600;
+const EVENT_TTL_SECONDS: i64 = 3600;
 /// The default termination grace period.
-const GRACE_SECONDS: i64 = 30;
+const DEFAULT_GRACE_SECONDS: i64 = 30;
 
 /// The timing of a probe.
 struct ProbeTiming {
@@ -60,14 +60,14 @@ impl ProbeTiming {
 struct ProbeKill<'a> {
     kind: &'static str,
     probe: &'a Value,
-    after: i64,
+    run_seconds: i64,
     /// Whether the container had never answered the probe.
     is_early: bool,
 }
 
 impl ProbeKill<'_> {
     /// Formats the probe as `liveness probe (HTTP GET / on port 8080)`.
-    fn named(&self) -> String {
+    fn description(&self) -> String {
         format!("{} probe ({})", self.kind.to_ascii_lowercase(), describe_request(self.probe))
     }
 }
@@ -78,7 +78,7 @@ pub(crate) fn killing_probe(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> Option<String> {
-    last_kill(facts, pod, container).map(|kill| kill.named())
+    last_kill(facts, pod, container).map(|kill| kill.description())
 }
 
 fn last_kill<'a>(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'a>) -> Option<ProbeKill<'a>> {
@@ -90,46 +90,46 @@ pub(crate) fn explain(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    lead: &str,
+    opening: &str,
 ) -> Option<Explanation> {
     let kill = last_kill(facts, pod, container)?;
-    let words = log_tail::of_last_run(facts, pod, container);
-    let failure_event = failure(facts, pod, container, kill.kind);
-    let what = failure_event.map_or(ProbeResult::Unknown, ProbeResult::from_event);
-    let probe = kill.named();
-    let (cause, fixes) = if let Some(fix) = undeclared_port_fix(container, kill.probe, &what) {
+    let log = log_tail::for_last_run(facts, pod, container);
+    let failure_event = latest_failure(facts, pod, container, kill.kind);
+    let result = failure_event.map_or(ProbeResult::Unknown, ProbeResult::from_event);
+    let probe = kill.description();
+    let (cause, fixes) = if let Some(fix) = undeclared_port_fix(container, kill.probe, &result) {
         (format!("is killed by its {probe}, which checks a port where nothing is listening"), vec![fix])
-    } else if let ProbeResult::Status(code @ 400..=499) = what {
+    } else if let ProbeResult::Status(code @ 400..=499) = result {
         let cause = format!("is killed by its {probe}, which receives status {code}");
         (cause, vec!["Point the probe at a path that the application serves.".to_owned()])
     } else if kill.is_early {
-        if let Some(waits) = service_dependency::explain(facts, pod, container, &words.lines) {
-            return Some(waits);
+        if let Some(dependency) = service_dependency::explain(facts, pod, container, &log.lines) {
+            return Some(dependency);
         }
-        let after = time::human_duration(kill.after);
+        let duration = time::human_duration(kill.run_seconds);
         let kind = kill.kind.to_ascii_lowercase();
-        let or_else = format!("If it does start within that time, correct its {kind} probe.");
+        let fallback = format!("If it does start within that time, correct its {kind} probe.");
         (
-            format!("is killed by its {probe} {after} after each start, before it is up"),
-            vec![more_time(&kill), or_else],
+            format!("is killed by its {probe} {duration} after each start, before it is up"),
+            vec![suggest_more_time(&kill), fallback],
         )
     } else {
-        let after = time::human_duration(kill.after);
+        let duration = time::human_duration(kill.run_seconds);
         let fix = format!(
             "Run {} to see what delayed it, or raise the probe's timeoutSeconds, which is {}.",
             facts.command(pod.namespace(), format!("logs {} -c {} --previous", pod.name(), container.name())),
             ProbeTiming::from_probe(kill.probe).timeout,
         );
-        (format!("stopped answering its {probe} {after} after it started, and was killed"), vec![fix])
+        (format!("stopped answering its {probe} {duration} after it started, and was killed"), vec![fix])
     };
-    let summary = format!("{lead}: its {} {cause}.", container.named());
-    let explained = fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
-    let explained =
-        explained.reason_if_some(failure_event.map(|event| describe_failures(facts, "The probe", event)));
-    Some(words.request_log(explained))
+    let summary = format!("{opening}: its {} {cause}.", container.description());
+    let explanation = fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
+    let explanation =
+        explanation.reason_if_some(failure_event.map(|event| describe_failures(facts, "The probe", event)));
+    Some(log.request_log(explanation))
 }
 
-fn more_time(kill: &ProbeKill<'_>) -> String {
+fn suggest_more_time(kill: &ProbeKill<'_>) -> String {
     let timing = ProbeTiming::from_probe(kill.probe);
     if kill.kind == "Startup" {
         return format!(
@@ -144,7 +144,7 @@ fn more_time(kill: &ProbeKill<'_>) -> String {
     )
 }
 
-fn started(container: &ContainerInfo<'_>) -> Option<i64> {
+fn last_start_time(container: &ContainerInfo<'_>) -> Option<i64> {
     time::parse(text(container.last_termination()?, "/startedAt")).map(|time| time.as_second())
 }
 
@@ -161,10 +161,11 @@ fn kill_from_event<'a>(
         killing.text(&["message"]).contains(&format!("failed {} probe", kind.to_ascii_lowercase()))
     })?;
     let probe = container.spec.get(format!("{}Probe", kind.to_ascii_lowercase()))?;
-    let after = time::parse(event_time::last_observed_at(killing))?.as_second() - started(container)?;
+    let run_seconds =
+        time::parse(event_time::last_observed_at(killing))?.as_second() - last_start_time(container)?;
     // An event before the start belongs to an earlier run.
-    let is_early = kind == "Startup" || after <= ProbeTiming::from_probe(probe).latest_kill();
-    (after >= 0).then_some(ProbeKill { kind, probe, after, is_early })
+    let is_early = kind == "Startup" || run_seconds <= ProbeTiming::from_probe(probe).latest_kill();
+    (run_seconds >= 0).then_some(ProbeKill { kind, probe, run_seconds, is_early })
 }
 
 /// Infers the kill from the end of the last run, if there is no event.
@@ -173,29 +174,29 @@ fn kill_from_timing<'a>(
     pod: &Object,
     container: &ContainerInfo<'a>,
 ) -> Option<ProbeKill<'a>> {
-    let ended = container.last_termination()?;
-    let code = ended.get("exitCode").and_then(Value::as_i64)?;
-    if matches!(text(ended, "/reason"), "OOMKilled" | "ContainerStatusUnknown") {
+    let termination = container.last_termination()?;
+    let code = termination.get("exitCode").and_then(Value::as_i64)?;
+    if matches!(text(termination, "/reason"), "OOMKilled" | "ContainerStatusUnknown") {
         return None;
     }
-    let finished = time::parse(text(ended, "/finishedAt"))?.as_second();
-    let after = finished - started(container)?;
+    let finished = time::parse(text(termination, "/finishedAt"))?.as_second();
+    let run_seconds = finished - last_start_time(container)?;
     // A process that handles `SIGTERM` exits with 0, and so does one that ends by itself.
-    let is_asked = |kind: &str| {
-        let is_forgotten = facts.now - finished > EVENT_SECONDS;
-        code == 0 && (is_forgotten || failure(facts, pod, container, kind).is_some())
+    let exited_on_sigterm = |kind: &str| {
+        let events_expired = facts.now - finished > EVENT_TTL_SECONDS;
+        code == 0 && (events_expired || latest_failure(facts, pod, container, kind).is_some())
     };
     let probes = [("Startup", "startupProbe"), ("Liveness", "livenessProbe")];
     let mut probes = probes.into_iter().filter_map(|(kind, field)| Some((kind, container.spec.get(field)?)));
     let grace = pod.get(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_i64);
     probes.find_map(|(kind, probe)| {
         let timing = ProbeTiming::from_probe(probe);
-        let latest = timing.latest_kill() + grace.unwrap_or(GRACE_SECONDS);
-        let fits = (timing.earliest_kill()..=latest).contains(&after);
-        (fits && (KILL_EXIT_CODES.contains(&code) || is_asked(kind))).then_some(ProbeKill {
+        let latest = timing.latest_kill() + grace.unwrap_or(DEFAULT_GRACE_SECONDS);
+        let fits = (timing.earliest_kill()..=latest).contains(&run_seconds);
+        (fits && (KILL_EXIT_CODES.contains(&code) || exited_on_sigterm(kind))).then_some(ProbeKill {
             kind,
             probe,
-            after,
+            run_seconds,
             is_early: true,
         })
     })

@@ -5,28 +5,28 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::{items_of, text};
+use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
-use crate::wording::{named, thousandths};
+use crate::wording::{kind_and_name, thousandths};
 
 /// No container can start with less memory.
-const LEAST_MEMORY_BYTES: i128 = 1 << 20;
+const MIN_MEMORY_BYTES: i128 = 1 << 20;
 /// No container is expected to request more CPUs.
-const MOST_CPUS: i128 = 100;
+const IMPLAUSIBLE_CPUS: i128 = 100;
 
 /// Explains a container whose memory limit is only some bytes.
-pub(crate) fn memory(pod: &Object, container: &ContainerInfo<'_>) -> Option<Explanation> {
-    let written = text(container.spec, "/resources/limits/memory");
-    let amount = Quantity::parse(written).ok()?;
-    let number = written.trim_end_matches('m');
-    let is_slip = !amount.is_zero()
-        && amount.value() < LEAST_MEMORY_BYTES
+pub(crate) fn explain_memory_limit(pod: &Object, container: &ContainerInfo<'_>) -> Option<Explanation> {
+    let declared = text(container.spec, "/resources/limits/memory");
+    let amount = Quantity::parse(declared).ok()?;
+    let number = declared.trim_end_matches('m');
+    let is_mistake = !amount.is_zero()
+        && amount.value() < MIN_MEMORY_BYTES
         && number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    is_slip.then(|| {
+    is_mistake.then(|| {
         let summary = format!(
-            "{} cannot start its {}: its resources.limits.memory is {written}, which is {} bytes.",
-            named(pod),
-            container.named(),
+            "{} cannot start its {}: its resources.limits.memory is {declared}, which is {} bytes.",
+            kind_and_name(pod),
+            container.description(),
             thousandths(amount.millis()),
         );
         Explanation::unhealthy(pod, summary).fix(format!("Write {number}Mi if you meant mebibytes."))
@@ -34,13 +34,13 @@ pub(crate) fn memory(pod: &Object, container: &ContainerInfo<'_>) -> Option<Expl
 }
 
 /// Suggests millicores for an unusually large CPU request, such as `500m` for `500`.
-pub(crate) fn cpu(pod: &Object) -> Option<String> {
-    items_of(pod, &["spec", "containers"]).find_map(|container| {
-        let written = ["requests", "limits"]
+pub(crate) fn suggest_millicores(pod: &Object) -> Option<String> {
+    object_items(pod, &["spec", "containers"]).find_map(|container| {
+        let declared = ["requests", "limits"]
             .into_iter()
             .find_map(|field| container.pointer(&format!("/resources/{field}/cpu")))?;
         // The API normalizes 1000 to 1k.
-        let number = Quantity::from_json(written)?.value();
-        (number >= MOST_CPUS).then(|| format!("Write cpu: {number}m if you meant millicores."))
+        let number = Quantity::from_json(declared)?.value();
+        (number >= IMPLAUSIBLE_CPUS).then(|| format!("Write cpu: {number}m if you meant millicores."))
     })
 }

@@ -14,76 +14,84 @@ use crate::evidence::container::ContainerInfo;
 use crate::evidence::json_fields::text;
 use crate::evidence::log_tail::{self, LogTail};
 use crate::explanation::Explanation;
-use crate::wording::{ago, count, list, named, quoted};
+use crate::wording::{ago, count, inline_message, kind_and_name, list};
 
 /// The number of log lines to show.
-const LINES: usize = 3;
+const MAX_LOG_LINES: usize = 3;
 /// A container that runs for this long counts as recovered. Its back-off is then reset.
 const RECOVERED_SECONDS: i64 = 600;
 /// A shorter run does not show that the container is stable.
-const FIRST_SECONDS: i64 = 60;
+const MIN_STABLE_SECONDS: i64 = 60;
 
 /// Explains why a container does not keep running.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let lead = match (phase(pod), container.restarts()) {
-        ("Failed", _) => format!("{} has failed", named(pod)),
-        (_, 0) => format!("{} does not stay up", named(pod)),
-        (_, 1) => format!("{} was restarted", named(pod)),
-        _ => format!("{} keeps restarting", named(pod)),
+    let opening = match (phase(pod), container.restarts()) {
+        ("Failed", _) => format!("{} has failed", kind_and_name(pod)),
+        (_, 0) => format!("{} does not stay up", kind_and_name(pod)),
+        (_, 1) => format!("{} was restarted", kind_and_name(pod)),
+        _ => format!("{} keeps restarting", kind_and_name(pod)),
     };
-    let explained = match (probe_kill::explain(facts, pod, container, &lead), container.last_termination()) {
-        (Some(killed), _) => killed,
-        (None, Some(ended)) => explain_termination(facts, pod, container, ended, &lead),
-        (None, None) => return never_ran(pod, container),
-    };
-    explained.reason_if_some(history(facts, container)).reason_if_some(next_try(facts, container))
+    let explanation =
+        match (probe_kill::explain(facts, pod, container, &opening), container.last_termination()) {
+            (Some(killed), _) => killed,
+            (None, Some(termination)) => explain_termination(facts, pod, container, termination, &opening),
+            (None, None) => return explain_never_started(pod, container),
+        };
+    explanation
+        .reason_if_some(describe_history(facts, container))
+        .reason_if_some(describe_next_restart(facts, container))
 }
 
 fn explain_termination(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    ended: &Value,
-    lead: &str,
+    termination: &Value,
+    opening: &str,
 ) -> Explanation {
-    let words = log_tail::of_last_run(facts, pod, container);
-    let is_failure = code(ended) != 0 && !is_killed(ended) && text(ended, "/reason") != "StartError";
-    let explained =
-        match service_dependency::explain(facts, pod, container, &words.lines).filter(|_| is_failure) {
-            Some(waits) => waits,
+    let log = log_tail::for_last_run(facts, pod, container);
+    let is_failure = exit_code(termination) != 0
+        && !is_killed(termination)
+        && text(termination, "/reason") != "StartError";
+    let explanation =
+        match service_dependency::explain(facts, pod, container, &log.lines).filter(|_| is_failure) {
+            Some(dependency) => dependency,
             None => {
-                let clue = log_clue::find(facts, pod, &words.lines).filter(|_| is_failure);
+                let clue = log_clue::find(facts, pod, &log.lines).filter(|_| is_failure);
                 let (cause, fix) = match clue {
                     Some(clue) => (clue.cause, clue.fix),
-                    None => cause_and_fix(facts, pod, container, ended, &words),
+                    None => cause_and_fix(facts, pod, container, termination, &log),
                 };
-                Explanation::unhealthy(pod, format!("{lead}: its {} {cause}.", container.named())).fix(fix)
+                Explanation::unhealthy(pod, format!("{opening}: its {} {cause}.", container.description()))
+                    .fix(fix)
             }
         };
-    if text(ended, "/reason") == "StartError" {
-        return explained;
+    if text(termination, "/reason") == "StartError" {
+        return explanation;
     }
-    let shown = &words.lines[words.lines.len().saturating_sub(LINES)..];
-    let is_said =
-        shown.len() == 1 && words.last_line().is_some_and(|last| explained.reasons[0].contains(&last));
-    let shown = (!shown.is_empty() && !is_said)
-        .then(|| format!("Its log ends with: {}.", shown.join(" ⏎ ").trim_end_matches('.')));
-    words.request_log(explained.reason_if_some(shown))
+    let excerpt = &log.lines[log.lines.len().saturating_sub(MAX_LOG_LINES)..];
+    let is_already_quoted =
+        excerpt.len() == 1 && log.last_line().is_some_and(|last| explanation.reasons[0].contains(&last));
+    let excerpt = (!excerpt.is_empty() && !is_already_quoted)
+        .then(|| format!("Its log ends with: {}.", excerpt.join(" ⏎ ").trim_end_matches('.')));
+    log.request_log(explanation.reason_if_some(excerpt))
 }
 
 /// Whether a running container will probably terminate again, since it has not yet run much longer
 /// than the last time.
 pub(crate) fn is_unstable(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
     let second = |text: &str| time::parse(text).map(|time| time.as_second());
-    let Some(ended) = container.last_termination().filter(|_| container.restarts() > 0) else { return false };
+    let Some(termination) = container.last_termination().filter(|_| container.restarts() > 0) else {
+        return false;
+    };
     let Some(started) = second(container.status_text("/state/running/startedAt")) else { return false };
-    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| second(text(ended, field)));
+    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| second(text(termination, field)));
     let lasted = end.zip(start).map_or(0, |(end, start)| end - start);
-    let enough = (2 * lasted).clamp(FIRST_SECONDS, RECOVERED_SECONDS);
+    let stable_after = (2 * lasted).clamp(MIN_STABLE_SECONDS, RECOVERED_SECONDS);
     // A container that was lost with its node did not fail.
-    let is_lost = text(ended, "/reason") == "ContainerStatusUnknown";
-    let is_killed = || is_killed(ended) || probe_kill::killing_probe(facts, pod, container).is_some();
-    facts.now - started < enough && !is_lost && (container.restarts() > 1 || is_killed())
+    let is_lost = text(termination, "/reason") == "ContainerStatusUnknown";
+    let is_killed = || is_killed(termination) || probe_kill::killing_probe(facts, pod, container).is_some();
+    facts.now - started < stable_after && !is_lost && (container.restarts() > 1 || is_killed())
 }
 
 /// Formats the last termination as `, most recently 5m ago, when it was killed …`. Empty if unknown.
@@ -92,38 +100,39 @@ pub(crate) fn describe_last_termination(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> String {
-    let Some(ended) = container.last_termination() else { return String::new() };
-    let how = probe_kill::killing_probe(facts, pod, container).map_or_else(
-        || format!("it {}", describe_termination(ended)),
+    let Some(termination) = container.last_termination() else { return String::new() };
+    let outcome = probe_kill::killing_probe(facts, pod, container).map_or_else(
+        || format!("it {}", describe_termination(termination)),
         |probe| format!("it was killed by its {probe}"),
     );
-    let ago = ago(text(ended, "/finishedAt"), facts.now);
-    ago.map(|ago| format!(", most recently {ago} ago, when {how}")).unwrap_or_default()
+    let ago = ago(text(termination, "/finishedAt"), facts.now);
+    ago.map(|ago| format!(", most recently {ago} ago, when {outcome}")).unwrap_or_default()
 }
 
-fn code(ended: &Value) -> i64 {
-    ended.get("exitCode").and_then(Value::as_i64).unwrap_or_default()
+fn exit_code(termination: &Value) -> i64 {
+    termination.get("exitCode").and_then(Value::as_i64).unwrap_or_default()
 }
 
 /// Whether the container was killed, by the kernel's OOM killer or by `SIGKILL`.
-fn is_killed(ended: &Value) -> bool {
-    text(ended, "/reason") == "OOMKilled"
-        || signal(ended) == Some(9) && text(ended, "/reason") != "ContainerStatusUnknown"
+fn is_killed(termination: &Value) -> bool {
+    text(termination, "/reason") == "OOMKilled"
+        || signal(termination) == Some(9) && text(termination, "/reason") != "ContainerStatusUnknown"
 }
 
 /// The signal that ended a run. Shells report it as exit code 128 plus the signal number.
-fn signal(ended: &Value) -> Option<i64> {
-    let by_code = Some(code(ended)).filter(|code| (129..=192).contains(code)).map(|code| code - 128);
-    ended.get("signal").and_then(Value::as_i64).or(by_code)
+fn signal(termination: &Value) -> Option<i64> {
+    let by_code =
+        Some(exit_code(termination)).filter(|code| (129..=192).contains(code)).map(|code| code - 128);
+    termination.get("signal").and_then(Value::as_i64).or(by_code)
 }
 
 /// Describes how a run ended.
-fn describe_termination(ended: &Value) -> String {
-    match (text(ended, "/reason"), code(ended), signal(ended)) {
+fn describe_termination(termination: &Value) -> String {
+    match (text(termination, "/reason"), exit_code(termination), signal(termination)) {
         ("OOMKilled", code, _) => {
             format!("was killed for exceeding its memory limit (OOMKilled, exit code {code})")
         }
-        ("StartError", ..) => format!("could not start: {}", quoted(text(ended, "/message"))),
+        ("StartError", ..) => format!("could not start: {}", inline_message(text(termination, "/message"))),
         ("ContainerStatusUnknown", ..) => "was lost with its node or its agent".to_owned(),
         (_, 0, _) => "exited successfully (exit code 0)".to_owned(),
         (_, code, Some(signal)) => format!("was terminated by {} (exit code {code})", signal_name(signal)),
@@ -139,7 +148,7 @@ fn signal_name(number: i64) -> String {
 
 /// Formats the history as `Its container web was restarted 3 times and last ran for 2s, ending 30s
 /// ago.`
-fn history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
+fn describe_history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
     let mut parts = Vec::new();
     if container.restarts() > 0 {
         parts.push(format!(
@@ -147,8 +156,8 @@ fn history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String
             count(usize::try_from(container.restarts()).unwrap_or_default(), "time")
         ));
     }
-    let ended = container.last_termination()?;
-    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| time::parse(text(ended, field)));
+    let termination = container.last_termination()?;
+    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| time::parse(text(termination, field)));
     if let (Some(start), Some(end)) = (start, end) {
         let lasted = time::human_duration(end.as_second() - start.as_second());
         parts.push(format!(
@@ -156,26 +165,29 @@ fn history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String
             time::human_duration(facts.now - end.as_second())
         ));
     }
-    (!parts.is_empty()).then(|| format!("Its {} {}.", container.named(), list(&parts)))
+    (!parts.is_empty()).then(|| format!("Its {} {}.", container.description(), list(&parts)))
 }
 
 /// When the next restart is due, from the back-off in the container's status.
-fn next_try(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
+fn describe_next_restart(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
     let message = container.status_text("/state/waiting/message");
-    let pause = message.strip_prefix("back-off ")?.split_whitespace().next()?;
-    let pause = pause.parse::<SignedDuration>().ok()?.as_secs();
+    let back_off = message.strip_prefix("back-off ")?.split_whitespace().next()?;
+    let back_off = back_off.parse::<SignedDuration>().ok()?.as_secs();
     let finished = time::parse(text(container.last_termination()?, "/finishedAt"))?.as_second();
-    let left = finished + pause - facts.now;
-    Some(match left {
+    let remaining = finished + back_off - facts.now;
+    Some(match remaining {
         ..=0 => "The next restart is due now.".to_owned(),
-        left => format!("The next restart is in {}.", time::human_duration(left)),
+        remaining => format!("The next restart is in {}.", time::human_duration(remaining)),
     })
 }
 
-fn never_ran(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let message = quoted(container.status_text("/state/waiting/message"));
-    Explanation::unhealthy(pod, format!("{} cannot start its {}: {message}.", named(pod), container.named()))
-        .fix(format!("Fix this error in the spec of {}.", container.named()))
+fn explain_never_started(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+    let message = inline_message(container.status_text("/state/waiting/message"));
+    Explanation::unhealthy(
+        pod,
+        format!("{} cannot start its {}: {message}.", kind_and_name(pod), container.description()),
+    )
+    .fix(format!("Fix this error in the spec of {}.", container.description()))
 }
 
 /// Returns the cause, as the end of a sentence about the container, and the fix.
@@ -183,15 +195,15 @@ fn cause_and_fix(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    ended: &Value,
-    words: &LogTail,
+    termination: &Value,
+    log: &LogTail,
 ) -> (String, String) {
     let limit = text(container.spec, "/resources/limits/memory");
-    let message = quoted(text(ended, "/message"));
+    let message = inline_message(text(termination, "/message"));
     let previous = if container.is_running() { " --previous" } else { "" };
     let logs = format!("logs {} -c {}{previous}", pod.name(), container.name());
     let logs = facts.command(pod.namespace(), logs);
-    match (text(ended, "/reason"), code(ended), signal(ended)) {
+    match (text(termination, "/reason"), exit_code(termination), signal(termination)) {
         ("OOMKilled", ..) if limit.is_empty() => (
             "is killed because its pod or its node is out of memory (OOMKilled)".to_owned(),
             "Reduce its memory usage, or set a memory request that covers it.".to_owned(),
@@ -217,7 +229,7 @@ fn cause_and_fix(
         (_, 126 | 127, _) => (
             format!(
                 "exits with code {} because its command is missing from the image or not executable",
-                code(ended)
+                exit_code(termination)
             ),
             "Correct its command or args.".to_owned(),
         ),
@@ -242,11 +254,11 @@ fn cause_and_fix(
             format!("is terminated by {} (exit code {code})", signal_name(signal)),
             format!("Run {logs} to see what led to it."),
         ),
-        (_, code, None) if words.is_silent() => (
+        (_, code, None) if log.is_silent() => (
             format!("exits with code {code} and prints nothing"),
             "Run its command manually, or add logging.".to_owned(),
         ),
-        (_, code, None) => match words.last_line() {
+        (_, code, None) => match log.last_line() {
             Some(last) => (
                 format!("exits with code {code} after printing: {last}"),
                 format!("Fix this error ({logs} shows the full log)."),

@@ -10,41 +10,44 @@ use crate::evidence::container::ContainerInfo;
 use crate::evidence::json_fields::{items, text};
 use crate::explanation::Explanation;
 use crate::kinds::service;
-use crate::wording::named;
+use crate::wording::kind_and_name;
 
 /// Explains a failing container by an unavailable Service in its namespace.
 pub(crate) fn explain(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    words: &[String],
+    log_lines: &[String],
 ) -> Option<Explanation> {
     let visited_facts = facts.visit(pod)?;
     let mut texts = configured_texts(facts, pod, container);
-    texts.extend(words.iter().cloned());
+    texts.extend(log_lines.iter().cloned());
     let mut services = facts.in_namespace("Service", pod.namespace()).into_iter().filter(|service| {
         !selects(service, pod)
             && texts.iter().any(|text| hosts(text).any(|host| names_service(host, service)))
     });
-    services.find_map(|needed| {
-        let cause_of = service::explain(&visited_facts, needed);
-        if cause_of.healthy {
+    services.find_map(|dependency| {
+        let root_cause = service::explain(&visited_facts, dependency);
+        if root_cause.healthy {
             return None;
         }
-        let state = if service::is_ready(&visited_facts, needed) {
+        let state = if service::is_ready(&visited_facts, dependency) {
             "does not answer"
         } else {
             "has no ready endpoints"
         };
-        let own = format!("{} has no endpoints: ", named(needed));
-        let cause = cause_of.reasons[0].trim_end_matches('.');
-        let cause = cause.strip_prefix(&own).unwrap_or(cause);
-        let summary =
-            format!("{} is waiting for {}, which {state} because {cause}.", named(pod), named(needed));
+        let prefix = format!("{} has no endpoints: ", kind_and_name(dependency));
+        let cause = root_cause.reasons[0].trim_end_matches('.');
+        let cause = cause.strip_prefix(&prefix).unwrap_or(cause);
+        let summary = format!(
+            "{} is waiting for {}, which {state} because {cause}.",
+            kind_and_name(pod),
+            kind_and_name(dependency)
+        );
         // Further reasons of the Service's explanation do not apply to this pod.
-        let explained =
-            cause_of.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
-        Some(Explanation { missing_log: cause_of.missing_log, ..explained })
+        let explanation =
+            root_cause.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
+        Some(Explanation { missing_log: root_cause.missing_log, ..explanation })
     })
 }
 
@@ -75,8 +78,8 @@ fn configured_texts(facts: &ClusterFacts, pod: &Object, container: &ContainerInf
 /// The words of a text that may be host names: `db` in `postgres://me@db:5432/shop`, but not
 /// `shop`.
 fn hosts(text: &str) -> impl Iterator<Item = &str> {
-    let is_between = |letter: char| letter.is_whitespace() || "'\"`=,;()[]{}<>|&".contains(letter);
-    text.split(is_between).map(|word| {
+    let is_separator = |letter: char| letter.is_whitespace() || "'\"`=,;()[]{}<>|&".contains(letter);
+    text.split(is_separator).map(|word| {
         let word = word.split_once("://").map_or(word, |(_, rest)| rest);
         let word = word.split('/').next().unwrap_or_default();
         let word = word.rsplit('@').next().unwrap_or_default();
@@ -101,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_a_word_where_hosts_stand() {
+    fn extracts_hosts_from_urls_and_commands() {
         let found = |text: &str| hosts(text).filter(|host| !host.is_empty()).collect::<Vec<_>>().join(" ");
         assert_eq!(found("postgres://me:secret@db:5432/shop"), "db");
         assert_eq!(

@@ -9,43 +9,46 @@ use xebec_scheduler::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo, filter_
 
 use super::{node_selection, quantity_mistake};
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{items_of, text};
+use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::kinds::{node, workload};
-use crate::wording::{amount, bare_amount, count, list, named, quoted, since, uncapitalized, verb};
+use crate::wording::{
+    amount, bare_amount, count, inline_message, kind_and_name, list, since, singular_or_plural, uncapitalized,
+};
 
 /// Explains why the pod has no node.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     let age = since(pod.text(&["metadata", "creationTimestamp"]), facts.now);
-    let lead = format!("{} has been Pending{age}: ", named(pod));
+    let opening = format!("{} has been Pending{age}: ", kind_and_name(pod));
     if !is_pending(pod) {
-        return explain_gates_or_scheduler(pod, &lead);
+        return explain_gates_or_scheduler(pod, &opening);
     }
     if !facts.has_kind("Node") {
-        return explain_by_condition(pod, &lead);
+        return explain_by_condition(pod, &opening);
     }
-    let nodes = NodeCheck::all(facts, pod);
+    let nodes = NodeCheck::for_all_nodes(facts, pod);
     if nodes.is_empty() {
         let fix = "Join a node with a token from `xctl token create`.";
-        return Explanation::unhealthy(pod, format!("{lead}the cluster has no nodes.")).fix(fix);
+        return Explanation::unhealthy(pod, format!("{opening}the cluster has no nodes.")).fix(fix);
     }
     if let Some(free) = nodes.iter().find(|node| node.failures.is_empty()) {
-        let summary = format!("{lead}it fits on node {}, but the scheduler has not bound it yet.", free.name);
+        let summary =
+            format!("{opening}it fits on node {}, but the scheduler has not bound it yet.", free.name);
         return Explanation::unhealthy(pod, summary).fix(workload::RETRY_SHORTLY);
     }
     // If the pod's affinity matches some nodes, the failures of other nodes are not relevant.
     let (mut matching, others): (Vec<NodeCheck>, Vec<NodeCheck>) =
         nodes.into_iter().partition(NodeCheck::matches_affinity);
-    let others_are_out = !matching.is_empty() && !others.is_empty();
+    let excludes_other_nodes = !matching.is_empty() && !others.is_empty();
     if matching.is_empty() {
         matching = others;
     }
     matching.sort_by(|a, b| a.name.cmp(&b.name));
-    let explained = explain_nodes(facts, pod, &matching, &lead);
-    if others_are_out {
-        return explained.reason("The other nodes do not match its nodeSelector or affinity.");
+    let explanation = explain_nodes(facts, pod, &matching, &opening);
+    if excludes_other_nodes {
+        return explanation.reason("The other nodes do not match its nodeSelector or affinity.");
     }
-    explained
+    explanation
 }
 
 /// A cause that applies to one or more nodes, with its fixes.
@@ -62,25 +65,25 @@ impl UnschedulableCause {
 }
 
 /// Explains the failures, starting with the one that applies to most nodes.
-fn explain_nodes(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck], lead: &str) -> Explanation {
+fn explain_nodes(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck], opening: &str) -> Explanation {
     if let Some(lost) = all_lost(facts, nodes) {
-        let summary = format!("{} cannot be scheduled.", named(pod));
+        let summary = format!("{} cannot be scheduled.", kind_and_name(pod));
         return Explanation::unhealthy(pod, summary).caused_by(node::explain(facts, lost));
     }
-    let mut causes = shortages(pod, nodes);
-    causes.extend(full(nodes));
-    causes.extend(ports(nodes));
-    causes.extend(affinity(facts, pod, nodes));
-    causes.extend(neighbours(nodes));
-    causes.extend(cordoned(nodes));
-    causes.extend(tainted(facts, nodes));
+    let mut causes = shortage_causes(pod, nodes);
+    causes.extend(pod_limit_causes(nodes));
+    causes.extend(host_port_causes(nodes));
+    causes.extend(node_affinity_cause(facts, pod, nodes));
+    causes.extend(inter_pod_causes(nodes));
+    causes.extend(cordon_causes(nodes));
+    causes.extend(taint_causes(facts, nodes));
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.nodes));
     let mut causes = causes.into_iter();
-    let Some(first) = causes.next() else { return explain_by_condition(pod, lead) };
-    let summary = format!("{lead}{}", uncapitalized(&first.summary));
-    let explained = first.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
-    causes.fold(explained, |explained, cause| {
-        cause.fixes.into_iter().fold(explained.reason(cause.summary), Explanation::fix)
+    let Some(first) = causes.next() else { return explain_by_condition(pod, opening) };
+    let summary = format!("{opening}{}", uncapitalized(&first.summary));
+    let explanation = first.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
+    causes.fold(explanation, |explanation, cause| {
+        cause.fixes.into_iter().fold(explanation.reason(cause.summary), Explanation::fix)
     })
 }
 
@@ -103,7 +106,7 @@ impl NodeCheck {
         !self.failures.iter().any(is_affinity_failure)
     }
 
-    fn all(facts: &ClusterFacts, pod: &Object) -> Vec<Self> {
+    fn for_all_nodes(facts: &ClusterFacts, pod: &Object) -> Vec<Self> {
         let nodes =
             facts.objects("Node").map(|node| NodeInfo::from_objects(node, &facts.pods_on(node.name())));
         let nodes: Vec<NodeInfo> = nodes.collect();
@@ -118,18 +121,18 @@ fn is_affinity_failure(failure: &FilterFailure) -> bool {
     matches!(failure, FilterFailure::NodeAffinity | FilterFailure::NotInNodeNames | FilterFailure::OtherNode)
 }
 
-fn explain_gates_or_scheduler(pod: &Object, lead: &str) -> Explanation {
+fn explain_gates_or_scheduler(pod: &Object, opening: &str) -> Explanation {
     let gates: Vec<&str> =
-        items_of(pod, &["spec", "schedulingGates"]).map(|gate| text(gate, "/name")).collect();
+        object_items(pod, &["spec", "schedulingGates"]).map(|gate| text(gate, "/name")).collect();
     if gates.is_empty() {
         let scheduler = pod.text(&["spec", "schedulerName"]);
         let summary =
-            format!("{lead}it requires the scheduler {scheduler}, which does not run in this cluster.");
+            format!("{opening}it requires the scheduler {scheduler}, which does not run in this cluster.");
         return Explanation::unhealthy(pod, summary).fix("Remove schedulerName from its manifest.");
     }
     let summary = format!(
-        "{lead}it is blocked by its scheduling {} {}.",
-        verb(gates.len(), "gate", "gates"),
+        "{opening}it is blocked by its scheduling {} {}.",
+        singular_or_plural(gates.len(), "gate", "gates"),
         list(&gates)
     );
     Explanation::unhealthy(pod, summary).fix(
@@ -139,21 +142,24 @@ fn explain_gates_or_scheduler(pod: &Object, lead: &str) -> Explanation {
 }
 
 /// Uses the scheduler's condition, if the user may not read nodes.
-fn explain_by_condition(pod: &Object, lead: &str) -> Explanation {
+fn explain_by_condition(pod: &Object, opening: &str) -> Explanation {
     let scheduled = xebec_api::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
-    let message = quoted(text(scheduled, "/message"));
+    let message = inline_message(text(scheduled, "/message"));
     let message =
         if message.is_empty() { "the scheduler has not processed it yet".to_owned() } else { message };
-    Explanation::unhealthy(pod, format!("{lead}{message}."))
+    Explanation::unhealthy(pod, format!("{opening}{message}."))
         .fix("For details, ask a user with permission to list nodes.")
 }
 
-fn shortages(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
-    let all: Vec<ResourceShortage<'_>> =
-        short_of(nodes).into_iter().map(|resource| ResourceShortage::new(pod, nodes, resource)).collect();
-    let relief = if all.is_empty() { String::new() } else { relief(&all) };
-    let slip = quantity_mistake::cpu(pod).filter(|_| all.iter().any(ResourceShortage::is_larger_than_any));
-    let fixes: Vec<String> = slip.into_iter().chain([relief]).collect();
+fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let all: Vec<ResourceShortage<'_>> = insufficient_resources(nodes)
+        .into_iter()
+        .map(|resource| ResourceShortage::new(pod, nodes, resource))
+        .collect();
+    let lower_requests = if all.is_empty() { String::new() } else { suggest_lower_requests(&all) };
+    let mistake = quantity_mistake::suggest_millicores(pod)
+        .filter(|_| all.iter().any(ResourceShortage::exceeds_every_node));
+    let fixes: Vec<String> = mistake.into_iter().chain([lower_requests]).collect();
     all.iter()
         .map(|it| UnschedulableCause {
             summary: it.describe(),
@@ -164,7 +170,7 @@ fn shortages(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
 }
 
 /// The insufficient resources, sorted by name.
-fn short_of(nodes: &[NodeCheck]) -> Vec<String> {
+fn insufficient_resources(nodes: &[NodeCheck]) -> Vec<String> {
     let all = nodes.iter().flat_map(|node| &node.failures).filter_map(|failure| match failure {
         FilterFailure::Insufficient { resource, .. } => Some(resource.clone()),
         _ => None,
@@ -202,37 +208,37 @@ impl<'a> ResourceShortage<'a> {
 
     fn describe(&self) -> String {
         let bare = |amount| bare_amount(&self.resource, amount);
-        let room = |(name, free, all): &(&str, i128, i128)| {
+        let describe_node = |(name, free, all): &(&str, i128, i128)| {
             format!("{name} has {} of {} free", bare(*free), bare(*all))
         };
-        let free_by_node: Vec<String> = self.free_by_node.iter().map(room).collect();
+        let free_by_node: Vec<String> = self.free_by_node.iter().map(describe_node).collect();
         format!("It requests {}, but {}.", amount(&self.resource, self.requested_amount), list(&free_by_node))
     }
 
     /// The largest allocatable amount of any node.
-    fn largest(&self) -> i128 {
+    fn max_allocatable(&self) -> i128 {
         self.free_by_node.iter().map(|(_, _, all)| *all).max().unwrap_or_default()
     }
 
-    fn is_larger_than_any(&self) -> bool {
-        self.requested_amount > self.largest()
+    fn exceeds_every_node(&self) -> bool {
+        self.requested_amount > self.max_allocatable()
     }
 
     /// The largest request that could be scheduled: now, or on an empty node if the pod exceeds
     /// every node.
     fn schedulable_amount(&self) -> String {
         let free = self.free_by_node.first().map_or(0, |(_, free, _)| *free).max(0);
-        amount(&self.resource, if self.is_larger_than_any() { self.largest() } else { free })
+        amount(&self.resource, if self.exceeds_every_node() { self.max_allocatable() } else { free })
     }
 }
 
-fn relief(shortages: &[ResourceShortage<'_>]) -> String {
-    let most: Vec<String> = shortages.iter().map(ResourceShortage::schedulable_amount).collect();
-    let most = list(&most);
-    if shortages.iter().any(ResourceShortage::is_larger_than_any) {
-        return format!("Lower its total requests to at most {most}, or add a larger node.");
+fn suggest_lower_requests(shortages: &[ResourceShortage<'_>]) -> String {
+    let maximum: Vec<String> = shortages.iter().map(ResourceShortage::schedulable_amount).collect();
+    let maximum = list(&maximum);
+    if shortages.iter().any(ResourceShortage::exceeds_every_node) {
+        return format!("Lower its total requests to at most {maximum}, or add a larger node.");
     }
-    format!("Lower its total requests to at most {most}, delete or shrink other pods, or add a node.")
+    format!("Lower its total requests to at most {maximum}, delete or shrink other pods, or add a node.")
 }
 
 fn requested(resources: &Resources, name: &str) -> i128 {
@@ -260,21 +266,21 @@ fn group_by<T: PartialEq>(
     groups
 }
 
-fn full(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+fn pod_limit_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let found = group_by(nodes, |failure| match failure {
         FilterFailure::TooManyPods { allowed } => Some(*allowed),
         _ => None,
     });
     let cause = |(allowed, names): (i128, Vec<&str>)| {
         let allowed = count(usize::try_from(allowed).unwrap_or_default(), "pod");
-        let run = verb(names.len(), "runs", "run");
-        let summary = format!("{} already {run} the maximum of {allowed}.", list(&names));
+        let verb = singular_or_plural(names.len(), "runs", "run");
+        let summary = format!("{} already {verb} the maximum of {allowed}.", list(&names));
         UnschedulableCause::new(summary, "Delete unneeded pods, or add a node.", names.len())
     };
     found.into_iter().map(cause).collect()
 }
 
-fn ports(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+fn host_port_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let found = group_by(nodes, |failure| match failure {
         FilterFailure::PortTaken { port, protocol } => Some(format!("{port}/{protocol}")),
         _ => None,
@@ -287,18 +293,22 @@ fn ports(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     found.into_iter().map(cause).collect()
 }
 
-fn affinity(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck]) -> Option<UnschedulableCause> {
-    let refused = nodes.iter().filter(|node| !node.matches_affinity()).count();
-    (refused > 0).then(|| {
+fn node_affinity_cause(
+    facts: &ClusterFacts,
+    pod: &Object,
+    nodes: &[NodeCheck],
+) -> Option<UnschedulableCause> {
+    let mismatches = nodes.iter().filter(|node| !node.matches_affinity()).count();
+    (mismatches > 0).then(|| {
         let free = nodes.iter().filter(|node| node.failures.iter().all(is_affinity_failure));
         let free: Vec<&str> = free.map(|node| node.name.as_str()).collect();
         let (summary, fix) = node_selection::explain(facts, pod, &free);
-        UnschedulableCause::new(format!("{summary}."), fix, refused)
+        UnschedulableCause::new(format!("{summary}."), fix, mismatches)
     })
 }
 
 /// Failures that depend on other pods, with their description and fix.
-const NEIGHBOURS: [(FilterFailure, &str, &str); 5] = [
+const INTER_POD_FAILURES: [(FilterFailure, &str, &str); 5] = [
     (
         FilterFailure::PodAffinity,
         "The pods that its pod affinity requires are not in the topology domain of NODES.",
@@ -326,8 +336,8 @@ const NEIGHBOURS: [(FilterFailure, &str, &str); 5] = [
     ),
 ];
 
-fn neighbours(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
-    let causes = NEIGHBOURS.iter().flat_map(|(matching, summary, fix)| {
+fn inter_pod_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let causes = INTER_POD_FAILURES.iter().flat_map(|(matching, summary, fix)| {
         let found = group_by(nodes, |failure| (failure == matching).then_some(()));
         found.into_iter().map(|((), names)| {
             UnschedulableCause::new(summary.replace("NODES", &list(&names)), *fix, names.len())
@@ -336,35 +346,35 @@ fn neighbours(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     causes.collect()
 }
 
-fn cordoned(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+fn cordon_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let found = group_by(nodes, |failure| matches!(failure, FilterFailure::Unschedulable).then_some(()));
     let cause = |((), names): ((), Vec<&str>)| {
-        let summary = format!("{} {} cordoned.", list(&names), verb(names.len(), "is", "are"));
+        let summary = format!("{} {} cordoned.", list(&names), singular_or_plural(names.len(), "is", "are"));
         let fix = format!("Make it schedulable again with `xctl uncordon {}`.", names[0]);
         UnschedulableCause::new(summary, fix, names.len())
     };
     found.into_iter().map(cause).collect()
 }
 
-fn tainted(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+fn taint_causes(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let found = group_by(nodes, |failure| match failure {
-        FilterFailure::Untolerated(taint) => Some(written(taint)),
+        FilterFailure::Untolerated(taint) => Some(format_taint(taint)),
         _ => None,
     });
     let cause = |(taint, names): (String, Vec<&str>)| {
         // Taints that the cluster sets disappear with their cause. Users should not remove them.
         let node = facts.find("Node", "", names[0]).filter(|_| taint.starts_with("node.kubernetes.io/"));
-        if let Some(cause_of_failure) =
-            node.map(|node| node::explain(facts, node)).filter(|cause_of_failure| !cause_of_failure.healthy)
+        if let Some(root_cause) =
+            node.map(|node| node::explain(facts, node)).filter(|root_cause| !root_cause.healthy)
         {
             return UnschedulableCause {
-                summary: cause_of_failure.reasons[0].clone(),
-                fixes: cause_of_failure.fixes,
+                summary: root_cause.reasons[0].clone(),
+                fixes: root_cause.fixes,
                 nodes: names.len(),
             };
         }
-        let has = verb(names.len(), "has", "have");
-        let summary = format!("{} {has} the taint {taint}, which the pod does not tolerate.", list(&names));
+        let verb = singular_or_plural(names.len(), "has", "have");
+        let summary = format!("{} {verb} the taint {taint}, which the pod does not tolerate.", list(&names));
         let fix = format!(
             "Give the pod a toleration for {taint}, or remove the taint with `xctl taint nodes {} {taint}-`.",
             names.join(" ")
@@ -374,7 +384,7 @@ fn tainted(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableCause>
     found.into_iter().map(cause).collect()
 }
 
-fn written(taint: &Taint) -> String {
+fn format_taint(taint: &Taint) -> String {
     let value = if taint.value.is_empty() { String::new() } else { format!("={}", taint.value) };
     format!("{}{value}:{}", taint.key, taint.effect)
 }

@@ -59,8 +59,8 @@ impl ClusterFacts {
     }
 
     /// Adds the last lines of a container's log.
-    pub fn add_log(&mut self, of: LogKey, lines: Vec<String>) {
-        Arc::make_mut(&mut self.logs).insert(of, lines);
+    pub fn add_log(&mut self, key: LogKey, lines: Vec<String>) {
+        Arc::make_mut(&mut self.logs).insert(key, lines);
     }
 
     /// Formats a command that can be pasted. It has `-n` unless the namespace is the user's
@@ -141,22 +141,24 @@ impl ClusterFacts {
     /// node's name as its uid.
     pub(crate) fn events(&self, object: &Object) -> impl Iterator<Item = &Object> {
         self.objects("Event").filter(move |event| {
-            let of = |field: &str| event.text(&["involvedObject", field]);
-            of("kind") == object.kind()
-                && of("name") == object.name()
-                && (object.namespace().is_empty() || of("namespace") == object.namespace())
-                && (of("uid").is_empty() || of("uid") == object.uid() || of("uid") == object.name())
+            let involved = |field: &str| event.text(&["involvedObject", field]);
+            involved("kind") == object.kind()
+                && involved("name") == object.name()
+                && (object.namespace().is_empty() || involved("namespace") == object.namespace())
+                && (involved("uid").is_empty()
+                    || involved("uid") == object.uid()
+                    || involved("uid") == object.name())
         })
     }
 
     /// The last lines of a container run, if they are known.
-    pub(crate) fn log(&self, of: &LogKey) -> Option<&[String]> {
-        self.logs.get(of).map(Vec::as_slice)
+    pub(crate) fn log(&self, key: &LogKey) -> Option<&[String]> {
+        self.logs.get(key).map(Vec::as_slice)
     }
 }
 
 /// How often an event occurred.
-pub(crate) fn times(event: &Object) -> i64 {
+pub(crate) fn occurrences(event: &Object) -> i64 {
     let paths: [&[&str]; 2] = [&["series", "count"], &["count"]];
     paths.into_iter().find_map(|path| event.get(path)).and_then(Value::as_i64).unwrap_or(1)
 }

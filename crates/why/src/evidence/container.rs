@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 
-use super::json_fields::{items, items_of, text};
+use super::json_fields::{items, object_items, text};
 
 /// A container's spec and status.
 #[derive(Clone, Copy)]
@@ -16,15 +16,15 @@ pub(crate) struct ContainerInfo<'a> {
 }
 
 /// The containers of a pod in the order in which they start.
-pub(crate) fn all(pod: &Object) -> Vec<ContainerInfo<'_>> {
-    let of = |specs: &str, statuses: &str, init: bool| {
-        let status = |name: &str| items_of(pod, &["status", statuses]).find(|s| text(s, "/name") == name);
-        let specs = items_of(pod, &["spec", specs]);
+pub(crate) fn in_start_order(pod: &Object) -> Vec<ContainerInfo<'_>> {
+    let with_statuses = |specs: &str, statuses: &str, init: bool| {
+        let status = |name: &str| object_items(pod, &["status", statuses]).find(|s| text(s, "/name") == name);
+        let specs = object_items(pod, &["spec", specs]);
         let containers = specs.map(|spec| ContainerInfo { spec, status: status(text(spec, "/name")), init });
         containers.collect::<Vec<_>>()
     };
-    let mut all = of("initContainers", "initContainerStatuses", true);
-    all.extend(of("containers", "containerStatuses", false));
+    let mut all = with_statuses("initContainers", "initContainerStatuses", true);
+    all.extend(with_statuses("containers", "containerStatuses", false));
     all
 }
 
@@ -34,7 +34,7 @@ impl<'a> ContainerInfo<'a> {
     }
 
     /// `container web` or `init container setup`.
-    pub(crate) fn named(&self) -> String {
+    pub(crate) fn description(&self) -> String {
         format!("{}container {}", if self.init { "init " } else { "" }, self.name())
     }
 
@@ -88,10 +88,10 @@ pub(crate) fn ports(spec: &Value) -> Vec<(i64, &str)> {
 }
 
 /// Formats ports as `8080 (http)`.
-pub(crate) fn port_words(ports: &[(i64, &str)]) -> Vec<String> {
-    let word = |(number, name): &(i64, &str)| match *name {
+pub(crate) fn format_ports(ports: &[(i64, &str)]) -> Vec<String> {
+    let format_port = |(number, name): &(i64, &str)| match *name {
         "" => number.to_string(),
         name => format!("{number} ({name})"),
     };
-    ports.iter().map(word).collect()
+    ports.iter().map(format_port).collect()
 }

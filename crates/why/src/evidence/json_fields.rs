@@ -14,6 +14,9 @@ pub(crate) fn items<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item =
 }
 
 /// The items of a list in an object.
-pub(crate) fn items_of<'a>(object: &'a Object, path: &[&str]) -> impl Iterator<Item = &'a Value> + use<'a> {
+pub(crate) fn object_items<'a>(
+    object: &'a Object,
+    path: &[&str],
+) -> impl Iterator<Item = &'a Value> + use<'a> {
     object.get(path).and_then(Value::as_array).into_iter().flatten()
 }

@@ -7,7 +7,7 @@ use super::cluster_facts::{ClusterFacts, LogKey};
 use super::container::ContainerInfo;
 use super::json_fields::text;
 use crate::explanation::Explanation;
-use crate::wording::quoted;
+use crate::wording::inline_message;
 
 /// The last lines of one container run.
 pub(crate) struct LogTail {
@@ -19,22 +19,22 @@ pub(crate) struct LogTail {
 }
 
 /// The log of the run that ended last.
-pub(crate) fn of_last_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
+pub(crate) fn for_last_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
     let message = container.last_termination().map_or("", |ended| text(ended, "/message"));
-    read(facts, pod, container, container.is_running(), message)
+    read_tail(facts, pod, container, container.is_running(), message)
 }
 
 /// The log of the current run.
-pub(crate) fn of_current_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
-    read(facts, pod, container, false, "")
+pub(crate) fn for_current_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
+    read_tail(facts, pod, container, false, "")
 }
 
-fn read(
+fn read_tail(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
     previous: bool,
-    left: &str,
+    termination_message: &str,
 ) -> LogTail {
     let run = LogKey {
         namespace: pod.namespace().to_owned(),
@@ -43,9 +43,10 @@ fn read(
         container: container.name().to_owned(),
         previous,
     };
-    let known = facts.log(&run);
-    let lines = known.map_or_else(|| left.lines().map(str::to_owned).collect(), <[String]>::to_vec);
-    LogTail { lines, is_known: known.is_some(), run }
+    let log = facts.log(&run);
+    let lines =
+        log.map_or_else(|| termination_message.lines().map(str::to_owned).collect(), <[String]>::to_vec);
+    LogTail { lines, is_known: log.is_some(), run }
 }
 
 impl LogTail {
@@ -56,12 +57,12 @@ impl LogTail {
 
     /// The last line, formatted as part of a sentence.
     pub(crate) fn last_line(&self) -> Option<String> {
-        self.lines.last().map(|line| quoted(line)).filter(|line| !line.is_empty())
+        self.lines.last().map(|line| inline_message(line)).filter(|line| !line.is_empty())
     }
 
     /// Requests the log if it is unknown.
-    pub(crate) fn request_log(self, explained: Explanation) -> Explanation {
-        let wanted = (!self.is_known).then_some(self.run);
-        Explanation { missing_log: explained.missing_log.clone().or(wanted), ..explained }
+    pub(crate) fn request_log(self, explanation: Explanation) -> Explanation {
+        let missing = (!self.is_known).then_some(self.run);
+        Explanation { missing_log: explanation.missing_log.clone().or(missing), ..explanation }
     }
 }

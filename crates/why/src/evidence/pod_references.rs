@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 
-use super::json_fields::{items, items_of, text};
+use super::json_fields::{items, object_items, text};
 
 /// A reference to an object.
 pub(crate) struct ObjectReference<'a> {
@@ -22,11 +22,11 @@ pub(crate) struct ObjectReference<'a> {
 
 /// All references of a pod in the order of its manifest.
 pub(crate) fn references(pod: &Object) -> Vec<ObjectReference<'_>> {
-    pod.get(&["spec"]).map(references_of_spec).unwrap_or_default()
+    pod.get(&["spec"]).map(spec_references).unwrap_or_default()
 }
 
 /// All references of a pod spec.
-pub(crate) fn references_of_spec(spec: &Value) -> Vec<ObjectReference<'_>> {
+pub(crate) fn spec_references(spec: &Value) -> Vec<ObjectReference<'_>> {
     let mut references: Vec<ObjectReference<'_>> = Vec::new();
     for container in items(spec, "/initContainers").chain(items(spec, "/containers")) {
         variable_references(container, &mut references);
@@ -49,7 +49,7 @@ pub(crate) fn references_of_spec(spec: &Value) -> Vec<ObjectReference<'_>> {
     references
 }
 
-fn optional(source: &Value) -> bool {
+fn is_optional(source: &Value) -> bool {
     source.get("optional") == Some(&Value::Bool(true))
 }
 
@@ -61,7 +61,7 @@ fn variable_references<'a>(container: &'a Value, references: &mut Vec<ObjectRefe
                 kind,
                 name: text(source, "/name"),
                 key: None,
-                optional: optional(source),
+                optional: is_optional(source),
                 container: Some(name),
                 field: "its envFrom".to_owned(),
             });
@@ -76,7 +76,7 @@ fn variable_references<'a>(container: &'a Value, references: &mut Vec<ObjectRefe
                 kind,
                 name: text(source, "/name"),
                 key: Some(text(source, "/key")),
-                optional: optional(source),
+                optional: is_optional(source),
                 container: Some(name),
                 field: format!("its environment variable {}", text(variable, "/name")),
             });
@@ -94,16 +94,17 @@ fn volume_references<'a>(volume: &'a Value, references: &mut Vec<ObjectReference
             ("Secret", "secret", "/name"),
             ("PersistentVolumeClaim", "persistentVolumeClaim", "/claimName"),
         ] {
-            let Some(inner) = source.get(field).filter(|inner| !text(inner, name).is_empty()) else {
+            let Some(reference) = source.get(field).filter(|reference| !text(reference, name).is_empty())
+            else {
                 continue;
             };
-            let keys: Vec<&str> = items(inner, "/items").map(|item| text(item, "/key")).collect();
+            let keys: Vec<&str> = items(reference, "/items").map(|item| text(item, "/key")).collect();
             let keys = if keys.is_empty() { vec![None] } else { keys.into_iter().map(Some).collect() };
             references.extend(keys.into_iter().map(|key| ObjectReference {
                 kind,
-                name: text(inner, name),
+                name: text(reference, name),
                 key,
-                optional: optional(inner),
+                optional: is_optional(reference),
                 container: None,
                 field: description.clone(),
             }));
@@ -113,5 +114,5 @@ fn volume_references<'a>(volume: &'a Value, references: &mut Vec<ObjectReference
 
 /// Whether an Ingress uses the certificate of a Secret.
 pub(crate) fn ingress_uses_secret(ingress: &Object, secret: &str) -> bool {
-    items_of(ingress, &["spec", "tls"]).any(|tls| text(tls, "/secretName") == secret)
+    object_items(ingress, &["spec", "tls"]).any(|tls| text(tls, "/secretName") == secret)
 }

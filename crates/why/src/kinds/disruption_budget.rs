@@ -7,7 +7,7 @@ use xebec_api::selector::LabelSelector;
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{count, named};
+use crate::wording::{count, kind_and_name};
 
 /// Explains the state of a PodDisruptionBudget.
 pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
@@ -15,20 +15,20 @@ pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
     let [allowed, healthy, desired, expected] =
         ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"].map(number);
     if expected == 0 {
-        let summary = format!("{} covers no pods: its selector matches none.", named(budget));
+        let summary = format!("{} covers no pods: its selector matches none.", kind_and_name(budget));
         return Explanation::unhealthy(budget, summary)
             .fix("Change its spec.selector to match the labels of the pods.");
     }
     if allowed > 0 {
         let summary = format!(
             "{} is healthy: {healthy} of its {expected} pods are healthy, and {allowed} may be evicted now.",
-            named(budget)
+            kind_and_name(budget)
         );
         return Explanation::healthy(budget, summary);
     }
     let summary = format!(
         "{} allows no evictions: it requires {} and has {healthy} of {expected}.",
-        named(budget),
+        kind_and_name(budget),
         count(usize::try_from(desired).unwrap_or_default(), "healthy pod")
     );
     if healthy >= expected && desired >= expected {

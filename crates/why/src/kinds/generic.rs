@@ -5,22 +5,22 @@ use xebec_api::effect;
 use xebec_api::object::Object;
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{items_of, text};
+use crate::evidence::json_fields::{object_items, text};
 use crate::evidence::{condition_health, event_time};
 use crate::explanation::Explanation;
-use crate::wording::{ago, named, quoted, since};
+use crate::wording::{ago, inline_message, kind_and_name, since};
 
 /// Suggests `describe`, which shows all information.
-fn describe(facts: &ClusterFacts, object: &Object) -> String {
-    let words = format!("describe {} {}", object.kind().to_ascii_lowercase(), object.name());
-    format!("Run {} for details.", facts.command(object.namespace(), words))
+fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
+    let arguments = format!("describe {} {}", object.kind().to_ascii_lowercase(), object.name());
+    format!("Run {} for details.", facts.command(object.namespace(), arguments))
 }
 
 /// Explains an object of a kind that this version ignores, and suggests an alternative. `None` for
 /// other kinds.
-pub(crate) fn without_effect(object: &Object) -> Option<Explanation> {
+pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
     let meaning = effect::ignored_kind(object.kind())?;
-    let summary = format!("{} has no effect in this version: {meaning}.", named(object));
+    let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
     Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
         "StatefulSet" => "Use a Deployment with one replica and the same template.",
         "Job" => {
@@ -39,32 +39,38 @@ pub(crate) fn without_effect(object: &Object) -> Option<Explanation> {
 
 /// Explains the state of an object.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    let mut conditions = items_of(object, &["status", "conditions"]);
-    let bad = conditions
+    let mut conditions = object_items(object, &["status", "conditions"]);
+    let failing = conditions
         .find(|it| condition_health::is_good(text(it, "/type"), text(it, "/status")) == Some(false));
-    if let Some(bad) = bad {
-        let message = quoted(text(bad, "/message"));
+    if let Some(failing) = failing {
+        let message = inline_message(text(failing, "/message"));
         let summary = format!(
             "{} has the condition {}={}{}: {}.",
-            named(object),
-            text(bad, "/type"),
-            text(bad, "/status"),
-            since(text(bad, "/lastTransitionTime"), facts.now),
-            if message.is_empty() { text(bad, "/reason") } else { &message },
+            kind_and_name(object),
+            text(failing, "/type"),
+            text(failing, "/status"),
+            since(text(failing, "/lastTransitionTime"), facts.now),
+            if message.is_empty() { text(failing, "/reason") } else { &message },
         );
-        return Explanation::unhealthy(object, summary).fix(describe(facts, object));
+        return Explanation::unhealthy(object, summary).fix(suggest_describe(facts, object));
     }
     if let Some(event) = facts.latest_warning(object) {
         let ago = ago(event_time::last_observed_at(event), facts.now)
             .map(|ago| format!(" {ago} ago"))
             .unwrap_or_default();
-        let summary =
-            format!("{} had a warning event{ago}: {}.", named(object), quoted(event.text(&["message"])));
-        return Explanation::unhealthy(object, summary).fix(describe(facts, object));
+        let summary = format!(
+            "{} had a warning event{ago}: {}.",
+            kind_and_name(object),
+            inline_message(event.text(&["message"]))
+        );
+        return Explanation::unhealthy(object, summary).fix(suggest_describe(facts, object));
     }
-    if let Some(ignored) = without_effect(object) {
+    if let Some(ignored) = explain_unsupported(object) {
         return ignored;
     }
     let since = since(object.text(&["metadata", "creationTimestamp"]), facts.now);
-    Explanation::healthy(object, format!("{} has existed{since} and reports no problems.", named(object)))
+    Explanation::healthy(
+        object,
+        format!("{} has existed{since} and reports no problems.", kind_and_name(object)),
+    )
 }

@@ -7,9 +7,9 @@ use xebec_api::resource_table;
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::items_of;
+use crate::evidence::json_fields::object_items;
 use crate::explanation::Explanation;
-use crate::wording::{list, named, since};
+use crate::wording::{kind_and_name, list, since};
 
 /// Explains the state of a Namespace.
 pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
@@ -17,48 +17,52 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
         let since = since(namespace.text(&["metadata", "creationTimestamp"]), facts.now);
         return Explanation::healthy(
             namespace,
-            format!("{} is healthy: it has existed{since}.", named(namespace)),
+            format!("{} is healthy: it has existed{since}.", kind_and_name(namespace)),
         );
     }
     let ago = since(namespace.text(&["metadata", "deletionTimestamp"]), facts.now);
-    let lead = format!("{} has been terminating{ago}", named(namespace));
-    let held_itself = items_of(namespace, &["metadata", "finalizers"]).next().is_some();
-    let mut left: BTreeMap<&str, Vec<&Object>> = BTreeMap::new();
-    for row in resource_table::all().iter().filter(|row| row.namespaced && row.kind != "Event") {
-        let objects = facts.in_namespace(row.kind, namespace.name());
+    let opening = format!("{} has been terminating{ago}", kind_and_name(namespace));
+    let has_finalizers = object_items(namespace, &["metadata", "finalizers"]).next().is_some();
+    let mut remaining: BTreeMap<&str, Vec<&Object>> = BTreeMap::new();
+    for resource in
+        resource_table::all().iter().filter(|resource| resource.namespaced && resource.kind != "Event")
+    {
+        let objects = facts.in_namespace(resource.kind, namespace.name());
         if !objects.is_empty() {
-            left.insert(row.plural, objects);
+            remaining.insert(resource.plural, objects);
         }
     }
-    if left.is_empty() {
-        if held_itself {
-            return terminating::any(facts, namespace);
+    if remaining.is_empty() {
+        if has_finalizers {
+            return terminating::explain(facts, namespace);
         }
-        let summary = format!("{lead} and is empty.");
+        let summary = format!("{opening} and is empty.");
         return Explanation::unhealthy(namespace, summary).fix("Wait a moment for the deletion to finish.");
     }
-    let kinds: Vec<String> = left
+    let kinds: Vec<String> = remaining
         .iter()
         .map(|(plural, objects)| {
             let names: Vec<&str> = objects.iter().map(|object| object.name()).collect();
             format!("{plural} {}", list(&names))
         })
         .collect();
-    let explained = Explanation::unhealthy(
+    let explanation = Explanation::unhealthy(
         namespace,
-        format!("{lead} and is waiting for its content to be deleted ({}).", list(&kinds)),
+        format!("{opening} and is waiting for its content to be deleted ({}).", list(&kinds)),
     );
-    let held =
-        left.values().flatten().find(|object| items_of(object, &["metadata", "finalizers"]).next().is_some());
-    match held {
-        Some(held) => explained.caused_by(terminating::any(facts, held)),
+    let blocked = remaining
+        .values()
+        .flatten()
+        .find(|object| object_items(object, &["metadata", "finalizers"]).next().is_some());
+    match blocked {
+        Some(blocked) => explanation.caused_by(terminating::explain(facts, blocked)),
         None => {
             // Pods are deleted before all other objects.
-            let pods = left.get("pods").into_iter().flatten();
-            let first = pods.chain(left.values().flatten()).next().expect("the namespace is not empty");
-            let word = first.kind().to_ascii_lowercase();
-            let why = facts.command(namespace.name(), format!("why {word}/{}", first.name()));
-            explained.fix(format!("Run {why} to see what blocks the first object."))
+            let pods = remaining.get("pods").into_iter().flatten();
+            let first = pods.chain(remaining.values().flatten()).next().expect("the namespace is not empty");
+            let kind = first.kind().to_ascii_lowercase();
+            let command = facts.command(namespace.name(), format!("why {kind}/{}", first.name()));
+            explanation.fix(format!("Run {command} to see what blocks the first object."))
         }
     }
 }

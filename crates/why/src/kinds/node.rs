@@ -6,9 +6,11 @@ use xebec_api::pod::{Resources, condition, is_active, requests};
 use xebec_api::taint::taints;
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{items_of, text};
+use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
-use crate::wording::{ago, amount, bare_amount, list, named, quoted, since, verb};
+use crate::wording::{
+    ago, amount, bare_amount, inline_message, kind_and_name, list, since, singular_or_plural,
+};
 
 /// Pressure conditions with their description and the fix.
 const PRESSURES: [(&str, &str, &str); 4] = [
@@ -32,56 +34,59 @@ pub(crate) fn explain(facts: &ClusterFacts, node: &Object) -> Explanation {
     let ready = condition(node, "Ready").unwrap_or(&Value::Null);
     let changed = text(ready, "/lastTransitionTime");
     match text(ready, "/status") {
-        "True" => takes_pods(facts, node, changed),
+        "True" => explain_ready(facts, node, changed),
         "False" => {
-            let why = quoted(text(ready, "/message"));
-            let summary = format!("{} has not been ready{}: {why}.", named(node), since(changed, facts.now));
+            let cause = inline_message(text(ready, "/message"));
+            let summary =
+                format!("{} has not been ready{}: {cause}.", kind_and_name(node), since(changed, facts.now));
             Explanation::unhealthy(node, summary)
                 .fix(format!("Check the agent's log on {} for details.", node.name()))
         }
         "" => {
             let summary =
-                format!("{} is registered, but its agent has never reported a status.", named(node));
-            Explanation::unhealthy(node, summary).fix(start(node))
+                format!("{} is registered, but its agent has never reported a status.", kind_and_name(node));
+            Explanation::unhealthy(node, summary).fix(suggest_agent_check(node))
         }
-        _ => unheard(facts, node, ready),
+        _ => explain_unreachable(facts, node, ready),
     }
 }
 
-fn start(node: &Object) -> String {
+fn suggest_agent_check(node: &Object) -> String {
     format!("Check that `xebec node` is running on {} and can reach a master.", node.name())
 }
 
-fn unheard(facts: &ClusterFacts, node: &Object, ready: &Value) -> Explanation {
-    let seen = text(ready, "/lastHeartbeatTime");
-    let last = ago(seen, facts.now);
+fn explain_unreachable(facts: &ClusterFacts, node: &Object, ready: &Value) -> Explanation {
+    let heartbeat = text(ready, "/lastHeartbeatTime");
+    let last = ago(heartbeat, facts.now);
     let last = last.map(|ago| format!(", which last reported its status {ago} ago")).unwrap_or_default();
-    let gone = since(text(ready, "/lastTransitionTime"), facts.now);
-    let summary =
-        format!("{} has been unreachable{gone}: no master has a session with its agent{last}.", named(node));
+    let duration = since(text(ready, "/lastTransitionTime"), facts.now);
+    let summary = format!(
+        "{} has been unreachable{duration}: no master has a session with its agent{last}.",
+        kind_and_name(node)
+    );
     Explanation::unhealthy(node, summary)
-        .reason_if_some(left_behind(facts, node))
-        .fix(start(node))
+        .reason_if_some(describe_stranded_pods(facts, node))
+        .fix(suggest_agent_check(node))
         .fix(format!("If {0} is permanently lost, remove it with `xctl delete node {0}`.", node.name()))
 }
 
 /// Describes the pods of a lost node that are not replaced. Pods of a DaemonSet do not count, since
 /// they belong to this node. Pods without an owner are never replaced.
-fn left_behind(facts: &ClusterFacts, node: &Object) -> Option<String> {
+fn describe_stranded_pods(facts: &ClusterFacts, node: &Object) -> Option<String> {
     let mut pods = facts.pods_on(node.name());
     pods.retain(|pod| is_active(pod) && owner_kind(pod) != "DaemonSet" && owner_kind(pod) != "Node");
     let (owned, unowned): (Vec<&Object>, Vec<&Object>) =
         pods.iter().partition(|pod| !owner_kind(pod).is_empty());
     let owned = (!owned.is_empty()).then(|| {
-        let is = verb(owned.len(), "is", "are");
-        format!("{} of its pods {is} not yet replaced on other nodes.", owned.len())
+        let verb = singular_or_plural(owned.len(), "is", "are");
+        format!("{} of its pods {verb} not yet replaced on other nodes.", owned.len())
     });
     let unowned = (!unowned.is_empty()).then(|| {
         let names: Vec<&str> = unowned.iter().map(|pod| pod.name()).collect();
         format!(
             "No controller owns {}, so {} will not be replaced.",
             list(&names),
-            verb(unowned.len(), "it", "they")
+            singular_or_plural(unowned.len(), "it", "they")
         )
     });
     let summary: Vec<String> = owned.into_iter().chain(unowned).collect();
@@ -90,50 +95,57 @@ fn left_behind(facts: &ClusterFacts, node: &Object) -> Option<String> {
 
 /// The kind of a pod's controller. Empty if it has none.
 fn owner_kind(pod: &Object) -> &str {
-    let mut owners = items_of(pod, &["metadata", "ownerReferences"]);
+    let mut owners = object_items(pod, &["metadata", "ownerReferences"]);
     owners
         .find(|owner| owner.get("controller") == Some(&Value::Bool(true)))
         .map_or("", |owner| text(owner, "/kind"))
 }
 
-fn takes_pods(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Explanation {
-    let short = PRESSURES.into_iter().filter(|(kind, ..)| {
+fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Explanation {
+    let active_pressures = PRESSURES.into_iter().filter(|(kind, ..)| {
         condition(node, kind).is_some_and(|condition| text(condition, "/status") == "True")
     });
-    let (words, fixes): (Vec<&str>, Vec<&str>) = short.map(|(_, word, fix)| (word, fix)).unzip();
-    if !words.is_empty() {
-        let summary =
-            format!("{} is ready but has {}, so it accepts no new pods.", named(node), list(&words));
+    let (pressures, fixes): (Vec<&str>, Vec<&str>) =
+        active_pressures.map(|(_, pressure, fix)| (pressure, fix)).unzip();
+    if !pressures.is_empty() {
+        let summary = format!(
+            "{} is ready but has {}, so it accepts no new pods.",
+            kind_and_name(node),
+            list(&pressures)
+        );
         return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
     }
     if node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)) {
         return Explanation::unhealthy(
             node,
-            format!("{} is ready but cordoned: it keeps its pods but accepts no new ones.", named(node)),
+            format!(
+                "{} is ready but cordoned: it keeps its pods but accepts no new ones.",
+                kind_and_name(node)
+            ),
         )
         .fix(format!("Make it schedulable again with `xctl uncordon {}`.", node.name()));
     }
-    let hard = taints(node).into_iter().filter(|taint| taint.effect != "PreferNoSchedule");
-    let hard: Vec<String> = hard.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
-    let only = (!hard.is_empty()).then(|| {
+    let blocking = taints(node).into_iter().filter(|taint| taint.effect != "PreferNoSchedule");
+    let blocking: Vec<String> = blocking.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
+    let restriction = (!blocking.is_empty()).then(|| {
         format!(
             "It accepts only pods that tolerate its {} {}.",
-            if hard.len() == 1 { "taint" } else { "taints" },
-            list(&hard)
+            if blocking.len() == 1 { "taint" } else { "taints" },
+            list(&blocking)
         )
     });
     let summary = format!(
         "{} is healthy: it has been ready{}, and {}.",
-        named(node),
+        kind_and_name(node),
         since(ready_since, facts.now),
-        load(facts, node)
+        describe_load(facts, node)
     );
-    Explanation::healthy(node, summary).reason_if_some(only)
+    Explanation::healthy(node, summary).reason_if_some(restriction)
 }
 
 /// Describes the requested share of the node's resources.
-fn load(facts: &ClusterFacts, node: &Object) -> String {
-    let has = Resources::from_quantities(node.get(&["status", "allocatable"]));
+fn describe_load(facts: &ClusterFacts, node: &Object) -> String {
+    let allocatable = Resources::from_quantities(node.get(&["status", "allocatable"]));
     if !facts.has_kind("Pod") {
         return "accepts pods".to_owned();
     }
@@ -144,10 +156,10 @@ fn load(facts: &ClusterFacts, node: &Object) -> String {
     format!(
         "runs {} of at most {} pods, with requests for {} of {} and {} of {} of memory",
         active.len(),
-        has.other.get("pods").copied().unwrap_or_default(),
+        allocatable.other.get("pods").copied().unwrap_or_default(),
         bare_amount("cpu", requested.cpu_millis),
-        amount("cpu", has.cpu_millis),
+        amount("cpu", allocatable.cpu_millis),
         bare_amount("memory", requested.memory_bytes),
-        bare_amount("memory", has.memory_bytes),
+        bare_amount("memory", allocatable.memory_bytes),
     )
 }

@@ -8,11 +8,11 @@ use xebec_api::well_known::SERVICE_NAME;
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::container::{self, port_words, ports};
-use crate::evidence::json_fields::{items, items_of, text};
+use crate::evidence::container::{self, format_ports, ports};
+use crate::evidence::json_fields::{items, object_items, text};
 use crate::explanation::Explanation;
 use crate::similar;
-use crate::wording::{count, either, list, named, verb};
+use crate::wording::{alternatives, count, kind_and_name, list, singular_or_plural};
 
 /// Explains the state of a Service.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
@@ -20,71 +20,76 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
         let host = service.text(&["spec", "externalName"]);
         return Explanation::healthy(
             service,
-            format!("{} is an alias for the external name {host}.", named(service)),
+            format!("{} is an alias for the external name {host}.", kind_and_name(service)),
         );
     }
     let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
     if selector.is_empty() {
-        return by_hand(facts, service);
+        return explain_without_selector(facts, service);
     }
     let pods = facts.pods_matching(service.namespace(), &LabelSelector::from_pairs(selector.iter().copied()));
     let pods: Vec<&Object> = pods.into_iter().filter(|pod| !is_terminal(pod)).collect();
     if pods.is_empty() {
-        return selects_nothing(facts, service, &selector);
+        return explain_no_matching_pods(facts, service, &selector);
     }
-    if let Some(explained) = wrong_name(service, &pods) {
-        return explained;
+    if let Some(explanation) = explain_unknown_port_name(service, &pods) {
+        return explanation;
     }
     let ready = pods.iter().filter(|pod| is_ready_pod(pod) && !pod.is_terminating()).count();
     if ready == 0 {
-        return none_ready(facts, service, &pods);
+        return explain_no_ready_pods(facts, service, &pods);
     }
-    undeclared(service, &pods).unwrap_or_else(|| well(facts, service, ready, pods.len()))
+    explain_undeclared_port(service, &pods)
+        .unwrap_or_else(|| explain_healthy(facts, service, ready, pods.len()))
 }
 
 /// Formats a selector as `app=web,tier=front`.
-fn pairs(selector: &[(&str, &str)]) -> String {
+fn format_selector(selector: &[(&str, &str)]) -> String {
     let pairs: Vec<String> = selector.iter().map(|(key, value)| format!("{key}={value}")).collect();
     pairs.join(",")
 }
 
-fn selects_nothing(facts: &ClusterFacts, service: &Object, selector: &[(&str, &str)]) -> Explanation {
-    let (namespace, desired) = (service.namespace(), pairs(selector));
+fn explain_no_matching_pods(
+    facts: &ClusterFacts,
+    service: &Object,
+    selector: &[(&str, &str)],
+) -> Explanation {
+    let (namespace, desired) = (service.namespace(), format_selector(selector));
     let summary = format!(
         "{} has no endpoints: its selector {desired} matches no pod in namespace {namespace}.",
-        named(service)
+        kind_and_name(service)
     );
-    let explained = Explanation::unhealthy(service, summary);
+    let explanation = Explanation::unhealthy(service, summary);
     let pods = facts.in_namespace("Pod", namespace);
     if let Some((nearest, names)) = similar::similar_labels(selector, &pods) {
-        let has = verb(names.len(), "has", "have");
-        return explained.fix(format!(
-            "Set spec.selector of the Service to {nearest}, which {} {has}, or label the intended pods \
+        let verb = singular_or_plural(names.len(), "has", "have");
+        return explanation.fix(format!(
+            "Set spec.selector of the Service to {nearest}, which {} {verb}, or label the intended pods \
              with {desired}.",
             list(&names)
         ));
     }
     // If a workload's template has the selected labels, the cause is that it has no pods.
     let matcher = LabelSelector::from_pairs(selector.iter().copied());
-    let makers = ["Deployment", "DaemonSet", "StatefulSet"]
+    let workloads = ["Deployment", "DaemonSet", "StatefulSet"]
         .into_iter()
         .flat_map(|kind| facts.in_namespace(kind, namespace));
-    let maker = makers.into_iter().find(|maker| {
-        let labels = maker.text_map(&["spec", "template", "metadata", "labels"]);
+    let workload = workloads.into_iter().find(|workload| {
+        let labels = workload.text_map(&["spec", "template", "metadata", "labels"]);
         matcher.matches_labels(labels)
     });
-    match maker {
-        Some(maker) => explained.caused_by(workload::explain(facts, maker)),
-        None => explained.reason("No pod in the namespace has similar labels.").fix(format!(
+    match workload {
+        Some(workload) => explanation.caused_by(workload::explain(facts, workload)),
+        None => explanation.reason("No pod in the namespace has similar labels.").fix(format!(
             "Correct its spec.selector, or apply the workload whose pods have the labels {desired}."
         )),
     }
 }
 
-fn none_ready(facts: &ClusterFacts, service: &Object, pods: &[&Object]) -> Explanation {
+fn explain_no_ready_pods(facts: &ClusterFacts, service: &Object, pods: &[&Object]) -> Explanation {
     let summary = format!(
         "{} has no ready endpoints: {} its selector, and {} ready.",
-        named(service),
+        kind_and_name(service),
         match pods.len() {
             1 => "1 pod matches".to_owned(),
             many => format!("{many} pods match"),
@@ -96,10 +101,10 @@ fn none_ready(facts: &ClusterFacts, service: &Object, pods: &[&Object]) -> Expla
 }
 
 /// Finds a named targetPort that no container declares.
-fn wrong_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
-    let declared = declared(pods);
+fn explain_unknown_port_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
+    let declared = declared_ports(pods);
     let names: Vec<&str> = declared.iter().map(|(_, name)| *name).filter(|name| !name.is_empty()).collect();
-    for port in items_of(service, &["spec", "ports"]) {
+    for port in object_items(service, &["spec", "ports"]) {
         let target = text(port, "/targetPort");
         if target.is_empty() || names.contains(&target) {
             continue;
@@ -107,19 +112,19 @@ fn wrong_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
         let summary = format!(
             "{} has no endpoints for its port {}: its targetPort is {target}, and no container of {} that \
              it selects has a port with that name.",
-            named(service),
+            kind_and_name(service),
             number(port, "port"),
             if pods.len() == 1 { "the pod".to_owned() } else { format!("the {} pods", pods.len()) },
         );
-        let declare = if declared.is_empty() { "none".to_owned() } else { list(&port_words(&declared)) };
-        let meant = similar::similar_name(target, names.iter().copied()).or(names.first().copied());
-        let fix = match meant {
+        let port_list = if declared.is_empty() { "none".to_owned() } else { list(&format_ports(&declared)) };
+        let suggestion = similar::similar_name(target, names.iter().copied()).or(names.first().copied());
+        let fix = match suggestion {
             Some(name) => format!("Set its targetPort to {name}, or name the container's port {target}."),
             None => format!("Set its targetPort to a number, or name the container's port {target}."),
         };
         return Some(
             Explanation::unhealthy(service, summary)
-                .reason(format!("The containers declare {declare}."))
+                .reason(format!("The containers declare {port_list}."))
                 .fix(fix),
         );
     }
@@ -127,34 +132,37 @@ fn wrong_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
 }
 
 /// Finds a numeric targetPort that no container declares, if the containers declare any ports.
-fn undeclared(service: &Object, pods: &[&Object]) -> Option<Explanation> {
-    let declared = declared(pods);
+fn explain_undeclared_port(service: &Object, pods: &[&Object]) -> Option<Explanation> {
+    let declared = declared_ports(pods);
     let target = |port: &Value| port.get("targetPort").and_then(Value::as_i64);
-    let known = |number: i64| declared.iter().any(|(port, _)| *port == number);
-    let port =
-        items_of(service, &["spec", "ports"]).find(|port| target(port).is_some_and(|it| !known(it)))?;
+    let is_declared = |number: i64| declared.iter().any(|(port, _)| *port == number);
+    let port = object_items(service, &["spec", "ports"])
+        .find(|port| target(port).is_some_and(|it| !is_declared(it)))?;
     if declared.is_empty() {
         return None;
     }
-    let wrong = target(port)?;
-    let words = port_words(&declared);
+    let target_port = target(port)?;
+    let port_list = format_ports(&declared);
     let summary = format!(
-        "{} has ready endpoints, but its port {} targets port {wrong}, and its pods only declare {}.",
-        named(service),
+        "{} has ready endpoints, but its port {} targets port {target_port}, and its pods only declare {}.",
+        kind_and_name(service),
         number(port, "port"),
-        list(&words),
+        list(&port_list),
     );
     Some(
         Explanation::unhealthy(service, summary)
             .reason("Connections are refused unless a container listens on the undeclared port.")
-            .fix(format!("Set its targetPort to {}, or declare port {wrong}.", either(&words))),
+            .fix(format!(
+                "Set its targetPort to {}, or declare port {target_port}.",
+                alternatives(&port_list)
+            )),
     )
 }
 
 /// All distinct ports that the containers of these pods declare.
-fn declared<'a>(pods: &[&'a Object]) -> Vec<(i64, &'a str)> {
+fn declared_ports<'a>(pods: &[&'a Object]) -> Vec<(i64, &'a str)> {
     let mut all: Vec<(i64, &str)> = Vec::new();
-    for container in pods.iter().flat_map(|pod| container::all(pod)) {
+    for container in pods.iter().flat_map(|pod| container::in_start_order(pod)) {
         for port in ports(container.spec) {
             if !all.contains(&port) {
                 all.push(port);
@@ -169,13 +177,15 @@ fn number(port: &Value, field: &str) -> i64 {
 }
 
 /// The number of ready endpoints in the Service's EndpointSlices.
-fn endpoints(facts: &ClusterFacts, service: &Object) -> usize {
-    let of = |slice: &&Object| {
+fn count_ready_endpoints(facts: &ClusterFacts, service: &Object) -> usize {
+    let belongs_to_service = |slice: &&Object| {
         slice.namespace() == service.namespace()
             && slice.labels().any(|label| label == (SERVICE_NAME, service.name()))
     };
-    let endpoints =
-        facts.objects("EndpointSlice").filter(of).flat_map(|slice| items_of(slice, &["endpoints"]));
+    let endpoints = facts
+        .objects("EndpointSlice")
+        .filter(belongs_to_service)
+        .flat_map(|slice| object_items(slice, &["endpoints"]));
     endpoints.filter(|endpoint| endpoint.pointer("/conditions/ready") != Some(&Value::Bool(false))).count()
 }
 
@@ -183,18 +193,18 @@ fn endpoints(facts: &ClusterFacts, service: &Object) -> usize {
 pub(crate) fn is_ready(facts: &ClusterFacts, service: &Object) -> bool {
     let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
     if selector.is_empty() {
-        return endpoints(facts, service) > 0;
+        return count_ready_endpoints(facts, service) > 0;
     }
     let pods = facts.pods_matching(service.namespace(), &LabelSelector::from_pairs(selector));
     pods.iter().any(|pod| is_ready_pod(pod) && !pod.is_terminating())
 }
 
-fn by_hand(facts: &ClusterFacts, service: &Object) -> Explanation {
-    let found = endpoints(facts, service);
+fn explain_without_selector(facts: &ClusterFacts, service: &Object) -> Explanation {
+    let found = count_ready_endpoints(facts, service);
     if found == 0 {
         let summary = format!(
             "{} has no endpoints: it has no selector and no EndpointSlice with a ready endpoint.",
-            named(service)
+            kind_and_name(service)
         );
         let fix = format!(
             "Give it a selector, or create an EndpointSlice with the label {SERVICE_NAME}={}.",
@@ -202,20 +212,21 @@ fn by_hand(facts: &ClusterFacts, service: &Object) -> Explanation {
         );
         return Explanation::unhealthy(service, summary).fix(fix);
     }
-    let is = verb(found, "is", "are");
+    let verb = singular_or_plural(found, "is", "are");
     Explanation::healthy(
         service,
         format!(
-            "{} is healthy: it has no selector, and {} {is} configured manually.",
-            named(service),
+            "{} is healthy: it has no selector, and {} {verb} configured manually.",
+            kind_and_name(service),
             count(found, "endpoint")
         ),
     )
 }
 
-fn well(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Explanation {
-    if facts.has_kind("EndpointSlice") && endpoints(facts, service) == 0 {
-        let summary = format!("{} has ready pods, which its EndpointSlices do not list yet.", named(service));
+fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Explanation {
+    if facts.has_kind("EndpointSlice") && count_ready_endpoints(facts, service) == 0 {
+        let summary =
+            format!("{} has ready pods, which its EndpointSlices do not list yet.", kind_and_name(service));
         return Explanation::unhealthy(service, summary).fix(workload::RETRY_SHORTLY);
     }
     let address = match service.text(&["spec", "clusterIP"]) {
@@ -223,30 +234,31 @@ fn well(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Exp
         address => address.to_owned(),
     };
     let ports: Vec<String> =
-        items_of(service, &["spec", "ports"]).map(|port| number(port, "port").to_string()).collect();
-    let node_ports =
-        items_of(service, &["spec", "ports"]).map(|port| number(port, "nodePort")).filter(|port| *port > 0);
+        object_items(service, &["spec", "ports"]).map(|port| number(port, "port").to_string()).collect();
+    let node_ports = object_items(service, &["spec", "ports"])
+        .map(|port| number(port, "nodePort"))
+        .filter(|port| *port > 0);
     let node_ports: Vec<String> = node_ports.map(|port| port.to_string()).collect();
-    let outside = match node_ports.as_slice() {
+    let node_port_clause = match node_ports.as_slice() {
         [] => String::new(),
         ports => format!(" and node port {}", list(ports)),
     };
     let summary = format!(
-        "{} is healthy: it routes {address} port {}{outside} to {ready} of {}.",
-        named(service),
+        "{} is healthy: it routes {address} port {}{node_port_clause} to {ready} of {}.",
+        kind_and_name(service),
         list(&ports),
         count(all, "selected pod"),
     );
-    let waits = service.text(&["spec", "type"]) == "LoadBalancer"
+    let lacks_load_balancer = service.text(&["spec", "type"]) == "LoadBalancer"
         && items(service.get(&["status", "loadBalancer"]).unwrap_or(&Value::Null), "/ingress")
             .next()
             .is_none();
-    let explained = Explanation::healthy(service, summary);
-    if waits {
-        return explained.reason(
+    let explanation = Explanation::healthy(service, summary);
+    if lacks_load_balancer {
+        return explanation.reason(
             "This cluster has no load balancer provider, so the external address stays pending: use the \
              node port.",
         );
     }
-    explained
+    explanation
 }

@@ -6,7 +6,7 @@ use super::generic;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::pod_references::references;
 use crate::explanation::Explanation;
-use crate::wording::{list, named};
+use crate::wording::{kind_and_name, list};
 
 /// Explains the state of a PersistentVolumeClaim.
 pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
@@ -14,7 +14,7 @@ pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
         let volume = claim.text(&["spec", "volumeName"]);
         return Explanation::healthy(
             claim,
-            format!("{} is healthy: it is bound to the volume {volume}.", named(claim)),
+            format!("{} is healthy: it is bound to the volume {volume}.", kind_and_name(claim)),
         );
     }
     let users = facts.in_namespace("Pod", claim.namespace()).into_iter().filter(|pod| {

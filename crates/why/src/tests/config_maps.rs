@@ -40,11 +40,11 @@ fn pending_claim() {
 
 #[test]
 fn terminating_namespace() {
-    let going = json!({"kind": "Namespace", "metadata": {"name": "old", "deletionTimestamp": "2026-11-24T10:05:00Z"}});
+    let terminating = json!({"kind": "Namespace", "metadata": {"name": "old", "deletionTimestamp": "2026-11-24T10:05:00Z"}});
     let held = json!({"kind": "ConfigMap", "metadata": {"name": "kept", "namespace": "old",
         "deletionTimestamp": "2026-11-24T10:05:00Z", "finalizers": ["example.com/keep"]}});
-    Situation::default().with(going.clone()).with(held).check("Namespace/old", &expect![[r#"ConfigMap kept was deleted 5m ago and is held by the finalizer example.com/keep, until the controller that set it takes it away; see that this controller runs. So Namespace old has been terminating for 5m, and goes when what is in it has gone (configmaps kept). If that controller is gone for good, `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` lets ConfigMap kept go."#]]);
-    Situation::default().with(going).check(
+    Situation::default().with(terminating.clone()).with(held).check("Namespace/old", &expect![[r#"ConfigMap kept was deleted 5m ago and is held by the finalizer example.com/keep, until the controller that set it takes it away; see that this controller runs. So Namespace old has been terminating for 5m, and goes when what is in it has gone (configmaps kept). If that controller is gone for good, `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` lets ConfigMap kept go."#]]);
+    Situation::default().with(terminating).check(
         "Namespace/old",
         &expect!["Namespace old has been terminating for 5m, and nothing is left in it; wait a moment, as it goes by itself."],
     );
@@ -89,5 +89,5 @@ fn missing_objects() {
 #[test]
 fn json_output() {
     let situation = Situation::default().with(map());
-    expect![[r#"{"fixes":[],"healthy":true,"reasons":["ConfigMap web has 1 key, and nothing in namespace default uses it."],"subject":"ConfigMap/web"}"#]].assert_eq(&situation.answer("ConfigMap", "web").to_json().to_string());
+    expect![[r#"{"fixes":[],"healthy":true,"reasons":["ConfigMap web has 1 key, and nothing in namespace default uses it."],"subject":"ConfigMap/web"}"#]].assert_eq(&situation.explain("ConfigMap", "web").to_json().to_string());
 }

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::{MADE, Situation, event, node, pod, pod_in, ready};
+use super::{CREATED_AT, Situation, event, node, pod, pod_with_state, ready};
 
 fn situation(pod: Value) -> Situation {
     Situation::default().with(node("n1", "2", "4Gi")).with(pod)
@@ -21,22 +21,22 @@ fn terminated(code: i64, reason: &str) -> Value {
 fn crashing(code: i64, reason: &str) -> Value {
     let state =
         waiting("CrashLoopBackOff", "back-off 40s restarting failed container=web pod=web_default(u1)");
-    pod_in("web", &state, &json!({"restartCount": 3, "lastState": terminated(code, reason)}))
+    pod_with_state("web", &state, &json!({"restartCount": 3, "lastState": terminated(code, reason)}))
 }
 
 #[test]
 fn images() {
     let message = "image \"example.com/web:1\" is not on this node; import it with `xebec image import`";
-    situation(pod_in("web", &waiting("ErrImagePull", message), &json!({}))).check("Pod/web", &expect!["Pod web cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
-    situation(pod_in("web", &waiting("ErrImageNeverPull", "Container image \"example.com/web:1\" is not present with pull policy of Never"), &json!({}))).check("Pod/web", &expect!["Pod web cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
+    situation(pod_with_state("web", &waiting("ErrImagePull", message), &json!({}))).check("Pod/web", &expect!["Pod web cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
+    situation(pod_with_state("web", &waiting("ErrImageNeverPull", "Container image \"example.com/web:1\" is not present with pull policy of Never"), &json!({}))).check("Pod/web", &expect!["Pod web cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
     let broken = "Back-off pulling image \"example.com/web:1\": ErrImagePull: image \"example.com/web:1\": layer 2 has another digest";
-    situation(pod_in("web", &waiting("ImagePullBackOff", broken), &json!({}))).check("Pod/web", &expect![[r#"Pod web cannot start its container web: the image example.com/web:1 cannot be used (image "example.com/web:1": layer 2 has another digest); correct the name if another image is meant, or import a good one on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."#]]);
+    situation(pod_with_state("web", &waiting("ImagePullBackOff", broken), &json!({}))).check("Pod/web", &expect![[r#"Pod web cannot start its container web: the image example.com/web:1 cannot be used (image "example.com/web:1": layer 2 has another digest); correct the name if another image is meant, or import a good one on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."#]]);
 }
 
 #[test]
 fn missing_configuration() {
     let state = waiting("CreateContainerConfigError", "couldn't find key greting in ConfigMap default/web");
-    let mut keyed = pod_in("web", &state, &json!({}));
+    let mut keyed = pod_with_state("web", &state, &json!({}));
     keyed["spec"]["containers"][0]["env"] =
         json!([{"name": "GREETING", "valueFrom": {"configMapKeyRef": {"name": "web", "key": "greting"}}}]);
     let map = json!({"kind": "ConfigMap", "metadata": {"name": "web", "namespace": "default"},
@@ -48,8 +48,9 @@ fn missing_configuration() {
     let secret = json!({"kind": "Secret", "metadata": {"name": "reddis", "namespace": "default"}, "data": {"a": "aHVzaA=="}});
     let hidden = situation(keyed).with(secret);
     hidden.check("Pod/web", &expect!["Pod web cannot start its container web: its variable PASSWORD is to come from the Secret redis, which is not there, though there is one named reddis; correct the name to reddis in the pod's manifest, or create it by `xctl create secret generic redis --from-literal password=VALUE`."]);
-    assert!(!hidden.answer("Pod", "web").paragraph().contains("aHVzaA"));
-    let mut mounting = pod_in("web", &json!({"waiting": {"reason": "ContainerCreating"}}), &json!({}));
+    assert!(!hidden.explain("Pod", "web").paragraph().contains("aHVzaA"));
+    let mut mounting =
+        pod_with_state("web", &json!({"waiting": {"reason": "ContainerCreating"}}), &json!({}));
     mounting["spec"]["volumes"] = json!([{"name": "config", "configMap": {"name": "wbe"}}]);
     let failed = event(
         "Pod/web",
@@ -69,9 +70,10 @@ fn terminated_containers() {
     let mut large = crashing(137, "OOMKilled");
     large["spec"]["containers"][0]["resources"] = json!({"limits": {"memory": "64Mi"}});
     situation(large).check("Pod/web", &expect!["Pod web keeps restarting: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s."]);
-    let asked = situation(crashing(1, "Error")).answer("Pod", "web").missing_log.expect("its log would help");
+    let log_key =
+        situation(crashing(1, "Error")).explain("Pod", "web").missing_log.expect("its log would help");
     assert_eq!(
-        (asked.pod.as_str(), asked.uid.as_str(), asked.container.as_str(), asked.previous),
+        (log_key.pod.as_str(), log_key.uid.as_str(), log_key.container.as_str(), log_key.previous),
         ("web", "Pod-web", "web", false)
     );
 }
@@ -94,9 +96,9 @@ fn containers_killed_by_a_probe() {
 
 #[test]
 fn failing_probes() {
-    let running = json!({"running": {"startedAt": MADE}});
+    let running = json!({"running": {"startedAt": CREATED_AT}});
     let probed = |probe: &str, value: Value, started: bool| {
-        let mut pod = pod_in("web", &running, &json!({"started": started}));
+        let mut pod = pod_with_state("web", &running, &json!({"started": started}));
         pod["spec"]["containers"][0][probe] = value;
         pod
     };
@@ -118,9 +120,9 @@ fn failing_probes() {
 
 #[test]
 fn init_containers() {
-    let mut pod = pod_in("web", &json!({"waiting": {"reason": "PodInitializing"}}), &json!({}));
+    let mut pod = pod_with_state("web", &json!({"waiting": {"reason": "PodInitializing"}}), &json!({}));
     pod["spec"]["initContainers"] = json!([{"name": "setup", "image": "x"}]);
-    pod["status"]["initContainerStatuses"] = json!([{"name": "setup", "ready": false, "restartCount": 0, "state": {"running": {"startedAt": MADE}}}]);
+    pod["status"]["initContainerStatuses"] = json!([{"name": "setup", "ready": false, "restartCount": 0, "state": {"running": {"startedAt": CREATED_AT}}}]);
     situation(pod.clone()).check("Pod/web", &expect!["Pod web waits for the end of its init container setup, which has been running for 10m; see what it waits for by `xctl logs web -c setup`."]);
     pod["status"]["initContainerStatuses"] = json!([{"name": "setup", "ready": false, "restartCount": 2,
         "state": waiting("CrashLoopBackOff", "back-off 20s restarting failed container=web pod=web_default(u1)"), "lastState": terminated(3, "Error")}]);
@@ -129,16 +131,16 @@ fn init_containers() {
 
 #[test]
 fn terminating_pods() {
-    let mut going = ready("web");
-    going["metadata"]["deletionTimestamp"] = "2026-11-24T10:10:20Z".into();
-    going["metadata"]["deletionGracePeriodSeconds"] = 30.into();
-    situation(going.clone()).check("Pod/web", &expect!["Pod web was deleted 10s ago, and its containers have 20s left of the 30s that they may take to end; wait for that, or have the container end on SIGTERM if it always takes so long."]);
-    going["metadata"]["finalizers"] = json!(["example.com/hold"]);
-    going["metadata"]["deletionTimestamp"] = "2026-11-24T10:05:30Z".into();
-    situation(going.clone()).check("Pod/web", &expect![[r#"Pod web was deleted 5m ago and is held by the finalizer example.com/hold, until the controller that set it takes it away; see that this controller runs. If that controller is gone for good, `xctl patch pod web --type merge -p '{"metadata":{"finalizers":null}}'` lets Pod web go."#]]);
+    let mut terminating = ready("web");
+    terminating["metadata"]["deletionTimestamp"] = "2026-11-24T10:10:20Z".into();
+    terminating["metadata"]["deletionGracePeriodSeconds"] = 30.into();
+    situation(terminating.clone()).check("Pod/web", &expect!["Pod web was deleted 10s ago, and its containers have 20s left of the 30s that they may take to end; wait for that, or have the container end on SIGTERM if it always takes so long."]);
+    terminating["metadata"]["finalizers"] = json!(["example.com/hold"]);
+    terminating["metadata"]["deletionTimestamp"] = "2026-11-24T10:05:30Z".into();
+    situation(terminating.clone()).check("Pod/web", &expect![[r#"Pod web was deleted 5m ago and is held by the finalizer example.com/hold, until the controller that set it takes it away; see that this controller runs. If that controller is gone for good, `xctl patch pod web --type merge -p '{"metadata":{"finalizers":null}}'` lets Pod web go."#]]);
     let mut lost = node("n1", "2", "4Gi");
     lost["status"]["conditions"][0]["status"] = "Unknown".into();
-    Situation::default().with(lost).with(going).check("Pod/web", &expect![[r#"Pod web was deleted 5m ago, and its node n1 is not ready, so nobody can say that its containers have ended; bring the node back (`xctl why node/n1` says how). Pod web was deleted 5m ago and is held by the finalizer example.com/hold, until the controller that set it takes it away. If the node is gone for good, `xctl delete pod web --force` gives the pod up. See that this controller runs. If that controller is gone for good, `xctl patch pod web --type merge -p '{"metadata":{"finalizers":null}}'` lets Pod web go."#]]);
+    Situation::default().with(lost).with(terminating).check("Pod/web", &expect![[r#"Pod web was deleted 5m ago, and its node n1 is not ready, so nobody can say that its containers have ended; bring the node back (`xctl why node/n1` says how). Pod web was deleted 5m ago and is held by the finalizer example.com/hold, until the controller that set it takes it away. If the node is gone for good, `xctl delete pod web --force` gives the pod up. See that this controller runs. If that controller is gone for good, `xctl patch pod web --type merge -p '{"metadata":{"finalizers":null}}'` lets Pod web go."#]]);
 }
 
 #[test]
@@ -162,7 +164,7 @@ fn healthy_and_completed_pods() {
     restarted["status"]["containerStatuses"][0]["restartCount"] = 2.into();
     restarted["status"]["containerStatuses"][0]["lastState"] = terminated(137, "OOMKilled");
     situation(restarted).check("Pod/web", &expect!["(well) Pod web is well: it runs on node n1, and its container is ready, as it has been for 10m. Its container web was restarted 2 times, last 30s ago, when its run was killed for using more memory than its limit (OOMKilled, exit code 137)."]);
-    let mut done = pod_in("web", &terminated(0, "Completed"), &json!({}));
+    let mut done = pod_with_state("web", &terminated(0, "Completed"), &json!({}));
     done["status"]["phase"] = "Succeeded".into();
     done["spec"]["restartPolicy"] = "Never".into();
     situation(done).check(
@@ -171,7 +173,7 @@ fn healthy_and_completed_pods() {
             "(well) Pod web is done: it ended well 30s ago, and its restartPolicy Never has it stay so."
         ],
     );
-    let mut failed = pod_in("web", &terminated(2, "Error"), &json!({}));
+    let mut failed = pod_with_state("web", &terminated(2, "Error"), &json!({}));
     failed["status"]["phase"] = "Failed".into();
     situation(failed).log(&["usage: web PORT"]).check("Pod/web", &expect!["Pod web has failed: its container web ends with exit code 2, and last says: usage: web PORT; correct what it complains of (`xctl logs web -c web` shows all of its log). Its container web last ran for 2s until 30s ago."]);
     let mut new = pod("web");

@@ -69,12 +69,12 @@ fn selectors_and_ports() {
     two_nodes()
         .with(pending(&json!({}), &json!({"nodeSelector": {"disk": "ssd"}})))
         .check("Pod/big", &expect!["Pod big has been Pending for 10m: its nodeSelector asks for disk=ssd, which no node has; label the node that is meant, such as by `xctl label node n1 disk=ssd`, or change the nodeSelector."]);
-    let mut asking = pending(&json!({}), &json!({}));
-    asking["spec"]["containers"][0]["ports"] = json!([{"containerPort": 80, "hostPort": 80}]);
+    let mut requesting = pending(&json!({}), &json!({}));
+    requesting["spec"]["containers"][0]["ports"] = json!([{"containerPort": 80, "hostPort": 80}]);
     Situation::default()
         .with(node("n1", "2", "4Gi"))
         .with(bound("one", &json!({})))
-        .with(asking)
+        .with(requesting)
         .check("Pod/big", &expect!["Pod big has been Pending for 10m: its host port 80/TCP is taken by another pod on n1; leave hostPort out of its manifest and reach it through a Service, or add a node."]);
 }
 

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::{Situation, event, node, pod_in, ready};
+use super::{Situation, event, node, pod_with_state, ready};
 
 fn service(selector: &Value, target: &Value) -> Value {
     json!({"kind": "Service", "metadata": {"name": "web", "namespace": "default"},
@@ -11,7 +11,7 @@ fn service(selector: &Value, target: &Value) -> Value {
             "ports": [{"name": "http", "port": 80, "targetPort": target}]}})
 }
 
-fn good() -> Value {
+fn valid_service() -> Value {
     service(&json!({"app": "web"}), &json!("http"))
 }
 
@@ -26,7 +26,7 @@ fn situation() -> Situation {
 }
 
 #[test]
-fn a_selector_that_matches_nothing() {
+fn selector_that_matches_nothing() {
     let typo = service(&json!({"app": "wbe"}), &json!("http"));
     situation().with(typo.clone()).with(ready("web-1")).with(ready("web-2")).check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-1 and web-2 have, or label the pods that are meant with app=wbe."]);
     situation().with(typo.clone()).check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; correct its spec.selector, or apply the workload whose pods have the labels app=wbe. No pod there has labels like these."]);
@@ -37,11 +37,14 @@ fn a_selector_that_matches_nothing() {
 
 #[test]
 fn pods_that_are_not_ready() {
-    let mut failing =
-        pod_in("web-1", &json!({"running": {"startedAt": super::MADE}}), &json!({"started": true}));
+    let mut failing = pod_with_state(
+        "web-1",
+        &json!({"running": {"startedAt": super::CREATED_AT}}),
+        &json!({"started": true}),
+    );
     failing["spec"]["containers"][0]["readinessProbe"] = json!({"tcpSocket": {"port": 8080}});
     situation()
-        .with(good())
+        .with(valid_service())
         .with(failing)
         .with(event("Pod/web-1", "Unhealthy", "Readiness probe failed: Connection refused (os error 111)", 5))
         .check("Service/web", &expect!["Pod web-1 is not ready: its container web does not listen on port 8080; have it listen there on every address, not only on localhost, or correct the probe's port (`xctl logs web-1 -c web` shows what it does). Its readiness probe (a connection to port 8080) failed 5 times, last 10s ago: Connection refused (os error 111). So Service web has no ready endpoints: 1 pod matches its selector, and it is not ready."]);
@@ -57,11 +60,11 @@ fn wrong_target_ports() {
 
 #[test]
 fn healthy_services() {
-    situation().with(good()).with(ready("web-1")).with(slice()).check(
+    situation().with(valid_service()).with(ready("web-1")).with(slice()).check(
         "Service/web",
         &expect!["(well) Service web is well: 10.43.0.7 on port 80 reaches 1 ready pod of 1."],
     );
-    let mut outside = good();
+    let mut outside = valid_service();
     outside["spec"]["type"] = "LoadBalancer".into();
     outside["spec"]["ports"][0]["nodePort"] = 30080.into();
     situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(well) Service web is well: 10.43.0.7 on port 80, and port 30080 of every node, reach 1 ready pod of 1. Nobody gives load balancers in this cluster, so its external address stays pending: use the node port."]);
@@ -86,7 +89,7 @@ fn served() -> Situation {
     let class = json!({"kind": "IngressClass", "metadata": {"name": "xebec"}});
     let secret = json!({"kind": "Secret", "metadata": {"name": "shop-tls", "namespace": "default"},
         "data": {"tls.crt": "YQ==", "tls.key": "Yg=="}});
-    situation().with(class).with(secret).with(good()).with(ready("web-1")).with(slice())
+    situation().with(class).with(secret).with(valid_service()).with(ready("web-1")).with(slice())
 }
 
 #[test]

@@ -10,7 +10,7 @@ mod startup;
 
 use serde_json::{Value, json};
 
-use super::{MADE, Situation, event, node, owned_by, pod, pod_in, ready};
+use super::{CREATED_AT, Situation, event, node, owned_by, pod, pod_with_state, ready};
 
 /// The Deployment web with this pod as its only replica.
 fn deployed(pod: Value) -> Situation {
@@ -52,16 +52,16 @@ fn ended_run(code: i64, reason: &str, seconds: i64) -> Value {
 fn crashing(last: &Value) -> Value {
     let state =
         waiting("CrashLoopBackOff", "back-off 40s restarting failed container=web pod=web-a_default(u1)");
-    pod_in("web-a", &state, &json!({"restartCount": 3, "lastState": last}))
+    pod_with_state("web-a", &state, &json!({"restartCount": 3, "lastState": last}))
 }
 
 /// The pod web-a with a running container that is not ready.
 fn unready() -> Value {
-    pod_in("web-a", &json!({"running": {"startedAt": MADE}}), &json!({"started": true}))
+    pod_with_state("web-a", &json!({"running": {"startedAt": CREATED_AT}}), &json!({"started": true}))
 }
 
 /// The pod with a field of its container set.
-fn with(mut pod: Value, field: &str, value: Value) -> Value {
+fn with_field(mut pod: Value, field: &str, value: Value) -> Value {
     pod["spec"]["containers"][0][field] = value;
     pod
 }

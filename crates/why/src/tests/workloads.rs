@@ -3,12 +3,12 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::{MADE, Situation, event, node, owned_by, pod_in, ready};
+use super::{CREATED_AT, Situation, event, node, owned_by, pod_with_state, ready};
 
-fn deployment(available: i64, more: &Value) -> Value {
+fn deployment(available: i64, overrides: &Value) -> Value {
     let mut status = json!({"observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "readyReplicas": available,
-        "availableReplicas": available, "conditions": [{"type": "Available", "status": "True", "lastTransitionTime": MADE}]});
-    for (key, value) in more.as_object().into_iter().flatten() {
+        "availableReplicas": available, "conditions": [{"type": "Available", "status": "True", "lastTransitionTime": CREATED_AT}]});
+    for (key, value) in overrides.as_object().into_iter().flatten() {
         status[key] = value.clone();
     }
     json!({"kind": "Deployment", "metadata": {"name": "web", "namespace": "default", "generation": 1},
@@ -27,7 +27,7 @@ fn set(name: &str, revision: &str) -> Value {
 
 fn without_image(name: &str) -> Value {
     let message = "image \"example.com/web:1\" is not on this node; import it with `xebec image import`";
-    pod_in(name, &json!({"waiting": {"reason": "ErrImagePull", "message": message}}), &json!({}))
+    pod_with_state(name, &json!({"waiting": {"reason": "ErrImagePull", "message": message}}), &json!({}))
 }
 
 fn situation() -> Situation {
@@ -39,8 +39,8 @@ fn deployment_refers_to_its_pod() {
     let broken = |name| owned_by(without_image(name), "ReplicaSet/web-2");
     let situation = situation().with(set("web-2", "2")).with(owned_by(ready("web-1-a"), "ReplicaSet/web-1"));
     let situation = situation.with(broken("web-2-a")).with(broken("web-2-b"));
-    let late = json!({"conditions": [{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]});
-    situation.with(deployment(1, &late)).check("Deployment/web", &expect!["Pod web-2-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Deployment web has 1 of 2 replicas available. 2 of its pods are not ready. The rollout got no further within its progressDeadlineSeconds of 600. Or go back to the revision before by `xctl rollout undo deployment/web`."]);
+    let stalled = json!({"conditions": [{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]});
+    situation.with(deployment(1, &stalled)).check("Deployment/web", &expect!["Pod web-2-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Deployment web has 1 of 2 replicas available. 2 of its pods are not ready. The rollout got no further within its progressDeadlineSeconds of 600. Or go back to the revision before by `xctl rollout undo deployment/web`."]);
 }
 
 #[test]
@@ -67,9 +67,9 @@ fn paused_or_scaled_down_deployment() {
     let mut none = deployment(0, &json!({}));
     none["spec"]["replicas"] = 0.into();
     situation().with(none).check("Deployment/web", &expect!["(well) Deployment web is scaled to 0, so it has no pods. Give it one by `xctl scale deployment/web --replicas 1`."]);
-    let mut unseen = deployment(2, &json!({}));
-    unseen["metadata"]["generation"] = 2.into();
-    situation().with(unseen).check("Deployment/web", &expect!["Deployment web was changed, and no controller has taken that up yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`."]);
+    let mut unobserved = deployment(2, &json!({}));
+    unobserved["metadata"]["generation"] = 2.into();
+    situation().with(unobserved).check("Deployment/web", &expect!["Deployment web was changed, and no controller has taken that up yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`."]);
 }
 
 #[test]
@@ -85,10 +85,10 @@ fn healthy_deployment() {
 
 #[test]
 fn daemon_sets() {
-    let set = |wanted: i64, ready: i64| {
+    let set = |desired: i64, ready: i64| {
         json!({"kind": "DaemonSet", "metadata": {"name": "web", "namespace": "default", "generation": 1},
-            "status": {"observedGeneration": 1, "desiredNumberScheduled": wanted, "numberAvailable": ready,
-                "updatedNumberScheduled": wanted}})
+            "status": {"observedGeneration": 1, "desiredNumberScheduled": desired, "numberAvailable": ready,
+                "updatedNumberScheduled": desired}})
     };
     Situation::default().with(set(0, 0)).check("DaemonSet/web", &expect!["DaemonSet web runs nowhere: no node fits its nodeSelector, affinity and tolerations; change those in the template, or label a node so that it fits."]);
     Situation::default().with(set(2, 2)).check(
@@ -131,7 +131,7 @@ fn job(status: &Value) -> Value {
 fn job_refers_to_its_pod_or_has_no_controller() {
     Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup has no effect in this version: no pods are made from it; make a Pod of its template: with restartPolicy Never or OnFailure it runs to its end."]);
     let complete =
-        json!({"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": MADE}]});
+        json!({"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": CREATED_AT}]});
     Situation::default()
         .with(job(&complete))
         .check("Job/backup", &expect!["(well) Job backup is well: it has been complete for 10m."]);

@@ -3,37 +3,37 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::pod_in;
-use super::{deployed, event, waiting, with};
+use super::super::pod_with_state;
+use super::{deployed, event, waiting, with_field};
 
-fn reading(source: &str, name: &str, key: &str) -> Value {
+fn pod_with_env_reference(source: &str, name: &str, key: &str) -> Value {
     let state = waiting("CreateContainerConfigError", "couldn't find it");
     let from = json!([{"name": "PASSWORD", "valueFrom": {source: {"name": name, "key": key}}}]);
-    with(pod_in("web-a", &state, &json!({})), "env", from)
+    with_field(pod_with_state("web-a", &state, &json!({})), "env", from)
 }
 
-fn kept(kind: &str, name: &str, data: &Value) -> Value {
+fn data_object(kind: &str, name: &str, data: &Value) -> Value {
     json!({"kind": kind, "metadata": {"name": name, "namespace": "default"}, "data": data})
 }
 
 #[test]
 fn missing_config_map() {
-    deployed(reading("configMapKeyRef", "settings", "password"))
+    deployed(pod_with_env_reference("configMapKeyRef", "settings", "password"))
         .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the ConfigMap settings, which is not there; correct the name in the pod's manifest, or create it by `xctl create configmap settings --from-literal password=VALUE`. So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the ConfigMap settings, which is not there; correct the name in the pod's manifest, or create it by `xctl create configmap settings --from-literal password=VALUE`."]);
 }
 
 #[test]
 fn misspelled_key() {
-    deployed(reading("secretKeyRef", "redis", "pasword"))
-        .with(kept("Secret", "redis", &json!({"password": "aHVzaA=="})))
+    deployed(pod_with_env_reference("secretKeyRef", "redis", "pasword"))
+        .with(data_object("Secret", "redis", &json!({"password": "aHVzaA=="})))
         .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the key pasword of the Secret redis, which has password; correct the key to password in the pod's manifest, or add pasword to the Secret. So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the key pasword of the Secret redis, which has password; correct the key to password in the pod's manifest, or add pasword to the Secret."]);
 }
 
 #[test]
 fn missing_secret_of_a_volume() {
-    let mut pod = pod_in("web-a", &json!({"waiting": {"reason": "ContainerCreating"}}), &json!({}));
+    let mut pod = pod_with_state("web-a", &json!({"waiting": {"reason": "ContainerCreating"}}), &json!({}));
     pod["spec"]["volumes"] = json!([{"name": "tls", "secret": {"secretName": "web-tls"}}]);
     deployed(pod)
         .with(event(
@@ -48,7 +48,7 @@ fn missing_secret_of_a_volume() {
 
 #[test]
 fn unbound_claim() {
-    let mut pod = pod_in("web-a", &json!({"waiting": {"reason": "ContainerCreating"}}), &json!({}));
+    let mut pod = pod_with_state("web-a", &json!({"waiting": {"reason": "ContainerCreating"}}), &json!({}));
     pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
     let claim = json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "default"},
         "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "1Gi"}}}, "status": {"phase": "Pending"}});
@@ -60,12 +60,12 @@ fn unbound_claim() {
 }
 
 #[test]
-fn an_image_that_would_run_as_root() {
+fn image_that_would_run_as_root() {
     let state = waiting(
         "CreateContainerConfigError",
         "container has runAsNonRoot and image will run as root (pod: \"web-a\", container: web)",
     );
-    deployed(pod_in("web-a", &state, &json!({})))
+    deployed(pod_with_state("web-a", &state, &json!({})))
         .check("Deployment/web", &expect![[r#"Pod web-a cannot start its container web: container has runAsNonRoot and image will run as root (pod: "web-a", container: web); set securityContext.runAsUser to a number other than 0, or use an image with a user of its own. So Deployment web has 0 of 1 replicas available."#]])
         .check("Pod/web-a", &expect![[r#"Pod web-a cannot start its container web: container has runAsNonRoot and image will run as root (pod: "web-a", container: web); set securityContext.runAsUser to a number other than 0, or use an image with a user of its own."#]]);
 }

@@ -12,7 +12,7 @@ fn deleted(kind: &str, name: &str, namespace: &str, finalizer: &str) -> Value {
 }
 
 #[test]
-fn a_namespace_that_holds_something_with_a_finalizer() {
+fn namespace_blocked_by_a_finalizer() {
     let namespace = json!({"kind": "Namespace", "metadata": {"name": "old", "deletionTimestamp": "2026-11-24T10:05:00Z"}});
     Situation::default()
         .with(namespace)

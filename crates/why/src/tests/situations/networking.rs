@@ -4,21 +4,24 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{Situation, pod_in};
-use super::{crashing, deployed, ended_run, event, ready, service, unready, waiting, with};
+use super::super::{Situation, pod_with_state};
+use super::{crashing, deployed, ended_run, event, ready, service, unready, waiting, with_field};
 
 /// A pod of the Service redis with a missing image.
 fn broken_redis() -> Value {
     let message = "image \"redis:9\" is not on this node; import it with `xebec image import`";
-    let mut pod =
-        with(pod_in("redis-a", &waiting("ErrImagePull", message), &json!({})), "image", json!("redis:9"));
+    let mut pod = with_field(
+        pod_with_state("redis-a", &waiting("ErrImagePull", message), &json!({})),
+        "image",
+        json!("redis:9"),
+    );
     pod["metadata"]["labels"] = json!({"app": "redis"});
     pod
 }
 
-fn asked_too_long(pod: Value) -> Situation {
+fn readiness_timeout(pod: Value) -> Situation {
     let probe = json!({"httpGet": {"path": "/ready", "port": 8080}});
-    deployed(with(pod, "readinessProbe", probe)).with(event(
+    deployed(with_field(pod, "readinessProbe", probe)).with(event(
         "Pod/web-a",
         "Unhealthy",
         "Readiness probe failed: no answer within 1s",
@@ -27,9 +30,9 @@ fn asked_too_long(pod: Value) -> Situation {
 }
 
 #[test]
-fn a_pod_that_waits_for_a_service_without_endpoints() {
+fn pod_that_waits_for_a_service_without_endpoints() {
     let env = json!([{"name": "CACHE", "value": "redis://redis:6379/0"}]);
-    asked_too_long(with(unready(), "env", env))
+    readiness_timeout(with_field(unready(), "env", env))
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(broken_redis())
         .check("Deployment/web", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, last 10s ago: no answer within 1s. So Deployment web has 0 of 1 replicas available."])
@@ -38,7 +41,7 @@ fn a_pod_that_waits_for_a_service_without_endpoints() {
 }
 
 #[test]
-fn a_pod_that_waits_for_a_service_with_a_wrong_selector() {
+fn pod_that_waits_for_a_service_with_a_wrong_selector() {
     let mut redis = ready("redis-a");
     redis["metadata"]["labels"] = json!({"app": "redis"});
     deployed(crashing(&ended_run(1, "Error", 5)))
@@ -51,11 +54,11 @@ fn a_pod_that_waits_for_a_service_with_a_wrong_selector() {
 
 #[test]
 fn pods_that_depend_on_each_other() {
-    let waits = |pod: Value, host: &str| with(pod, "env", json!([{"name": "PEER", "value": host}]));
+    let waits = |pod: Value, host: &str| with_field(pod, "env", json!([{"name": "PEER", "value": host}]));
     let probe = json!({"tcpSocket": {"port": 8080}});
-    let mut redis = waits(with(unready(), "readinessProbe", probe), "web");
+    let mut redis = waits(with_field(unready(), "readinessProbe", probe), "web");
     redis["metadata"] = json!({"name": "redis-a", "namespace": "default", "labels": {"app": "redis"}});
-    asked_too_long(waits(unready(), "redis"))
+    readiness_timeout(waits(unready(), "redis"))
         .with(event("Pod/redis-a", "Unhealthy", "Readiness probe failed: no answer within 1s", 12))
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(service("web", "default", &json!({"app": "web"})))
@@ -64,12 +67,12 @@ fn pods_that_depend_on_each_other() {
 }
 
 #[test]
-fn an_init_container_that_waits_for_a_service() {
-    let mut pod = pod_in("web-a", &json!({"waiting": {"reason": "PodInitializing"}}), &json!({}));
+fn init_container_that_waits_for_a_service() {
+    let mut pod = pod_with_state("web-a", &json!({"waiting": {"reason": "PodInitializing"}}), &json!({}));
     pod["spec"]["initContainers"] = json!([{"name": "wait", "image": "x",
         "command": ["sh", "-c", "until nc -z redis 6379; do sleep 1; done"]}]);
     pod["status"]["initContainerStatuses"] = json!([{"name": "wait", "ready": false, "restartCount": 0,
-        "state": {"running": {"startedAt": super::MADE}}}]);
+        "state": {"running": {"startedAt": super::CREATED_AT}}}]);
     deployed(pod)
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(broken_redis())
@@ -78,7 +81,7 @@ fn an_init_container_that_waits_for_a_service() {
 }
 
 #[test]
-fn a_name_of_another_namespace() {
+fn host_name_of_a_service_in_another_namespace() {
     deployed(crashing(&ended_run(1, "Error", 5)))
         .with(service("redis", "data", &json!({"app": "redis"})))
         .log(&["connecting", "Error: getaddrinfo ENOTFOUND redis"])
@@ -87,17 +90,17 @@ fn a_name_of_another_namespace() {
 }
 
 #[test]
-fn a_selector_that_matches_no_pod() {
+fn selector_that_matches_no_pod() {
     deployed(ready("web-a"))
         .with(service("web", "default", &json!({"app": "wbe"})))
         .check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-a has, or label the pods that are meant with app=wbe."]);
 }
 
 #[test]
-fn a_target_port_that_no_container_has() {
-    let mut wrong = service("web", "default", &json!({"app": "web"}));
-    wrong["spec"]["ports"] = json!([{"port": 80, "targetPort": 80}]);
-    deployed(ready("web-a")).with(wrong)
+fn target_port_that_no_container_has() {
+    let mut misconfigured = service("web", "default", &json!({"app": "web"}));
+    misconfigured["spec"]["ports"] = json!([{"port": 80, "targetPort": 80}]);
+    deployed(ready("web-a")).with(misconfigured)
         .check("Service/web", &expect!["Service web has ready endpoints, but its port 80 leads to port 80 of its pods, which none of their containers declares: they declare 8080 (http); set its targetPort to 8080 (http), or declare port 80. Unless something listens there nevertheless, connections are refused."]);
 }
 
@@ -114,14 +117,14 @@ fn served(service: &str, port: i64) -> Situation {
 }
 
 #[test]
-fn an_ingress_to_a_service_of_another_namespace() {
+fn ingress_to_a_service_of_another_namespace() {
     served("web", 80)
         .with(service("web", "shop", &json!({"app": "web"})))
         .check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web is in namespace shop, and an Ingress leads only to Services of its own namespace, default; apply the Ingress in namespace shop, or make a Service web in default."]);
 }
 
 #[test]
-fn an_ingress_to_a_port_that_its_service_lacks() {
+fn ingress_to_a_port_that_its_service_lacks() {
     served("web", 80)
         .with(service("web", "default", &json!({"app": "web"})))
         .check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web has no port 80; it has 6379; correct the rule's port to 6379."]);

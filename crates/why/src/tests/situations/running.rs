@@ -3,17 +3,20 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::super::{Situation, node, pod_in};
-use super::{crashing, deployed, ended_run, event, ready, unready, with};
+use super::super::{Situation, node, pod_with_state};
+use super::{crashing, deployed, ended_run, event, ready, unready, with_field};
 
 fn http(path: &str, port: i64) -> Value {
     json!({"httpGet": {"path": path, "port": port}, "periodSeconds": 3, "failureThreshold": 3})
 }
 
 #[test]
-fn a_memory_limit_that_is_too_small() {
-    let pod =
-        with(crashing(&ended_run(137, "OOMKilled", 20)), "resources", json!({"limits": {"memory": "64Mi"}}));
+fn memory_limit_that_is_too_small() {
+    let pod = with_field(
+        crashing(&ended_run(137, "OOMKilled", 20)),
+        "resources",
+        json!({"limits": {"memory": "64Mi"}}),
+    );
     deployed(pod)
         .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 3 times and last ran for 20s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 3 times and last ran for 20s until 30s ago. The next try is in 10s."]);
@@ -21,7 +24,7 @@ fn a_memory_limit_that_is_too_small() {
 
 #[test]
 fn memory_limit_too_small_while_running_again() {
-    let mut pod = with(ready("web-a"), "resources", json!({"limits": {"memory": "64Mi"}}));
+    let mut pod = with_field(ready("web-a"), "resources", json!({"limits": {"memory": "64Mi"}}));
     pod["status"]["containerStatuses"][0]["restartCount"] = 1.into();
     pod["status"]["containerStatuses"][0]["lastState"] = ended_run(137, "OOMKilled", 20);
     pod["status"]["containerStatuses"][0]["state"] =
@@ -32,8 +35,8 @@ fn memory_limit_too_small_while_running_again() {
 }
 
 /// Without a readiness probe, a container counts as ready between two crashes.
-fn killed_at_its_start() -> Value {
-    let mut pod = with(ready("web-a"), "livenessProbe", http("/healthz", 8080));
+fn killed_during_startup() -> Value {
+    let mut pod = with_field(ready("web-a"), "livenessProbe", http("/healthz", 8080));
     pod["status"]["containerStatuses"][0]["restartCount"] = 4.into();
     pod["status"]["containerStatuses"][0]["lastState"] = ended_run(137, "Error", 9);
     pod["status"]["containerStatuses"][0]["state"] =
@@ -47,19 +50,19 @@ fn liveness_probe_starts_too_early() {
     let killed = json!({"kind": "Event", "metadata": {"name": "k", "namespace": "default"},
         "involvedObject": {"kind": "Pod", "name": "web-a", "namespace": "default"}, "reason": "Killing", "count": 4,
         "message": "Container web failed liveness probe, will be restarted", "lastTimestamp": "2026-11-24T10:09:28Z"});
-    deployed(killed_at_its_start())
+    deployed(killed_during_startup())
         .with(event("Pod/web-a", "Unhealthy", refused, 12))
         .with(killed)
         .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 7s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). The probe failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). Its container web was restarted 4 times and last ran for 9s until 30s ago. So Deployment web has 1 of 1 replicas available only while that pod is up. If it is up by then, correct what its liveness probe asks."])
         .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 7s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). The probe failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). Its container web was restarted 4 times and last ran for 9s until 30s ago. If it is up by then, correct what its liveness probe asks."]);
     // The same after the events have expired.
-    deployed(killed_at_its_start())
+    deployed(killed_during_startup())
         .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). Its container web was restarted 4 times and last ran for 9s until 30s ago. If it is up by then, correct what its liveness probe asks."]);
 }
 
 #[test]
-fn a_liveness_probe_beside_a_readiness_probe() {
-    let mut pod = with(killed_at_its_start(), "readinessProbe", http("/", 8080));
+fn liveness_probe_beside_a_readiness_probe() {
+    let mut pod = with_field(killed_during_startup(), "readinessProbe", http("/", 8080));
     pod["status"]["conditions"] = json!([]);
     pod["status"]["containerStatuses"][0]["ready"] = false.into();
     let mut unready =
@@ -70,7 +73,7 @@ fn a_liveness_probe_beside_a_readiness_probe() {
 
 #[test]
 fn liveness_probe_with_graceful_exit() {
-    let pod = with(crashing(&ended_run(0, "Completed", 9)), "livenessProbe", http("/", 8080));
+    let pod = with_field(crashing(&ended_run(0, "Completed", 9)), "livenessProbe", http("/", 8080));
     deployed(pod.clone())
         .with(event("Pod/web-a", "Unhealthy", "Liveness probe failed: no answer within 1s", 12))
         .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). The probe failed 12 times, last 10s ago: no answer within 1s. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s. If it is up by then, correct what its liveness probe asks."]);
@@ -80,7 +83,7 @@ fn liveness_probe_with_graceful_exit() {
 
 #[test]
 fn recovered_pod_names_the_probe_that_killed_it() {
-    let mut pod = with(ready("web-a"), "livenessProbe", http("/", 8080));
+    let mut pod = with_field(ready("web-a"), "livenessProbe", http("/", 8080));
     pod["status"]["containerStatuses"][0]["restartCount"] = 1.into();
     pod["status"]["containerStatuses"][0]["lastState"] = json!({"terminated": {"exitCode": 0, "reason": "Completed",
         "startedAt": "2026-11-24T07:00:00Z", "finishedAt": "2026-11-24T07:00:09Z"}});
@@ -88,8 +91,8 @@ fn recovered_pod_names_the_probe_that_killed_it() {
 }
 
 #[test]
-fn a_liveness_probe_of_another_port() {
-    let pod = with(crashing(&ended_run(137, "Error", 9)), "livenessProbe", http("/", 9090));
+fn liveness_probe_on_the_wrong_port() {
+    let pod = with_field(crashing(&ended_run(137, "Error", 9)), "livenessProbe", http("/", 9090));
     deployed(pod)
         .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 9090), which asks a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 9090. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 9090), which asks a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 9090. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s."]);
@@ -98,17 +101,17 @@ fn a_liveness_probe_of_another_port() {
 #[test]
 fn startup_probe_with_too_few_attempts() {
     let probe = json!({"exec": {"command": ["cat", "/tmp/up"]}, "periodSeconds": 2, "failureThreshold": 5});
-    let pod = with(crashing(&ended_run(143, "Error", 11)), "startupProbe", probe);
+    let pod = with_field(crashing(&ended_run(143, "Error", 11)), "startupProbe", probe);
     deployed(pod)
         .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its startup probe (the command `cat /tmp/up`) 11s after each start, before it is up; give it more time to start: raise the startupProbe's failureThreshold, which is 5. Its container web was restarted 3 times and last ran for 11s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available. If it is up by then, correct what its startup probe asks."])
         .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its startup probe (the command `cat /tmp/up`) 11s after each start, before it is up; give it more time to start: raise the startupProbe's failureThreshold, which is 5. Its container web was restarted 3 times and last ran for 11s until 30s ago. The next try is in 10s. If it is up by then, correct what its startup probe asks."]);
 }
 
-fn probed(path: &str, port: i64, heard: &str) -> Situation {
-    deployed(with(unready(), "readinessProbe", http(path, port))).with(event(
+fn probed(path: &str, port: i64, detail: &str) -> Situation {
+    deployed(with_field(unready(), "readinessProbe", http(path, port))).with(event(
         "Pod/web-a",
         "Unhealthy",
-        &format!("Readiness probe failed: {heard}"),
+        &format!("Readiness probe failed: {detail}"),
         12,
     ))
 }
@@ -123,21 +126,21 @@ fn application_reports_not_ready() {
 }
 
 #[test]
-fn a_readiness_probe_of_another_path() {
+fn readiness_probe_with_the_wrong_path() {
     probed("/raedy", 8080, "HTTP probe failed with statuscode: 404")
         .check("Deployment/web", &expect!["Pod web-a is not ready: its container web answers its probe with status 404, so it has no such path; correct the probe's path. Its readiness probe (HTTP GET /raedy on port 8080) failed 12 times, last 10s ago: HTTP probe failed with statuscode: 404. So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web answers its probe with status 404, so it has no such path; correct the probe's path. Its readiness probe (HTTP GET /raedy on port 8080) failed 12 times, last 10s ago: HTTP probe failed with statuscode: 404."]);
 }
 
 #[test]
-fn a_readiness_probe_of_another_port() {
+fn readiness_probe_on_the_wrong_port() {
     probed("/", 80, "Get 10.42.0.5:80: Connection refused (os error 111)")
         .check("Deployment/web", &expect!["Pod web-a is not ready: its container web is probed on a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 80. Its readiness probe (HTTP GET / on port 80) failed 12 times, last 10s ago: Get 10.42.0.5:80: Connection refused (os error 111). So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web is probed on a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 80. Its readiness probe (HTTP GET / on port 80) failed 12 times, last 10s ago: Get 10.42.0.5:80: Connection refused (os error 111)."]);
 }
 
 #[test]
-fn an_application_that_listens_on_localhost_only() {
+fn application_that_listens_on_localhost_only() {
     probed("/", 8080, "Get 10.42.0.5:8080: Connection refused (os error 111)")
         .check("Deployment/web", &expect!["Pod web-a is not ready: its container web does not listen on port 8080; have it listen there on every address, not only on localhost, or correct the probe's port (`xctl logs web-a -c web` shows what it does). Its readiness probe (HTTP GET / on port 8080) failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web does not listen on port 8080; have it listen there on every address, not only on localhost, or correct the probe's port (`xctl logs web-a -c web` shows what it does). Its readiness probe (HTTP GET / on port 8080) failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111)."]);
@@ -154,8 +157,8 @@ fn missing_permission_of_the_service_account() {
 }
 
 #[test]
-fn a_job_whose_pod_fails() {
-    let mut pod = pod_in("sum-x", &ended_run(2, "Error", 1), &json!({}));
+fn job_whose_pod_fails() {
+    let mut pod = pod_with_state("sum-x", &ended_run(2, "Error", 1), &json!({}));
     pod["status"]["phase"] = "Failed".into();
     pod["spec"]["restartPolicy"] = "Never".into();
     let failed = json!([{"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded",

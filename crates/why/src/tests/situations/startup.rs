@@ -3,13 +3,13 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::{Situation, event, node, pod_in};
-use super::{crashing, deployed, deployment, ended_run, replica_set, waiting, with};
+use super::super::{Situation, event, node, pod_with_state};
+use super::{crashing, deployed, deployment, ended_run, replica_set, waiting, with_field};
 
 #[test]
-fn an_image_that_no_node_has() {
+fn image_that_no_node_has() {
     let message = "image \"example.com/web:1\" is not on this node; import it with `xebec image import`";
-    let missing = pod_in("web-a", &waiting("ErrImagePull", message), &json!({}));
+    let missing = pod_with_state("web-a", &waiting("ErrImagePull", message), &json!({}));
     deployed(missing)
         .check("Deployment/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
@@ -18,14 +18,14 @@ fn an_image_that_no_node_has() {
 #[test]
 fn invalid_image_name() {
     let message = "Failed to apply default image tag \"Web:1\": repository name must be lowercase";
-    let named = pod_in("web-a", &waiting("InvalidImageName", message), &json!({}));
+    let named = pod_with_state("web-a", &waiting("InvalidImageName", message), &json!({}));
     deployed(named)
         .check("Deployment/web", &expect![[r#"Pod web-a cannot start its container web: the image example.com/web:1 cannot be used (Failed to apply default image tag "Web:1": repository name must be lowercase); write it as NAME:TAG or REGISTRY/NAME:TAG, in lower case. So Deployment web has 0 of 1 replicas available."#]])
         .check("Pod/web-a", &expect![[r#"Pod web-a cannot start its container web: the image example.com/web:1 cannot be used (Failed to apply default image tag "Web:1": repository name must be lowercase); write it as NAME:TAG or REGISTRY/NAME:TAG, in lower case."#]]);
 }
 
 #[test]
-fn a_command_that_its_image_lacks() {
+fn command_that_its_image_lacks() {
     let mut last = ended_run(127, "StartError", 0);
     last["terminated"]["message"] = "cannot start \"/wbe\": No such file or directory".into();
     deployed(crashing(&last))
@@ -34,7 +34,7 @@ fn a_command_that_its_image_lacks() {
 }
 
 #[test]
-fn an_image_for_another_processor() {
+fn image_for_another_architecture() {
     let mut last = ended_run(126, "StartError", 0);
     last["terminated"]["message"] = "cannot start \"/web\": Exec format error (os error 8)".into();
     deployed(crashing(&last))
@@ -51,7 +51,7 @@ fn program_exits_with_restart_policy_always() {
 }
 
 #[test]
-fn a_program_that_says_why_it_ends() {
+fn program_logs_an_error_before_it_exits() {
     deployed(crashing(&ended_run(1, "Error", 2)))
         .log(&["starting", "config.yaml: line 3: unknown key \"colr\""])
         .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web ends with exit code 1, and last says: config.yaml: line 3: unknown key "colr"; correct what it complains of (`xctl logs web-a -c web` shows all of its log). The last it printed: starting ⏎ config.yaml: line 3: unknown key "colr". Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."#]])
@@ -61,7 +61,11 @@ fn a_program_that_says_why_it_ends() {
 #[test]
 fn memory_limit_with_milli_suffix() {
     let state = waiting("CreateContainerError", "write memory.limit_in_bytes: Device or resource busy");
-    let pod = with(pod_in("web-a", &state, &json!({})), "resources", json!({"limits": {"memory": "128m"}}));
+    let pod = with_field(
+        pod_with_state("web-a", &state, &json!({})),
+        "resources",
+        json!({"limits": {"memory": "128m"}}),
+    );
     deployed(pod)
         .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its resources.limits.memory is 128m, which is 0.128 bytes; write 128Mi if mebibytes are meant. So Deployment web has 0 of 1 replicas available."])
         .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its resources.limits.memory is 128m, which is 0.128 bytes; write 128Mi if mebibytes are meant."]);
@@ -69,11 +73,11 @@ fn memory_limit_with_milli_suffix() {
 
 #[test]
 fn isolation_unsupported_by_the_node() {
-    let mut rejected = pod_in("web-a", &json!({}), &json!({}));
+    let mut rejected = pod_with_state("web-a", &json!({}), &json!({}));
     rejected["status"] = json!({"phase": "Failed", "reason": "PodOSNotSupported",
         "message": "Pod was rejected: spec.os.name is \"windows\", and this node runs linux"});
     Situation::default().with(node("n1", "2", "4Gi")).with(rejected).check("Pod/web-a", &expect![[r#"Pod web-a was refused by its node: Pod was rejected: spec.os.name is "windows", and this node runs linux; correct that in its manifest, delete it, and apply it again."#]]);
-    let without_sandbox = pod_in("web-a", &waiting("ContainerCreating", ""), &json!({}));
+    let without_sandbox = pod_with_state("web-a", &waiting("ContainerCreating", ""), &json!({}));
     let message = "Failed to create pod sandbox: spec.hostUsers is false, and this node has no user namespaces for pods: \
          leave the field out";
     Situation::default()
@@ -84,7 +88,7 @@ fn isolation_unsupported_by_the_node() {
 }
 
 /// The Deployment web without pods, and the error that prevents them.
-fn refused(message: &str) -> Situation {
+fn rejected_by_admission(message: &str) -> Situation {
     Situation::default().with(node("n1", "2", "4Gi")).with(deployment(0)).with(replica_set()).with(event(
         "ReplicaSet/web-1",
         "FailedCreate",
@@ -95,53 +99,53 @@ fn refused(message: &str) -> Situation {
 
 #[test]
 fn exceeded_quota() {
-    refused("exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2")
+    rejected_by_admission("exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2")
         .check("Deployment/web", &expect!["Deployment web cannot make its pods: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2; raise the ResourceQuota by `xctl edit resourcequota small`, or end or shrink other pods of the namespace. So Deployment web has 0 of 1 replicas available."])
         .check("ReplicaSet/web-1", &expect!["ReplicaSet web-1 cannot make its pods: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2; raise the ResourceQuota by `xctl edit resourcequota small`, or end or shrink other pods of the namespace. So ReplicaSet web-1 has 0 of 1 replicas ready."]);
 }
 
 #[test]
-fn a_quota_that_asks_for_limits() {
-    refused("failed quota: small: must specify limits.cpu,limits.memory for: web")
+fn quota_requires_limits() {
+    rejected_by_admission("failed quota: small: must specify limits.cpu,limits.memory for: web")
         .check("Deployment/web", &expect!["Deployment web cannot make its pods: failed quota: small: must specify limits.cpu,limits.memory for: web; set limits.cpu,limits.memory in the resources of each container, as the ResourceQuota asks of every pod. So Deployment web has 0 of 1 replicas available."]);
 }
 
 #[test]
-fn a_limit_range() {
-    refused("maximum memory usage per Container is 1Gi, but limit is 2Gi")
+fn limit_range() {
+    rejected_by_admission("maximum memory usage per Container is 1Gi, but limit is 2Gi")
         .check("Deployment/web", &expect!["Deployment web cannot make its pods: maximum memory usage per Container is 1Gi, but limit is 2Gi; change the resources of its containers to what the LimitRange of the namespace allows. So Deployment web has 0 of 1 replicas available."]);
 }
 
 #[test]
 fn pod_security() {
-    refused("violates PodSecurity \"baseline:latest\": privileged (container \"web\" must not set securityContext.privileged=true)")
+    rejected_by_admission("violates PodSecurity \"baseline:latest\": privileged (container \"web\" must not set securityContext.privileged=true)")
         .check("Deployment/web", &expect![[r#"Deployment web cannot make its pods: violates PodSecurity "baseline:latest": privileged (container "web" must not set securityContext.privileged=true); set the fields that are named there in the pod template, or ask who administers namespace default for a looser label pod-security.kubernetes.io/enforce. So Deployment web has 0 of 1 replicas available."#]]);
 }
 
 #[test]
 fn missing_service_account() {
-    refused("error looking up service account default/bot: serviceaccount \"bot\" not found")
+    rejected_by_admission("error looking up service account default/bot: serviceaccount \"bot\" not found")
         .check("Deployment/web", &expect![[r#"Deployment web cannot make its pods: error looking up service account default/bot: serviceaccount "bot" not found; create it by `xctl create serviceaccount bot`, or correct serviceAccountName in the template. So Deployment web has 0 of 1 replicas available."#]]);
 }
 
 #[test]
-fn a_rollout_that_is_stuck_beside_the_old_one() {
+fn stuck_rollout_with_available_old_pods() {
     let message = "image \"example.com/web:2\" is not on this node; import it with `xebec image import`";
-    let broken = with(
-        pod_in("web-b", &waiting("ImagePullBackOff", message), &json!({})),
+    let broken = with_field(
+        pod_with_state("web-b", &waiting("ImagePullBackOff", message), &json!({})),
         "image",
         json!("example.com/web:2"),
     );
     let mut newest = replica_set();
     newest["metadata"]["name"] = "web-2".into();
     newest["metadata"]["annotations"]["deployment.kubernetes.io/revision"] = "2".into();
-    let mut late = deployment(1);
-    late["status"]["replicas"] = 2.into();
-    late["status"]["conditions"] =
+    let mut stalled = deployment(1);
+    stalled["status"]["replicas"] = 2.into();
+    stalled["status"]["conditions"] =
         json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]);
     Situation::default()
         .with(node("n1", "2", "4Gi"))
-        .with(late)
+        .with(stalled)
         .with(replica_set())
         .with(newest)
         .with(super::owned_by(super::ready("web-a"), "ReplicaSet/web-1"))
