@@ -57,9 +57,9 @@ pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
         Command::Complete(args) => return Box::pin(complete::run(&cli.global, args, out)).await,
         _ => {}
     }
-    let (session, remark) = connection::open_session_with_warning(&cli.global)?;
-    if let Some(remark) = remark {
-        crate::output::warning(&remark);
+    let (session, warning) = connection::open_session_with_warning(&cli.global)?;
+    if let Some(warning) = warning {
+        crate::output::warning(&warning);
     }
     execute(&session, cli.command, out).await
 }

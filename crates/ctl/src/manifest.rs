@@ -117,8 +117,8 @@ fn list_manifest_files(source: &Path, recursive: bool) -> Result<Vec<PathBuf>> {
 
 /// Checks the file extension. Some systems write it in upper case.
 fn is_manifest(path: &Path) -> bool {
-    let ending = path.extension().unwrap_or_default();
-    ["yaml", "yml", "json"].iter().any(|known| ending.eq_ignore_ascii_case(known))
+    let extension = path.extension().unwrap_or_default();
+    ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 /// Looks up the kind of a document and sets its namespace.
@@ -143,10 +143,10 @@ fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocume
 
 /// Suggests the correct version or spelling for an unknown kind.
 fn suggest_kind(version: &str, kind: &str) -> String {
-    let is_near = |resource: &&Resource| resource.kind.eq_ignore_ascii_case(kind);
-    let mut near = resource_table::all().iter().filter(is_near);
-    let in_version = near.clone().find(|resource| resource.api_version().eq_ignore_ascii_case(version));
-    match in_version.or_else(|| near.next()) {
+    let has_same_name = |resource: &&Resource| resource.kind.eq_ignore_ascii_case(kind);
+    let mut similar = resource_table::all().iter().filter(has_same_name);
+    let in_version = similar.clone().find(|resource| resource.api_version().eq_ignore_ascii_case(version));
+    match in_version.or_else(|| similar.next()) {
         Some(resource) if resource.kind == kind => format!("its apiVersion is {}", resource.api_version()),
         Some(resource) if resource.api_version() == version => format!("use {:?}", resource.kind),
         Some(resource) => {

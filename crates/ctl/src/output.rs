@@ -1,4 +1,4 @@
-//! The only module that prints. It uses colours and a live progress line only on a terminal.
+//! The only module that prints. It uses colors and a live progress line only on a terminal.
 
 pub(crate) mod error_hints;
 pub(crate) mod go_template;
@@ -10,10 +10,10 @@ pub(crate) mod wrap;
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write};
+use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use owo_colors::{OwoColorize as _, Style};
-use std::time::Duration;
 
 use self::printable::printable;
 
@@ -24,14 +24,14 @@ type DrawTargetFactory = Box<dyn Fn() -> ProgressDrawTarget>;
 pub(crate) struct Output {
     stdout: Box<dyn Write>,
     stderr: Box<dyn Write>,
-    /// The streams without colour filtering, for bytes that must not change. `None` in tests.
+    /// The streams without color filtering, for bytes that must not change. `None` in tests.
     unfiltered: Option<(io::Stdout, io::Stderr)>,
     /// The terminal for live progress, if stderr is one.
     screen: Option<DrawTargetFactory>,
 }
 
 impl Output {
-    /// The process's own streams. Colours are removed unless a terminal reads them.
+    /// The process's own streams. Colors are removed unless a terminal reads them.
     pub(crate) fn stdio() -> Self {
         Self {
             stdout: Box::new(anstream::stdout()),

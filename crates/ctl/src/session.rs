@@ -29,7 +29,7 @@ impl Session {
     }
 
     /// The namespace for objects of this kind, or `""` for cluster-scoped kinds.
-    pub(crate) fn namespace_of(&self, resource: &Resource) -> &str {
+    pub(crate) fn namespace_for(&self, resource: &Resource) -> &str {
         if resource.namespaced { &self.namespace } else { "" }
     }
 }

@@ -29,16 +29,17 @@ use crate::{error_exit_code, parse, print_parse_error};
 pub(crate) struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
 
 impl CapturedOutput {
-    /// The captured text, without colours.
+    /// The captured text, without colors.
     pub(crate) fn text(&self) -> String {
-        let text = String::from_utf8(self.0.lock().expect("no writer panics").clone()).expect("text");
+        let text =
+            String::from_utf8(self.0.lock().expect("lock is not poisoned").clone()).expect("valid UTF-8");
         anstream::adapter::strip_str(&text).to_string()
     }
 }
 
 impl Write for CapturedOutput {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        self.0.lock().expect("no writer panics").extend_from_slice(bytes);
+        self.0.lock().expect("lock is not poisoned").extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -49,21 +50,21 @@ impl Write for CapturedOutput {
 
 /// Runs one command line. Returns its output, followed by its exit code.
 async fn xctl(fake: &Fake, words: &str) -> String {
-    typed(client_of(&[fake]), words).await
+    run_xctl(client_of(&[fake]), words).await
 }
 
-async fn typed(client: Client, words: &str) -> String {
-    typed_to(&CapturedOutput::default(), client, words).await
+async fn run_xctl(client: Client, words: &str) -> String {
+    run_xctl_into(&CapturedOutput::default(), client, words).await
 }
 
-async fn typed_to(sink: &CapturedOutput, client: Client, words: &str) -> String {
+async fn run_xctl_into(sink: &CapturedOutput, client: Client, words: &str) -> String {
     let out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
-    typed_on(out, sink, client, words).await
+    run_xctl_with_output(out, sink, client, words).await
 }
 
-async fn typed_on(mut out: Output, sink: &CapturedOutput, client: Client, words: &str) -> String {
+async fn run_xctl_with_output(mut out: Output, sink: &CapturedOutput, client: Client, words: &str) -> String {
     let words = std::iter::once("xctl").chain(words.split_whitespace()).map(OsString::from);
-    let cli = parse(words).expect("a command");
+    let cli = parse(words).expect("valid command line");
     let session = Session {
         client,
         namespace: cli.global.namespace.clone().unwrap_or_else(|| "default".to_owned()),
@@ -90,7 +91,7 @@ fn a_command_group_without_subcommand_prints_its_help() {
     ] {
         let sink = CapturedOutput::default();
         let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
-        let error = parse(words.split(' ').map(OsString::from)).err().expect("no command");
+        let error = parse(words.split(' ').map(OsString::from)).err().expect("parsing stops for help");
         assert_eq!(print_parse_error(&error, &mut out), ExitCode::SUCCESS, "{words}");
         let text = sink.text();
         assert!(
@@ -103,7 +104,7 @@ fn a_command_group_without_subcommand_prints_its_help() {
 #[test]
 fn diff_has_separate_exit_codes_for_errors_and_differences() {
     let code = |words: &str| {
-        error_exit_code(&parse(words.split(' ').map(OsString::from)).expect("a command").command)
+        error_exit_code(&parse(words.split(' ').map(OsString::from)).expect("valid command line").command)
     };
     assert_eq!((code("xctl diff -f web.yaml"), code("xctl get pods")), (2, 1));
 }
@@ -113,5 +114,5 @@ async fn check(fake: &Fake, words: &str, expected: Expect) {
 }
 
 fn object(value: &Value) -> Object {
-    Object::from_json(value.to_string().as_bytes()).expect("an object")
+    Object::from_json(value.to_string().as_bytes()).expect("valid object")
 }

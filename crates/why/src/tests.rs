@@ -28,7 +28,7 @@ const CREATED_AT: &str = "2026-11-24T10:00:00Z";
 
 impl Situation {
     fn with(mut self, value: Value) -> Self {
-        let mut object = Object::from_json(value.to_string().as_bytes()).expect("an object");
+        let mut object = Object::from_json(value.to_string().as_bytes()).expect("valid object");
         if object.get(&["metadata", "creationTimestamp"]).is_none() {
             object.set(&["metadata", "creationTimestamp"], CREATED_AT);
         }
@@ -46,14 +46,14 @@ impl Situation {
     }
 
     fn explain(&self, kind: &str, name: &str) -> super::Explanation {
-        let now = xebec_api::time::parse(NOW).expect("a time").as_second();
+        let now = xebec_api::time::parse(NOW).expect("valid timestamp").as_second();
         let mut facts = ClusterFacts::new(now, Some("default".to_owned()));
         for kind in KINDS {
             let objects = self.objects.iter().filter(|object| object.kind() == *kind).cloned();
             facts.set_objects(kind, objects.collect());
         }
         let subject =
-            self.objects.iter().find(|it| it.kind() == kind && it.name() == name).expect("it is there");
+            self.objects.iter().find(|it| it.kind() == kind && it.name() == name).expect("object exists");
         let mut explanation = explain(&facts, subject);
         while let (Some(key), Some(lines)) = (explanation.missing_log.clone(), &self.log) {
             facts.add_log(key, lines.clone());

@@ -80,11 +80,11 @@ mod tests {
             ("exec web -- ls --all=true", "exec web -- ls --all=true"),
             ("label pod web --overwrite=true tier=true", "label pod web --overwrite tier=true"),
         ];
-        for (words, wanted) in cases {
+        for (words, expected) in cases {
             let words = std::iter::once("xctl").chain(words.split(' ')).map(OsString::from);
-            let read = normalize_bool_flags(crate::cli::help::command(), words);
-            let read: Vec<&str> = read.iter().skip(1).filter_map(|word| word.to_str()).collect();
-            assert_eq!(read.join(" "), wanted);
+            let normalized = normalize_bool_flags(crate::cli::help::command(), words);
+            let normalized: Vec<&str> = normalized.iter().skip(1).filter_map(|word| word.to_str()).collect();
+            assert_eq!(normalized.join(" "), expected);
         }
     }
 }

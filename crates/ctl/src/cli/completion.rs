@@ -16,12 +16,12 @@ pub(crate) enum Candidates {
     /// These words.
     Words(Vec<String>),
     /// The names of objects of this kind, each with a prefix such as `pod/`.
-    Names { kind: String, before: String },
+    Names { kind: String, prefix: String },
     /// The containers of this pod, or of the first pod of this TYPE/NAME.
-    Containers { of: String },
+    Containers { pod: String },
     /// The contexts of the kubeconfig.
     Contexts,
-    /// No candidates of ours: the shell completes files.
+    /// No candidates: the shell completes files.
     ShellDefault,
 }
 
@@ -113,8 +113,8 @@ pub(crate) fn takes_value(arg: &Arg) -> bool {
 }
 
 fn option_names(command: &Command) -> Vec<String> {
-    let shown = command.get_arguments().filter(|arg| !arg.is_hide_set());
-    shown.filter_map(|arg| Some(format!("--{}", arg.get_long()?))).collect()
+    let visible = command.get_arguments().filter(|arg| !arg.is_hide_set());
+    visible.filter_map(|arg| Some(format!("--{}", arg.get_long()?))).collect()
 }
 
 fn option_values(option: &Arg, line: &CommandLine<'_>) -> Candidates {
@@ -128,7 +128,7 @@ fn option_values(option: &Arg, line: &CommandLine<'_>) -> Candidates {
         "container" | "containers" => line
             .positionals
             .first()
-            .map_or(Candidates::ShellDefault, |of| Candidates::Containers { of: (*of).to_owned() }),
+            .map_or(Candidates::ShellDefault, |pod| Candidates::Containers { pod: (*pod).to_owned() }),
         "output" => Candidates::Words(
             [
                 "json",
@@ -148,18 +148,18 @@ fn option_values(option: &Arg, line: &CommandLine<'_>) -> Candidates {
 }
 
 /// Adds a prefix to every candidate.
-fn with_prefix(before: &str, candidates: Candidates) -> Candidates {
+fn with_prefix(prefix: &str, candidates: Candidates) -> Candidates {
     match candidates {
         Candidates::Words(words) => {
-            Candidates::Words(words.into_iter().map(|word| format!("{before}{word}")).collect())
+            Candidates::Words(words.into_iter().map(|word| format!("{prefix}{word}")).collect())
         }
-        Candidates::Names { kind, .. } => Candidates::Names { kind, before: before.to_owned() },
+        Candidates::Names { kind, .. } => Candidates::Names { kind, prefix: prefix.to_owned() },
         other => other,
     }
 }
 
-fn names_of_kind(kind: &str, before: &str) -> Candidates {
-    Candidates::Names { kind: kind.to_owned(), before: before.to_owned() }
+fn names_of_kind(kind: &str, prefix: &str) -> Candidates {
+    Candidates::Names { kind: kind.to_owned(), prefix: prefix.to_owned() }
 }
 
 fn positional_values(line: &CommandLine<'_>, last: &str) -> Candidates {

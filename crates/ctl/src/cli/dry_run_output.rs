@@ -42,19 +42,23 @@ impl ChangePrinter {
         args: &DryRunOutputArgs,
         resource: &Resource,
         object: Object,
-        done: &str,
+        action: &str,
         out: &mut Output,
     ) -> Result<()> {
         match &args.output {
             Some(OutputFormat::Name) => out.line(reference(resource, object.name()))?,
             Some(OutputFormat::Wide) | None => {
-                out.line(format!("{} {done}{}", reference(resource, object.name()), args.dry_run.suffix()))?;
+                out.line(format!(
+                    "{} {action}{}",
+                    reference(resource, object.name()),
+                    args.dry_run.suffix()
+                ))?;
             }
-            Some(view) => {
-                if *view == OutputFormat::Yaml && self.documents > 0 {
+            Some(format) => {
+                if *format == OutputFormat::Yaml && self.documents > 0 {
                     out.line("---")?;
                 }
-                out.write_bytes(view.render(&full_value(resource, object))?.as_bytes())?;
+                out.write_bytes(format.render(&full_value(resource, object))?.as_bytes())?;
             }
         }
         self.documents += 1;

@@ -28,14 +28,15 @@ pub(crate) struct ApiResourcesArgs {
 pub(crate) async fn run(session: &Session, args: &ApiResourcesArgs, out: &mut Output) -> Result<()> {
     let mut kinds = session.client.discover().await?.resources;
     kinds.retain(|kind| {
-        args.namespaced.is_none_or(|wanted| kind.namespaced == wanted)
-            && args.api_group.as_ref().is_none_or(|wanted| kind.group == *wanted)
+        args.namespaced.is_none_or(|filter| kind.namespaced == filter)
+            && args.api_group.as_ref().is_none_or(|filter| kind.group == *filter)
     });
     if args.output == Some(NameFormat::Name) {
-        let dotted = |resource: &str, group: &str| {
+        let qualified_name = |resource: &str, group: &str| {
             if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") }
         };
-        let mut names: Vec<String> = kinds.iter().map(|kind| dotted(&kind.resource, &kind.group)).collect();
+        let mut names: Vec<String> =
+            kinds.iter().map(|kind| qualified_name(&kind.resource, &kind.group)).collect();
         names.sort();
         names.dedup();
         for name in names {

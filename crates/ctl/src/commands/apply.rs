@@ -41,7 +41,7 @@ enum ApplyOutcome {
 }
 
 impl ApplyOutcome {
-    fn word(&self) -> &'static str {
+    fn as_str(&self) -> &'static str {
         match self {
             Self::Created => "created",
             Self::Configured => "configured",
@@ -73,7 +73,7 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
                 if let Some(pruner) = &mut pruner {
                     pruner.keep(resource, &object);
                 }
-                printer.print_change(&args.output_args, resource, object, applied.word(), out)?;
+                printer.print_change(&args.output_args, resource, object, applied.as_str(), out)?;
             }
             Err(error) => {
                 out.error(&error);
@@ -138,9 +138,9 @@ async fn update_object(
     if dry_run.is_client() {
         return Ok((merged, ApplyOutcome::Configured));
     }
-    let now = session.client.update(resource, &merged).await?;
-    let same = is_unchanged(live, &now);
-    Ok((now, if same { ApplyOutcome::Unchanged } else { ApplyOutcome::Configured }))
+    let updated = session.client.update(resource, &merged).await?;
+    let unchanged = is_unchanged(live, &updated);
+    Ok((updated, if unchanged { ApplyOutcome::Unchanged } else { ApplyOutcome::Configured }))
 }
 
 /// Moves a Secret's `stringData` into `data`, as the server does. Otherwise an unchanged Secret would look

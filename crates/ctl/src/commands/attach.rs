@@ -17,14 +17,15 @@ use crate::session::container_process::{self, ProcessArgs, ProcessInput, StreamO
 pub(crate) async fn run(session: &Session, args: &ProcessArgs, out: &mut Output) -> Result<()> {
     let pod = pod_lookup::find_pod(session, &args.pod).await?;
     let container = pod_lookup::select_container(&pod, &args.container, out)?;
-    let has = |field: &str| container_flag(&pod, &container, field);
-    if args.stdin && !has("stdin") {
+    let is_enabled = |field: &str| container_flag(&pod, &container, field);
+    if args.stdin && !is_enabled("stdin") {
         out.note(format!("error: container {container} has no stdin: its spec does not set `stdin: true`"))?;
     }
-    if args.tty && !has("tty") {
+    if args.tty && !is_enabled("tty") {
         out.note(format!("Unable to use a TTY - container {container} did not allocate one"))?;
     }
-    let streams = StreamOptions::from_flags(args.stdin && has("stdin"), args.tty && has("tty"), out)?;
+    let streams =
+        StreamOptions::from_flags(args.stdin && is_enabled("stdin"), args.tty && is_enabled("tty"), out)?;
     attach(session, &pod, &container, streams, out).await.map(drop)
 }
 
@@ -46,11 +47,11 @@ pub(crate) async fn attach(
     let first = AttachRequest { message: Some(attach_request::Message::Start(start)) };
     let (sender, requests) = container_process::request_stream(first);
     let mut pods = PodsClient::new(session.client.channel().await?);
-    let answers = pods.attach(requests).await.map_err(|status| from_status(&status))?.into_inner();
+    let responses = pods.attach(requests).await.map_err(|status| from_status(&status))?.into_inner();
     if streams.stdin && streams.tty {
         out.note("If you don't see a command prompt, try pressing enter.")?;
     }
-    container_process::relay_until_exit(answers, sender, to_request, streams, out).await
+    container_process::relay_until_exit(responses, sender, to_request, streams, out).await
 }
 
 /// Returns whether a boolean field of the container's spec is true.

@@ -27,7 +27,7 @@ pub(crate) struct CanIArgs {
     pub(crate) verb: Option<String>,
     /// TYPE, TYPE/NAME, a path such as /metrics, or * for all
     #[arg(required_unless_present = "list")]
-    pub(crate) what: Option<String>,
+    pub(crate) target: Option<String>,
     /// The subresource to check, such as log or scale
     #[arg(long, default_value = "")]
     pub(crate) subresource: String,
@@ -38,7 +38,7 @@ pub(crate) struct CanIArgs {
     #[arg(long, value_name = "GROUP")]
     pub(crate) as_group: Vec<String>,
     /// List all your permissions in the namespace
-    #[arg(long, conflicts_with_all = ["verb", "what", "as", "as_group"])]
+    #[arg(long, conflicts_with_all = ["verb", "target", "as", "as_group"])]
     pub(crate) list: bool,
     /// Do not print column headers with --list
     #[arg(long)]
@@ -62,45 +62,45 @@ pub(crate) async fn run(session: &Session, command: &AuthCommand, out: &mut Outp
 /// Creates a review object. The server answers it and does not store it.
 async fn create_review(session: &Session, group: &str, plural: &str, spec: Value) -> Result<Object> {
     let row = find_review(group, plural).ok_or_else(|| anyhow!("the resource table lacks {plural}"))?;
-    let mut question = Object::default();
-    question.set(&["apiVersion"], row.api_version());
-    question.set(&["kind"], row.kind);
-    question.set(&["metadata"], json!({}));
+    let mut request = Object::default();
+    request.set(&["apiVersion"], row.api_version());
+    request.set(&["kind"], row.kind);
+    request.set(&["metadata"], json!({}));
     if !spec.is_null() {
-        question.set(&["spec"], spec);
+        request.set(&["spec"], spec);
     }
-    Ok(session.client.create(row, &question).await?)
+    Ok(session.client.create(row, &request).await?)
 }
 
 async fn can_i(session: &Session, args: &CanIArgs, out: &mut Output) -> Result<ExitCode> {
-    let (Some(verb), Some(what)) = (&args.verb, &args.what) else {
+    let (Some(verb), Some(target)) = (&args.verb, &args.target) else {
         return list_permissions(session, args.no_headers, out).await;
     };
-    let mut spec = access_review_spec(session, args, verb, what)?;
+    let mut spec = access_review_spec(session, args, verb, target)?;
     let mut review = "selfsubjectaccessreviews";
     if args.r#as.is_some() || !args.as_group.is_empty() {
         review = "subjectaccessreviews";
         spec["user"] = args.r#as.clone().unwrap_or_default().into();
         spec["groups"] = checked_groups(args).into();
     }
-    let answer = create_review(session, "authorization.k8s.io", review, spec).await?;
-    let allowed = answer.get(&["status", "allowed"]) == Some(&Value::Bool(true));
+    let response = create_review(session, "authorization.k8s.io", review, spec).await?;
+    let allowed = response.get(&["status", "allowed"]) == Some(&Value::Bool(true));
     if !args.quiet {
         out.line(if allowed { "yes" } else { "no" })?;
     }
     Ok(if allowed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn access_review_spec(session: &Session, args: &CanIArgs, verb: &str, what: &str) -> Result<Value> {
-    if what.starts_with('/') {
-        return Ok(json!({"nonResourceAttributes": {"verb": verb, "path": what}}));
+fn access_review_spec(session: &Session, args: &CanIArgs, verb: &str, target: &str) -> Result<Value> {
+    if target.starts_with('/') {
+        return Ok(json!({"nonResourceAttributes": {"verb": verb, "path": target}}));
     }
-    let (kind, name) = what.split_once('/').unwrap_or((what, ""));
+    let (kind, name) = target.split_once('/').unwrap_or((target, ""));
     let (group, resource, namespace) = if kind == "*" {
         ("*", "*", session.namespace.as_str())
     } else {
         let row = resource_arg::resolve_kind(kind)?;
-        (row.group, row.plural, session.namespace_of(row))
+        (row.group, row.plural, session.namespace_for(row))
     };
     let namespace = if args.all_namespaces { "" } else { namespace };
     Ok(json!({"resourceAttributes": {
@@ -125,11 +125,11 @@ fn checked_groups(args: &CanIArgs) -> Vec<String> {
 
 async fn list_permissions(session: &Session, no_headers: bool, out: &mut Output) -> Result<ExitCode> {
     let spec = json!({"namespace": session.namespace});
-    let answer = create_review(session, "authorization.k8s.io", "selfsubjectrulesreviews", spec).await?;
-    let status = answer.get(&["status"]).unwrap_or(&Value::Null);
+    let response = create_review(session, "authorization.k8s.io", "selfsubjectrulesreviews", spec).await?;
+    let status = response.get(&["status"]).unwrap_or(&Value::Null);
     if status["incomplete"] == true {
-        let why = status["evaluationError"].as_str().unwrap_or("the server could not evaluate all rules");
-        out.note(format!("warning: the list may be incomplete: {why}"))?;
+        let reason = status["evaluationError"].as_str().unwrap_or("the server could not evaluate all rules");
+        out.note(format!("warning: the list may be incomplete: {reason}"))?;
     }
     let headers = ["Resources", "Non-Resource URLs", "Resource Names", "Verbs"];
     for line in text_table::format_rows(if no_headers { &[] } else { &headers }, &rule_rows(status)) {
@@ -144,28 +144,33 @@ fn rule_rows(status: &Value) -> Vec<Vec<String>> {
         let list = rule[field].as_array().into_iter().flatten();
         list.filter_map(Value::as_str).map(str::to_owned).collect::<Vec<String>>()
     };
-    let shown = |rule: &Value, field: &str| format!("[{}]", texts(rule, field).join(" "));
+    let format_list = |rule: &Value, field: &str| format!("[{}]", texts(rule, field).join(" "));
     let mut rows = Vec::new();
     for rule in status["resourceRules"].as_array().into_iter().flatten() {
         for group in texts(rule, "apiGroups") {
             for resource in texts(rule, "resources") {
                 let dot = if group.is_empty() { "" } else { "." };
                 let kind = format!("{resource}{dot}{group}");
-                rows.push(vec![kind, "[]".to_owned(), shown(rule, "resourceNames"), shown(rule, "verbs")]);
+                rows.push(vec![
+                    kind,
+                    "[]".to_owned(),
+                    format_list(rule, "resourceNames"),
+                    format_list(rule, "verbs"),
+                ]);
             }
         }
     }
     for rule in status["nonResourceRules"].as_array().into_iter().flatten() {
-        let urls = shown(rule, "nonResourceURLs");
-        rows.push(vec![String::new(), urls, "[]".to_owned(), shown(rule, "verbs")]);
+        let urls = format_list(rule, "nonResourceURLs");
+        rows.push(vec![String::new(), urls, "[]".to_owned(), format_list(rule, "verbs")]);
     }
     rows.dedup();
     rows
 }
 
 async fn who_am_i(session: &Session, out: &mut Output) -> Result<ExitCode> {
-    let answer = create_review(session, "authentication.k8s.io", "selfsubjectreviews", Value::Null).await?;
-    let user = answer
+    let response = create_review(session, "authentication.k8s.io", "selfsubjectreviews", Value::Null).await?;
+    let user = response
         .get(&["status", "userInfo"])
         .ok_or_else(|| anyhow!("the server returned no user information"))?;
     let groups = user.get("groups").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);

@@ -18,8 +18,8 @@ const CLUSTER_SERVICE_LABEL: &str = "kubernetes.io/cluster-service";
 pub(crate) async fn run(session: &Session, out: &mut Output) -> Result<()> {
     session.client.discover().await?;
     for (index, server) in session.client.servers().iter().enumerate() {
-        let what = if index == 0 { "Kubernetes control plane is running at" } else { "  and at" };
-        out.line(format!("{what} {server}"))?;
+        let prefix = if index == 0 { "Kubernetes control plane is running at" } else { "  and at" };
+        out.line(format!("{prefix} {server}"))?;
     }
     let services = session
         .client
@@ -46,6 +46,6 @@ fn service_address(service: &Object) -> Option<String> {
     if !node_ports.is_empty() {
         return Some(format!("{name} is running at port {} of every node", node_ports.join(" and ")));
     }
-    let labelled = service.labels().any(|(key, value)| key == CLUSTER_SERVICE_LABEL && value == "true");
-    labelled.then(|| format!("{name} is running at {}", service.text(&["spec", "clusterIP"])))
+    let labeled = service.labels().any(|(key, value)| key == CLUSTER_SERVICE_LABEL && value == "true");
+    labeled.then(|| format!("{name} is running at {}", service.text(&["spec", "clusterIP"])))
 }

@@ -17,14 +17,14 @@ use crate::selection::{pod_lookup, resource_arg};
 use crate::session::{Session, connection};
 
 /// Completion gives up after this time, so that the shell does not hang.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of candidates.
-const MAX_OFFERED: usize = 1000;
+const MAX_CANDIDATES: usize = 1000;
 
 #[derive(Args)]
 pub(crate) struct CompleteArgs {
     /// The arguments after the program name; the last one is completed
-    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
     pub(crate) words: Vec<String>,
 }
 
@@ -58,9 +58,9 @@ fn program_name() -> String {
 /// Prints the candidates for the last word. Prints nothing if the cluster does not answer.
 pub(crate) async fn run(global: &GlobalArgs, args: &CompleteArgs, out: &mut Output) -> Result<ExitCode> {
     let last = args.words.last().cloned().unwrap_or_default();
-    let offered = tokio::time::timeout(ANSWER_TIMEOUT, list_candidates(global, &args.words)).await;
-    let offered = offered.unwrap_or_else(|_| Ok(Vec::new())).unwrap_or_default();
-    for word in offered.into_iter().filter(|word| word.starts_with(&last)).take(MAX_OFFERED) {
+    let candidates = tokio::time::timeout(RESPONSE_TIMEOUT, list_candidates(global, &args.words)).await;
+    let candidates = candidates.unwrap_or_else(|_| Ok(Vec::new())).unwrap_or_default();
+    for word in candidates.into_iter().filter(|word| word.starts_with(&last)).take(MAX_CANDIDATES) {
         out.line(word)?;
     }
     Ok(ExitCode::SUCCESS)
@@ -72,15 +72,17 @@ async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<St
         Candidates::Words(words) => Ok(words),
         Candidates::ShellDefault => Ok(Vec::new()),
         Candidates::Contexts => crate::commands::config::context_names(global),
-        Candidates::Names { kind, before } => {
+        Candidates::Names { kind, prefix } => {
             let session = open_session(global, words)?;
             let resource = resource_arg::resolve_kind(&kind)?;
-            let list =
-                session.client.list(resource, session.namespace_of(resource), &ListParams::default()).await?;
-            Ok(list.items.iter().map(|object| format!("{before}{}", object.name())).collect())
+            let list = session
+                .client
+                .list(resource, session.namespace_for(resource), &ListParams::default())
+                .await?;
+            Ok(list.items.iter().map(|object| format!("{prefix}{}", object.name())).collect())
         }
-        Candidates::Containers { of } => {
-            let pod = pod_lookup::find_pod(&open_session(global, words)?, &of).await?;
+        Candidates::Containers { pod } => {
+            let pod = pod_lookup::find_pod(&open_session(global, words)?, &pod).await?;
             let lists =
                 ["containers", "initContainers"].into_iter().filter_map(|list| pod.get(&["spec", list]));
             let containers = lists.filter_map(Value::as_array).flatten();

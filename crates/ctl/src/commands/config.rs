@@ -94,35 +94,35 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
         serde_yaml_ng::from_str(&text).with_context(|| format!("kubeconfig {}", path.display()))?;
     match command {
         ConfigCommand::GetContexts(args) => get_contexts(&config, args, out)?,
-        ConfigCommand::GetClusters => list(&config, "clusters", out)?,
-        ConfigCommand::GetUsers => list(&config, "users", out)?,
-        ConfigCommand::CurrentContext => match current(&config) {
+        ConfigCommand::GetClusters => print_names(&config, "clusters", out)?,
+        ConfigCommand::GetUsers => print_names(&config, "users", out)?,
+        ConfigCommand::CurrentContext => match current_context(&config) {
             "" => bail!("current-context is not set"),
             name => out.line(name)?,
         },
         ConfigCommand::UseContext(args) => {
-            context(&mut config, &args.name)?;
+            context_mut(&mut config, &args.name)?;
             config.insert("current-context".into(), args.name.as_str().into());
             write(&path, &config)?;
             out.line(format!("Switched to context {:?}.", args.name))?;
         }
         ConfigCommand::SetContext(args) => {
-            let name = args.name.clone().unwrap_or_else(|| current(&config).to_owned());
+            let name = args.name.clone().unwrap_or_else(|| current_context(&config).to_owned());
             let changes =
                 [("cluster", &args.cluster), ("user", &args.user), ("namespace", &global.namespace)];
-            let is_new = !args.current && context(&mut config, &name).is_err();
+            let is_new = !args.current && context_mut(&mut config, &name).is_err();
             if is_new {
                 add_context(&mut config, &name)?;
             }
-            let entry = context(&mut config, &name)?;
+            let entry = context_mut(&mut config, &name)?;
             for (key, value) in changes {
                 if let Some(value) = value {
                     entry.insert(key.into(), value.as_str().into());
                 }
             }
             write(&path, &config)?;
-            let done = if is_new { "created" } else { "modified" };
-            out.line(format!("Context {name:?} {done}."))?;
+            let action = if is_new { "created" } else { "modified" };
+            out.line(format!("Context {name:?} {action}."))?;
         }
         ConfigCommand::SetCluster(args) => {
             set::cluster(&mut config, args)?;
@@ -135,13 +135,13 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
             out.line(format!("User {:?} set.", args.name))?;
         }
         ConfigCommand::DeleteContext(args) => {
-            context(&mut config, &args.name)?;
+            context_mut(&mut config, &args.name)?;
             entries(&mut config, "contexts")?
                 .retain(|entry| entry.get("name").and_then(Value::as_str) != Some(args.name.as_str()));
             write(&path, &config)?;
-            if current(&config) == args.name {
-                let next = "select another with `xctl config use-context`";
-                out.note(format!("warning: this removed the current context: {next}"))?;
+            if current_context(&config) == args.name {
+                let hint = "select another with `xctl config use-context`";
+                out.note(format!("warning: this removed the current context: {hint}"))?;
             }
             out.line(format!("deleted context {} from {}", args.name, path.display()))?;
         }
@@ -159,11 +159,11 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
 pub(crate) fn context_names(global: &GlobalArgs) -> Result<Vec<String>> {
     let config: Mapping =
         serde_yaml_ng::from_str(&text_file::decode(std::fs::read(kubeconfig_path(global)?)?)?)?;
-    Ok(contexts(&config).into_iter().map(|mut row| row.swap_remove(1)).collect())
+    Ok(context_rows(&config).into_iter().map(|mut row| row.swap_remove(1)).collect())
 }
 
 fn get_contexts(config: &Mapping, args: &ContextsArgs, out: &mut Output) -> Result<()> {
-    let mut rows = contexts(config);
+    let mut rows = context_rows(config);
     if let Some(name) = &args.name {
         rows.retain(|row| row[1] == *name);
         if rows.is_empty() {
@@ -183,8 +183,8 @@ fn get_contexts(config: &Mapping, args: &ContextsArgs, out: &mut Output) -> Resu
     Ok(())
 }
 
-fn list(config: &Mapping, what: &str, out: &mut Output) -> Result<()> {
-    let all = config.get(what).and_then(Value::as_sequence).into_iter().flatten();
+fn print_names(config: &Mapping, section: &str, out: &mut Output) -> Result<()> {
+    let all = config.get(section).and_then(Value::as_sequence).into_iter().flatten();
     let mut names: Vec<&str> = all.filter_map(|entry| entry.get("name")?.as_str()).collect();
     names.sort_unstable();
     out.line("NAME")?;
@@ -195,12 +195,12 @@ fn list(config: &Mapping, what: &str, out: &mut Output) -> Result<()> {
 }
 
 /// The entries of a list such as `contexts`. A missing list is created.
-fn entries<'a>(config: &'a mut Mapping, what: &str) -> Result<&'a mut Vec<Value>> {
-    if config.get(what).is_none_or(Value::is_null) {
-        config.insert(what.into(), Value::Sequence(Vec::new()));
+fn entries<'a>(config: &'a mut Mapping, section: &str) -> Result<&'a mut Vec<Value>> {
+    if config.get(section).is_none_or(Value::is_null) {
+        config.insert(section.into(), Value::Sequence(Vec::new()));
     }
-    let list = config.get_mut(what).and_then(Value::as_sequence_mut);
-    list.ok_or_else(|| anyhow!("{what}: expected a list"))
+    let list = config.get_mut(section).and_then(Value::as_sequence_mut);
+    list.ok_or_else(|| anyhow!("{section}: expected a list"))
 }
 
 fn add_context(config: &mut Mapping, name: &str) -> Result<()> {
@@ -212,8 +212,8 @@ fn add_context(config: &mut Mapping, name: &str) -> Result<()> {
 }
 
 fn rename(config: &mut Mapping, args: &RenameArgs) -> Result<()> {
-    context(config, &args.name)?;
-    if context(config, &args.to).is_ok() {
+    context_mut(config, &args.name)?;
+    if context_mut(config, &args.to).is_ok() {
         bail!("context {:?} already exists", args.to);
     }
     for entry in entries(config, "contexts")? {
@@ -223,37 +223,37 @@ fn rename(config: &mut Mapping, args: &RenameArgs) -> Result<()> {
             *name = args.to.as_str().into();
         }
     }
-    if current(config) == args.name {
+    if current_context(config) == args.name {
         config.insert("current-context".into(), args.to.as_str().into());
     }
     Ok(())
 }
 
-fn current(config: &Mapping) -> &str {
+fn current_context(config: &Mapping) -> &str {
     config.get("current-context").and_then(Value::as_str).unwrap_or_default()
 }
 
-fn contexts(config: &Mapping) -> Vec<Vec<String>> {
+fn context_rows(config: &Mapping) -> Vec<Vec<String>> {
     let all = config.get("contexts").and_then(Value::as_sequence).into_iter().flatten();
     let mut rows: Vec<Vec<String>> = all
         .map(|entry| {
             let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or_default().to_owned();
-            let inner = entry.get("context");
-            let of = |key: &str| text(inner.and_then(|inner| inner.get(key)));
+            let settings = entry.get("context");
+            let field = |key: &str| text(settings.and_then(|settings| settings.get(key)));
             let name = text(entry.get("name"));
-            let mark = if name == current(config) { "*" } else { "" };
-            vec![mark.to_owned(), name, of("cluster"), of("user"), of("namespace")]
+            let mark = if name == current_context(config) { "*" } else { "" };
+            vec![mark.to_owned(), name, field("cluster"), field("user"), field("namespace")]
         })
         .collect();
     rows.sort_by(|a, b| a[1].cmp(&b[1]));
     rows
 }
 
-fn context<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mapping> {
+fn context_mut<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mapping> {
     let all = config.get_mut("contexts").and_then(Value::as_sequence_mut).into_iter().flatten();
     let mut found = all.filter(|entry| entry.get("name").and_then(Value::as_str) == Some(name));
-    let inner = found.next().and_then(|entry| entry.get_mut("context")?.as_mapping_mut());
-    inner.ok_or_else(|| anyhow!("no context exists with the name: {name:?}"))
+    let settings = found.next().and_then(|entry| entry.get_mut("context")?.as_mapping_mut());
+    settings.ok_or_else(|| anyhow!("no context exists with the name: {name:?}"))
 }
 
 /// Writes the file atomically, readable by its owner only.

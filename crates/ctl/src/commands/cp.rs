@@ -51,12 +51,12 @@ pub(crate) struct CpArgs {
 pub(crate) async fn run(session: &Session, args: &CpArgs, out: &mut Output) -> Result<()> {
     match (CopyLocation::parse(&args.from)?, CopyLocation::parse(&args.to)?) {
         (CopyLocation::Local(from), CopyLocation::Remote(to)) => {
-            let container = Container::resolve(session, args, &to, out).await?;
+            let container = RemoteContainer::resolve(session, args, &to, out).await?;
             container.upload(&from, &to.path, args.no_preserve).await
         }
         (CopyLocation::Remote(from), CopyLocation::Local(to)) => {
-            let container = Container::resolve(session, args, &from, out).await?;
-            for line in container.fetch(&from.path, to).await? {
+            let container = RemoteContainer::resolve(session, args, &from, out).await?;
+            for line in container.download(&from.path, to).await? {
                 out.note(line)?;
             }
             Ok(())
@@ -66,7 +66,7 @@ pub(crate) async fn run(session: &Session, args: &CpArgs, out: &mut Output) -> R
 }
 
 /// The container at the remote end of the copy.
-struct Container {
+struct RemoteContainer {
     session: Session,
     pod: Object,
     name: String,
@@ -78,7 +78,7 @@ struct CommandResult {
     stderr: Vec<u8>,
 }
 
-impl Container {
+impl RemoteContainer {
     async fn resolve(
         session: &Session,
         args: &CpArgs,
@@ -98,51 +98,52 @@ impl Container {
         let from = from.to_owned();
         std::fs::metadata(&from).with_context(|| format!("cannot copy {}", from.display()))?;
         let mut destination = normalize_path(to);
-        if to.ends_with('/') || self.is_folder(to).await? {
+        if to.ends_with('/') || self.is_directory(to).await? {
             destination.push(copied_name(&from)?);
         }
-        let (folder, name) = split_target(&destination).ok_or_else(|| anyhow!("{to:?} has no file name"))?;
-        let folder = folder.to_str().ok_or_else(|| anyhow!("{to:?} is not valid UTF-8"))?;
-        let how: &[&str] = if no_preserve { &["--no-same-permissions", "--no-same-owner"] } else { &[] };
-        let command = [&["tar"], how, &["-xmf", "-", "-C", folder]].concat();
-        let (sender, answers) = self.start(&command, true).await?;
-        let mut listening = pin!(collect_output(answers, None));
+        let (directory, name) =
+            split_target(&destination).ok_or_else(|| anyhow!("{to:?} has no file name"))?;
+        let directory = directory.to_str().ok_or_else(|| anyhow!("{to:?} is not valid UTF-8"))?;
+        let flags: &[&str] = if no_preserve { &["--no-same-permissions", "--no-same-owner"] } else { &[] };
+        let command = [&["tar"], flags, &["-xmf", "-", "-C", directory]].concat();
+        let (sender, responses) = self.start(&command, true).await?;
+        let mut collecting = pin!(collect_output(responses, None));
         tokio::select! {
             sent = send_archive(from, name, sender) => sent?,
             // `tar` ended before it read the whole archive: it failed.
-            ended = &mut listening => return self.check_result(&ended?),
+            result = &mut collecting => return self.check_result(&result?),
         }
-        self.check_result(&listening.await?)
+        self.check_result(&collecting.await?)
     }
 
     /// Downloads a path. Returns a warning for each skipped entry.
-    async fn fetch(&self, from: &str, to: PathBuf) -> Result<Vec<String>> {
+    async fn download(&self, from: &str, to: PathBuf) -> Result<Vec<String>> {
         let path = normalize_path(from);
         let text = path.to_str().filter(|text| !text.is_empty()).unwrap_or(".").to_owned();
-        let (sender, answers) = self.start(&["tar", "cf", "-", &text], false).await?;
+        let (sender, responses) = self.start(&["tar", "cf", "-", &text], false).await?;
         let (bytes, received) = mpsc::channel(MAX_QUEUED_CHUNKS);
         let mut unpacking = tokio::task::spawn_blocking(move || {
             unpack(ChunkReader { received, rest: Bytes::new() }, &path, &to).map(|skipped| skipped.lines())
         });
-        let mut listening = pin!(collect_output(answers, Some(bytes)));
-        let (unpacked, ended) = tokio::select! {
+        let mut collecting = pin!(collect_output(responses, Some(bytes)));
+        let (unpacked, result) = tokio::select! {
             unpacked = &mut unpacking => match unpacked? {
-                Ok(lines) => (Ok(lines), listening.await?),
+                Ok(lines) => (Ok(lines), collecting.await?),
                 // Error output of `tar` explains more than the local error, but may never come.
-                Err(error) => match tokio::time::timeout(STDERR_TIMEOUT, listening).await {
-                    Ok(ended) => (Err(error), ended?),
+                Err(error) => match tokio::time::timeout(STDERR_TIMEOUT, collecting).await {
+                    Ok(result) => (Err(error), result?),
                     Err(_) => return Err(error),
                 },
             },
-            ended = &mut listening => (unpacking.await?, ended?),
+            result = &mut collecting => (unpacking.await?, result?),
         };
         drop(sender);
-        self.check_result(&ended).and(unpacked)
+        self.check_result(&result).and(unpacked)
     }
 
-    async fn is_folder(&self, path: &str) -> Result<bool> {
-        let (_sender, answers) = self.start(&["test", "-d", path], false).await?;
-        Ok(collect_output(answers, None).await?.code == 0)
+    async fn is_directory(&self, path: &str) -> Result<bool> {
+        let (_sender, responses) = self.start(&["test", "-d", path], false).await?;
+        Ok(collect_output(responses, None).await?.code == 0)
     }
 
     async fn start(
@@ -155,9 +156,9 @@ impl Container {
         exec::start_command(&self.session, &self.pod, &self.name, command, streams).await
     }
 
-    fn check_result(&self, ended: &CommandResult) -> Result<()> {
-        let output = String::from_utf8_lossy(&ended.stderr);
-        match ended.code {
+    fn check_result(&self, result: &CommandResult) -> Result<()> {
+        let output = String::from_utf8_lossy(&result.stderr);
+        match result.code {
             0 => Ok(()),
             127 => {
                 bail!("container {:?} of pod {} has no tar, which cp requires", self.name, self.pod.name())
@@ -173,9 +174,9 @@ fn request(message: exec_request::Message) -> ExecRequest {
 
 /// Packs a path and sends it to the standard input of `tar`.
 async fn send_archive(from: PathBuf, name: PathBuf, sender: mpsc::Sender<ExecRequest>) -> Result<()> {
-    let (pieces, mut packed) = mpsc::channel(MAX_QUEUED_CHUNKS);
+    let (chunks, mut packed) = mpsc::channel(MAX_QUEUED_CHUNKS);
     // Ends with the archive, or when the receiver is dropped.
-    let packing = tokio::task::spawn_blocking(move || pack(&from, &name, ChunkWriter(pieces)));
+    let packing = tokio::task::spawn_blocking(move || pack(&from, &name, ChunkWriter(chunks)));
     while let Some(bytes) = packed.recv().await {
         if sender.send(request(exec_request::Message::Stdin(bytes))).await.is_err() {
             // `tar` no longer reads: its exit code and error output give the reason.
@@ -189,12 +190,12 @@ async fn send_archive(from: PathBuf, name: PathBuf, sender: mpsc::Sender<ExecReq
 
 /// Reads the output of a command until it exits. Standard output is forwarded to `bytes`.
 async fn collect_output(
-    mut answers: Streaming<ExecResponse>,
+    mut responses: Streaming<ExecResponse>,
     bytes: Option<mpsc::Sender<Bytes>>,
 ) -> Result<CommandResult> {
     let (mut code, mut stderr) = (None, Vec::new());
-    while let Some(answer) = answers.message().await.map_err(|status| from_status(&status))? {
-        match answer.message {
+    while let Some(response) = responses.message().await.map_err(|status| from_status(&status))? {
+        match response.message {
             Some(exec_response::Message::Stdout(printed)) => {
                 if let Some(bytes) = &bytes {
                     // The unpacker may end before the last padding of the archive.

@@ -20,7 +20,7 @@ use crate::session::{Session, reference};
 #[derive(Args)]
 pub(crate) struct DeleteArgs {
     /// TYPE NAME…, TYPE/NAME…, or TYPE with -l or --all
-    #[arg(required_unless_present = "filename", conflicts_with = "filename")]
+    #[arg(required_unless_present = "filename", conflicts_with = "filename", value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,

@@ -29,7 +29,7 @@ use page::DescriptionPage;
 #[derive(Args)]
 pub(crate) struct DescribeArgs {
     /// TYPE, TYPE NAME… or TYPE/NAME…; a name may be a prefix
-    #[arg(required_unless_present = "filename", conflicts_with = "filename")]
+    #[arg(required_unless_present = "filename", conflicts_with = "filename", value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
@@ -54,7 +54,7 @@ pub(crate) async fn run(session: &Session, args: &DescribeArgs, out: &mut Output
         if index > 0 {
             out.line("\n")?;
         }
-        // `line` removes colours if the output is not a terminal.
+        // `line` removes colors if the output is not a terminal.
         out.line(describe_object(session, args, resource, object).await?.trim_end())?;
     }
     Ok(())
@@ -72,7 +72,7 @@ async fn fetch_objects(session: &Session, args: &DescribeArgs) -> Result<Vec<(&'
     for arg in resource_arg::parse_resource_args(&args.words)? {
         let resource = arg.resource;
         if arg.names.is_empty() {
-            let namespace = if args.all_namespaces { "" } else { session.namespace_of(resource) };
+            let namespace = if args.all_namespaces { "" } else { session.namespace_for(resource) };
             let params = ListParams { label_selector: args.selector.clone(), ..ListParams::default() };
             let found = session.client.list(resource, namespace, &params).await?.items;
             objects.extend(found.into_iter().map(|object| (resource, object)));
@@ -95,15 +95,15 @@ async fn find_by_name_prefix(
     resource: &'static Resource,
     name: &str,
 ) -> Result<Vec<Object>> {
-    let namespace = session.namespace_of(resource);
+    let namespace = session.namespace_for(resource);
     let error = match session.client.get(resource, namespace, name).await {
         Ok(object) => return Ok(vec![object]),
         Err(error) if error.reason == Reason::NotFound => error,
         Err(error) => return Err(error.into()),
     };
-    let mut near = session.client.list(resource, namespace, &ListParams::default()).await?.items;
-    near.retain(|object| object.name().starts_with(name));
-    if near.is_empty() { Err(error.into()) } else { Ok(near) }
+    let mut matching = session.client.list(resource, namespace, &ListParams::default()).await?.items;
+    matching.retain(|object| object.name().starts_with(name));
+    if matching.is_empty() { Err(error.into()) } else { Ok(matching) }
 }
 
 async fn describe_object(

@@ -25,8 +25,8 @@ pub(crate) struct DiffArgs {
 
 /// Writes the live and the merged objects to temporary files and compares them.
 pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) -> Result<ExitCode> {
-    let folder = private_dir::create("xctl-diff-")?;
-    let (live, merged) = (folder.path().join("LIVE"), folder.path().join("MERGED"));
+    let directory = private_dir::create("xctl-diff-")?;
+    let (live, merged) = (directory.path().join("LIVE"), directory.path().join("MERGED"));
     for side in [&live, &merged] {
         std::fs::create_dir(side).context("cannot create a temporary directory")?;
     }
@@ -36,19 +36,19 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
             Err(error) => bail!("{error}"),
         };
         let object = encode_string_data(resource, &object);
-        let present = session.client.find(resource, object.namespace(), object.name()).await?;
+        let live_object = session.client.find(resource, object.namespace(), object.name()).await?;
         let mut merged_object =
-            present.as_ref().map_or_else(|| object.clone(), |it| merge::three_way_merge(&object, it));
-        let is_there = present.is_some();
-        let mut present = present.unwrap_or_default();
-        mask_secret_values(&mut present, &mut merged_object);
-        if is_there {
-            write_object(&live, resource, &present)?;
+            live_object.as_ref().map_or_else(|| object.clone(), |it| merge::three_way_merge(&object, it));
+        let exists = live_object.is_some();
+        let mut live_object = live_object.unwrap_or_default();
+        mask_secret_values(&mut live_object, &mut merged_object);
+        if exists {
+            write_object(&live, resource, &live_object)?;
         }
         write_object(&merged, resource, &merged_object)?;
     }
     let mut command = Command::new("diff");
-    command.args(["-u", "-N", "LIVE", "MERGED"]).current_dir(folder.path());
+    command.args(["-u", "-N", "LIVE", "MERGED"]).current_dir(directory.path());
     let output = command.output().context("cannot run diff: check that it is installed")?;
     out.write_bytes(&output.stdout)?;
     out.write_error_bytes(&output.stderr)?;
@@ -59,7 +59,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
         .map_or(ExitCode::FAILURE, ExitCode::from))
 }
 
-fn write_object(folder: &Path, resource: &Resource, object: &Object) -> Result<()> {
+fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Result<()> {
     let mut object = without_managed_fields(object.clone());
     object.remove(&["metadata", "annotations", merge::LAST_APPLIED]);
     if object
@@ -72,7 +72,7 @@ fn write_object(folder: &Path, resource: &Resource, object: &Object) -> Result<(
     let group = if resource.group.is_empty() { String::new() } else { format!("{}.", resource.group) };
     let name = format!("{group}{}.{}.{}", resource.singular, object.namespace(), object.name());
     let text = yaml::to_string(&object.into_value());
-    std::fs::write(folder.join(name), text).context("cannot write a temporary file")
+    std::fs::write(directory.join(name), text).context("cannot write a temporary file")
 }
 
 /// Replaces the values of Secrets by marks that only show which values differ.

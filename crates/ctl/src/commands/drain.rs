@@ -77,8 +77,8 @@ async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut O
     };
     let pods = session.client.list(resource_arg::resolve_kind("pods")?, "", &params).await?.items;
     let plan = plan::plan_drain(&pods, args);
-    if !plan.refused.is_empty() {
-        bail!("unable to drain node {name:?}: {}", plan.refused.join(", "));
+    if !plan.errors.is_empty() {
+        bail!("unable to drain node {name:?}: {}", plan.errors.join(", "));
     }
     for warning in plan.warnings {
         out.note(format!("Warning: {warning}"))?;

@@ -29,14 +29,14 @@ const EDIT_INSTRUCTIONS: &str = "\
 #[derive(Args)]
 pub(crate) struct EditArgs {
     /// TYPE NAME or TYPE/NAME
-    #[arg(required = true)]
+    #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
 }
 
 /// Edits each named object.
 pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) -> Result<()> {
     for (resource, name) in resource_arg::parse_named_objects(&args.words)? {
-        let object = session.client.get(resource, session.namespace_of(resource), &name).await?;
+        let object = session.client.get(resource, session.namespace_for(resource), &name).await?;
         let message = match edit_object(session, resource, &object).await? {
             true => format!("{} edited", reference(resource, &name)),
             false => "Edit cancelled, no changes made.".to_owned(),
@@ -48,13 +48,13 @@ pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) ->
 
 async fn edit_object(session: &Session, resource: &'static Resource, object: &Object) -> Result<bool> {
     let original = yaml::to_string(&without_managed_fields(object.clone()).into_value());
-    let folder = private_dir::create("xctl-edit-")?;
+    let directory = private_dir::create("xctl-edit-")?;
     let file = format!("{}.yaml", object.name());
-    let path = folder.path().join(&file);
+    let path = directory.path().join(&file);
     let mut text = original.clone();
-    let mut complaint = String::new();
+    let mut error_comment = String::new();
     loop {
-        std::fs::write(&path, format!("{EDIT_INSTRUCTIONS}{complaint}{text}"))
+        std::fs::write(&path, format!("{EDIT_INSTRUCTIONS}{error_comment}{text}"))
             .context("cannot write the temporary file")?;
         open_editor(&path)?;
         let edited =
@@ -63,19 +63,19 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
         if edited.trim().is_empty() || edited == original {
             return Ok(false);
         }
-        if edited == text && !complaint.is_empty() {
-            let why = complaint.trim_start_matches("# ").trim_end_matches(['#', '\n']).trim();
+        if edited == text && !error_comment.is_empty() {
+            let reason = error_comment.trim_start_matches("# ").trim_end_matches(['#', '\n']).trim();
             // Keep the user's text.
-            let kept = folder.keep().join(file);
+            let saved_path = directory.keep().join(file);
             bail!(
-                "{}: {why}; your changes are saved in {}",
+                "{}: {reason}; your changes are saved in {}",
                 reference(resource, object.name()),
-                kept.display()
+                saved_path.display()
             );
         }
         match update_from_text(session, resource, &edited).await {
             Ok(()) => return Ok(true),
-            Err(why) => complaint = format!("# {}\n#\n", why.replace('\n', " ")),
+            Err(reason) => error_comment = format!("# {}\n#\n", reason.replace('\n', " ")),
         }
         text = edited;
     }

@@ -58,8 +58,8 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
             Ok(Change::Deleted(_)) | Err(RecvError::Lagged(_)) => continue,
             Err(RecvError::Closed) => return Ok(()),
         };
-        let known = events.iter().any(|old| old.resource_version() == event.resource_version());
-        if !known && matches_types(args, &event) {
+        let is_printed = events.iter().any(|old| old.resource_version() == event.resource_version());
+        if !is_printed && matches_types(args, &event) {
             print_events(session, args, std::slice::from_ref(event.as_ref()), false, out)?;
         }
     }
@@ -67,8 +67,9 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
 
 /// The field selector for `--for TYPE/NAME`.
 fn involved_object_selector(args: &EventsArgs) -> Result<String> {
-    let Some(about) = &args.r#for else { return Ok(String::new()) };
-    let (kind, name) = about.split_once('/').ok_or_else(|| anyhow!("--for {about:?}: expected TYPE/NAME"))?;
+    let Some(target) = &args.r#for else { return Ok(String::new()) };
+    let (kind, name) =
+        target.split_once('/').ok_or_else(|| anyhow!("--for {target:?}: expected TYPE/NAME"))?;
     Ok(format!("involvedObject.kind={},involvedObject.name={name}", resource_arg::resolve_kind(kind)?.kind))
 }
 
@@ -80,7 +81,7 @@ fn print_events(
     session: &Session,
     args: &EventsArgs,
     events: &[Object],
-    headed: bool,
+    with_headers: bool,
     out: &mut Output,
 ) -> Result<()> {
     let resource = resource_arg::resolve_kind("events")?;
@@ -90,7 +91,7 @@ fn print_events(
         .map(|event| table_view::cells(resource, event, false, args.all_namespaces, (session.now)()))
         .collect();
     let lines = text_table::format_rows(&headers, &rows);
-    for line in lines.into_iter().skip(usize::from(!headed)) {
+    for line in lines.into_iter().skip(usize::from(!with_headers)) {
         out.line(line)?;
     }
     Ok(out.write_bytes(b"")?)

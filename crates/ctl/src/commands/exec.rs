@@ -32,8 +32,8 @@ pub(crate) async fn run(session: &Session, args: &ExecArgs, out: &mut Output) ->
     let pod = pod_lookup::find_pod(session, pod).await?;
     let streams = StreamOptions::from_flags(*stdin, *tty, out)?;
     let container = pod_lookup::select_container(&pod, container, out)?;
-    let (sender, answers) = start_command(session, &pod, &container, args.command.clone(), streams).await?;
-    let code = container_process::relay_until_exit(answers, sender, to_request, streams, out).await?;
+    let (sender, responses) = start_command(session, &pod, &container, args.command.clone(), streams).await?;
+    let code = container_process::relay_until_exit(responses, sender, to_request, streams, out).await?;
     let code =
         code.ok_or_else(|| anyhow!("the connection closed before the command exited: see `xctl get pods`"))?;
     Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)))
@@ -60,8 +60,8 @@ pub(crate) async fn start_command(
     let first = ExecRequest { message: Some(exec_request::Message::Start(start)) };
     let (sender, requests) = container_process::request_stream(first);
     let mut pods = PodsClient::new(session.client.channel().await?);
-    let answers = pods.exec(requests).await.map_err(|status| from_status(&status))?.into_inner();
-    Ok((sender, answers))
+    let responses = pods.exec(requests).await.map_err(|status| from_status(&status))?.into_inner();
+    Ok((sender, responses))
 }
 
 fn to_request(input: ProcessInput) -> ExecRequest {

@@ -48,11 +48,11 @@ impl VersionSchemas {
     }
 
     fn kind_schema(&self, kind: &str, group: &str) -> Option<&Value> {
-        let is_it = |schema: &&Value| {
+        let has_kind = |schema: &&Value| {
             let kinds = schema.get("x-kubernetes-group-version-kind").and_then(Value::as_array);
             kinds.into_iter().flatten().any(|it| it["kind"] == kind && it["group"] == group)
         };
-        self.0.as_object()?.values().find(is_it)
+        self.0.as_object()?.values().find(has_kind)
     }
 
     /// Resolves a field's schema through lists, maps and references to the type of its elements.
@@ -99,12 +99,12 @@ fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
         .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
     let (mut schema, mut field) = (kind_schema, None);
     for name in fields.split('.').filter(|name| !name.is_empty()) {
-        let inner = schemas.element_schema(schema);
-        let known = inner.pointer("/properties").and_then(Value::as_object);
+        let element = schemas.element_schema(schema);
+        let known = element.pointer("/properties").and_then(Value::as_object);
         let Some(found) = known.and_then(|known| known.get(name)) else {
             let known = known.into_iter().flatten().map(|(name, _)| name.as_str());
-            let guess = similar_name(name, known).map(|near| format!(" (did you mean {near:?}?)"));
-            bail!("field {name:?} does not exist{}", guess.unwrap_or_default())
+            let hint = similar_name(name, known).map(|similar| format!(" (did you mean {similar:?}?)"));
+            bail!("field {name:?} does not exist{}", hint.unwrap_or_default())
         };
         (schema, field) = (found, Some(name));
     }
@@ -121,18 +121,20 @@ fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
         description(schema, schemas.element_schema(schema), columns)
     ));
     text.push_str(&possible_values("", schema));
-    let inner = schemas.element_schema(schema);
-    if inner.get("properties").is_some() {
+    let element = schemas.element_schema(schema);
+    if element.get("properties").is_some() {
         text.push_str("\nFIELDS:\n");
-        list_fields(&schemas, inner, recursive.then_some(1), columns, &mut text);
+        list_fields(&schemas, element, recursive.then_some(1), columns, &mut text);
     }
     Ok(text)
 }
 
 /// The description, indented and wrapped at words.
-fn description(schema: &Value, inner: &Value, columns: usize) -> String {
-    let of = |schema: &'_ Value| schema.get("description").and_then(Value::as_str).map(str::to_owned);
-    let text = of(schema).or_else(|| of(inner)).unwrap_or_else(|| "<empty>".to_owned());
+fn description(schema: &Value, element: &Value, columns: usize) -> String {
+    let own_description =
+        |schema: &'_ Value| schema.get("description").and_then(Value::as_str).map(str::to_owned);
+    let text =
+        own_description(schema).or_else(|| own_description(element)).unwrap_or_else(|| "<empty>".to_owned());
     wrap::wrap_indented(&format!("{}{text}", " ".repeat(INDENT)), INDENT, Some(columns))
 }
 
@@ -188,20 +190,20 @@ mod tests {
 
     #[test]
     fn explains_kinds_and_fields() {
-        let pods = explain("pods", false, 80).expect("known");
+        let pods = explain("pods", false, 80).expect("known field");
         assert!(pods.starts_with("KIND:       Pod\nVERSION:    v1\n\nDESCRIPTION:\n    "), "{pods}");
         assert!(pods.contains("\nFIELDS:\n  apiVersion\t<string>\n"), "{pods}");
-        let replicas = explain("deploy.spec.replicas", false, 80).expect("known");
+        let replicas = explain("deploy.spec.replicas", false, 80).expect("known field");
         let head = "GROUP:      apps\nKIND:       Deployment\nVERSION:    v1\n\nFIELD: replicas <integer>\n\nDESCRIPTION:\n";
         assert!(replicas.starts_with(head), "{replicas}");
-        let containers = explain("pod.spec.containers", false, 80).expect("known");
+        let containers = explain("pod.spec.containers", false, 80).expect("known field");
         assert!(containers.contains("FIELD: containers <[]Container>\n"), "{containers}");
         assert!(containers.contains("  name\t<string> -required-\n"), "{containers}");
         assert!(containers.lines().all(|line| line.chars().count() <= 80), "{containers}");
-        let all = explain("pod.spec", true, 80).expect("known");
+        let all = explain("pod.spec", true, 80).expect("known field");
         assert!(all.contains("\n    imagePullPolicy\t<string>\n"), "{all}");
         assert_eq!(
-            explain("pod.spec.contaners", false, 80).expect_err("unknown").to_string(),
+            explain("pod.spec.contaners", false, 80).expect_err("unknown field").to_string(),
             "field \"contaners\" does not exist (did you mean \"containers\"?)"
         );
     }

@@ -16,7 +16,7 @@ use crate::session::{Session, reference};
 #[derive(Args)]
 pub(crate) struct ExposeArgs {
     /// TYPE NAME or TYPE/NAME
-    #[arg(required = true)]
+    #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// The Service's name (default: the object's name)
     #[arg(long)]
@@ -70,7 +70,7 @@ pub(crate) async fn run(session: &Session, args: &ExposeArgs, out: &mut Output) 
     let session = &args.dry_run.writing_session(session);
     let services = resource_arg::resolve_kind("services")?;
     for (resource, name) in resource_arg::parse_named_objects(&args.words)? {
-        let object = session.client.get(resource, session.namespace_of(resource), &name).await?;
+        let object = session.client.get(resource, session.namespace_for(resource), &name).await?;
         let mut service = build_service(resource, &object, args)?;
         if !args.dry_run.is_client() {
             service = session.client.create(services, &service).await?;

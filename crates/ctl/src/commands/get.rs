@@ -22,7 +22,7 @@ pub(crate) use print::{full_value, print_value};
 #[derive(Args, Clone)]
 pub(crate) struct GetArgs {
     /// TYPE, TYPE NAME…, TYPE/NAME…, TYPE,TYPE or `all`
-    #[arg(required_unless_present = "filename", conflicts_with = "filename")]
+    #[arg(required_unless_present = "filename", conflicts_with = "filename", value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
@@ -83,7 +83,7 @@ pub(crate) enum StructuredFormat {
 /// Prints the selected objects.
 pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> Result<()> {
     let output = OutputFormat::with_template(args.output.as_ref(), args.template.as_deref())
-        .map_err(|why| anyhow!(why))?;
+        .map_err(|message| anyhow!(message))?;
     let args = &GetArgs { output, ..args.clone() };
     let mut missing = Vec::new();
     let mut groups = Vec::new();
@@ -104,9 +104,9 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
     if let Some(path) = &args.sort_by {
         groups.iter_mut().for_each(|(_, objects)| print::sort_by_path(objects, path));
     }
-    let is_nothing = groups.iter().all(|(_, objects)| objects.is_empty());
+    let is_empty = groups.iter().all(|(_, objects)| objects.is_empty());
     // If a named object is missing, print nothing: a script would take an empty list for the object.
-    if !(is_named && is_nothing) {
+    if !(is_named && is_empty) {
         print::print_objects(session, args, groups, out)?;
     }
     if missing.is_empty() { Ok(()) } else { bail!("{}", missing.join("; ")) }
@@ -121,15 +121,15 @@ async fn fetch_manifest_objects(
     for document in manifest::read_documents(session, &args.files).await? {
         let (resource, object) = document.map_err(|error| anyhow!(error))?;
         let (namespace, name) = (object.namespace(), object.name());
-        let present = if args.ignore_not_found {
-            let Some(present) = session.client.find(resource, namespace, name).await? else { continue };
-            present
+        let live = if args.ignore_not_found {
+            let Some(live) = session.client.find(resource, namespace, name).await? else { continue };
+            live
         } else {
             session.client.get(resource, namespace, name).await?
         };
         match groups.iter_mut().find(|(known, _)| std::ptr::eq(*known, resource)) {
-            Some((_, objects)) => objects.push(present),
-            None => groups.push((resource, vec![present])),
+            Some((_, objects)) => objects.push(live),
+            None => groups.push((resource, vec![live])),
         }
     }
     Ok(groups)
@@ -155,7 +155,7 @@ async fn fetch_objects(
     }
     let mut found = Vec::new();
     for name in &arg.names {
-        match session.client.get(arg.resource, session.namespace_of(arg.resource), name).await {
+        match session.client.get(arg.resource, session.namespace_for(arg.resource), name).await {
             Ok(object) => found.push(object),
             Err(error) if error.reason == xebec_client::Reason::NotFound => {
                 if !args.ignore_not_found {
@@ -169,5 +169,5 @@ async fn fetch_objects(
 }
 
 fn request_namespace<'a>(session: &'a Session, args: &GetArgs, resource: &Resource) -> &'a str {
-    if args.all_namespaces { "" } else { session.namespace_of(resource) }
+    if args.all_namespaces { "" } else { session.namespace_for(resource) }
 }

@@ -16,7 +16,7 @@ use crate::session::{Session, reference};
 #[derive(Args)]
 pub(crate) struct LabelArgs {
     /// TYPE NAME… or TYPE/NAME…, then KEY=VALUE… and KEY-…
-    #[arg(required_unless_present = "filename")]
+    #[arg(required_unless_present = "filename", value_name = "ARGS")]
     pub(crate) words: Vec<String>,
     /// List the current values instead of changing them
     #[arg(long)]
@@ -94,9 +94,9 @@ async fn label_object(
     out: &mut Output,
 ) -> Result<()> {
     let name = reference(resource, object.name());
-    let now = |key: &String| object.get(&["metadata", field, key]);
+    let current = |key: &String| object.get(&["metadata", field, key]);
     for (key, value) in changes {
-        if !args.overwrite && !value.is_null() && now(key).is_some_and(|now| now != value) {
+        if !args.overwrite && !value.is_null() && current(key).is_some_and(|current| current != value) {
             bail!("{name} already has {key}: use --overwrite to replace its value");
         }
     }
@@ -105,7 +105,7 @@ async fn label_object(
         ("labels", true) => "unlabeled",
         _ => "annotated",
     };
-    if changes.iter().all(|(key, value)| now(key).unwrap_or(&Value::Null) == value) {
+    if changes.iter().all(|(key, value)| current(key).unwrap_or(&Value::Null) == value) {
         out.line(format!("{name} not {word}"))?;
         return Ok(());
     }

@@ -21,7 +21,7 @@ use crate::session::Session;
 /// Default maximum number of containers that are read at the same time.
 const MAX_STREAMS: usize = 20;
 /// Default number of lines for each pod if a selector is used.
-const TAIL_OF_MANY: i64 = 10;
+const SELECTOR_TAIL_LINES: i64 = 10;
 
 /// Arguments of `logs`.
 #[derive(Args)]
@@ -31,7 +31,7 @@ pub(crate) struct LogsArgs {
     pub(crate) name: Option<String>,
     /// The container's name; the same as -c
     #[arg(value_name = "CONTAINER", conflicts_with_all = ["container", "all_containers"])]
-    pub(crate) own: Option<String>,
+    pub(crate) container_name: Option<String>,
     /// Select pods by label, such as app=web
     #[arg(short = 'l', long, conflicts_with = "name")]
     pub(crate) selector: Option<String>,
@@ -81,19 +81,19 @@ type LogChunk = Result<(String, Vec<u8>), ApiError>;
 /// Prints the logs.
 pub(crate) async fn run(session: &Session, args: &LogsArgs, out: &mut Output) -> Result<()> {
     let pods = select_pods(session, args, out).await?;
-    let mut all = Vec::new();
+    let mut targets = Vec::new();
     for pod in &pods {
-        all.extend(select_containers(args, pod, out)?);
+        targets.extend(select_containers(args, pod, out)?);
     }
-    let most = args.max_log_requests;
-    if all.len() > most {
+    let limit = args.max_log_requests;
+    if targets.len() > limit {
         bail!(
-            "{} containers exceed the limit of {most}: narrow the selector, or raise --max-log-requests",
-            all.len()
+            "{} containers exceed the limit of {limit}: narrow the selector, or raise --max-log-requests",
+            targets.len()
         );
     }
     let mut streams = Vec::new();
-    for (pod, container) in all {
+    for (pod, container) in targets {
         match open_stream(session, args, pod, &container)
             .await
             .with_context(|| format!("logs of {}", pod.name()))
@@ -140,8 +140,8 @@ fn select_containers<'a>(
         let names = containers.filter_map(|container| container["name"].as_str());
         return Ok(names.map(|name| (pod, name.to_owned())).collect());
     }
-    let named = args.own.as_deref().unwrap_or(&args.container);
-    Ok(vec![(pod, pod_lookup::select_container(pod, named, out)?)])
+    let requested = args.container_name.as_deref().unwrap_or(&args.container);
+    Ok(vec![(pod, pod_lookup::select_container(pod, requested, out)?)])
 }
 
 async fn open_stream(
@@ -150,8 +150,9 @@ async fn open_stream(
     pod: &Object,
     container: &str,
 ) -> Result<BoxStream<'static, LogChunk>, ApiError> {
-    let many = args.selector.is_some();
-    let tail = args.tail.or(many.then_some(TAIL_OF_MANY)).and_then(|lines| u32::try_from(lines).ok());
+    let has_selector = args.selector.is_some();
+    let tail =
+        args.tail.or(has_selector.then_some(SELECTOR_TAIL_LINES)).and_then(|lines| u32::try_from(lines).ok());
     let seconds = args.since.map(|since| u32::try_from(since.as_secs().max(1)).unwrap_or(u32::MAX));
     let request = LogsRequest {
         namespace: session.namespace.clone(),
@@ -166,13 +167,13 @@ async fn open_stream(
         since_time: args.since_time.clone().unwrap_or_default(),
         pod_uid: pod.uid().to_owned(),
     };
-    let answer = request_logs(session, &request).await?;
+    let response = request_logs(session, &request).await?;
     let prefix = if args.prefix || args.all_pods {
         format!("[pod/{}/{container}] ", pod.name())
     } else {
         String::new()
     };
-    Ok(answer
+    Ok(response
         .map(move |chunk| {
             let chunk = chunk.map_err(|status| from_status(&status))?;
             Ok((prefix.clone(), chunk.data.into()))

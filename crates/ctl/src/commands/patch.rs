@@ -21,7 +21,7 @@ use crate::session::update::is_unchanged;
 #[derive(Args)]
 pub(crate) struct PatchArgs {
     /// TYPE NAME… or TYPE/NAME…
-    #[arg(required_unless_present = "filename", conflicts_with = "filename")]
+    #[arg(required_unless_present = "filename", conflicts_with = "filename", value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
@@ -77,9 +77,9 @@ pub(crate) async fn run(session: &Session, args: &PatchArgs, out: &mut Output) -
         let after =
             writing.client.patch_subresource(resource, namespace, name, &args.subresource, &patch).await?;
         // A dry run does not change the resource version, so it cannot show whether the object changes.
-        let same = dry_run.suffix().is_empty() && is_unchanged(&before, &after);
-        let done = if same { "patched (no change)" } else { "patched" };
-        printer.print_change(&args.output_args, resource, after, done, out)?;
+        let unchanged = dry_run.suffix().is_empty() && is_unchanged(&before, &after);
+        let action = if unchanged { "patched (no change)" } else { "patched" };
+        printer.print_change(&args.output_args, resource, after, action, out)?;
     }
     Ok(())
 }
@@ -95,13 +95,13 @@ fn read_patch_text(args: &PatchArgs) -> Result<String> {
 }
 
 /// Parses a patch for objects of this kind.
-fn parse_patch(text: &str, form: PatchType, resource: Option<&Resource>) -> Result<Patch> {
+fn parse_patch(text: &str, patch_type: PatchType, resource: Option<&Resource>) -> Result<Patch> {
     let ParsedValue { value, duplicates } = manifest::parse_value(text, resource)
         .map_err(|error| anyhow!("unable to parse {text:?}: {error}"))?;
     for field in duplicates.iter().filter(|_| resource.is_none()) {
         warning(&format!("{field} appears twice: the last value is used"));
     }
-    match form {
+    match patch_type {
         PatchType::Json if !value.is_array() => {
             bail!("a JSON patch must be a list of operations: [{{\"op\": …, \"path\": …, \"value\": …}}]")
         }

@@ -55,9 +55,9 @@ pub(crate) async fn run(session: &Session, args: &PortForwardArgs, out: &mut Out
                 out.line(format!("Handling connection for {}", local_port(&stream)))?;
                 relays.spawn(relay::relay(session.client.clone(), target.clone(), port, stream));
             }
-            Some(ended) = relays.join_next() => {
-                if let Ok(Err(why)) = ended {
-                    out.note(format!("error: {why:#}"))?;
+            Some(outcome) = relays.join_next() => {
+                if let Ok(Err(error)) = outcome {
+                    out.note(format!("error: {error:#}"))?;
                 }
             }
         }
@@ -82,23 +82,23 @@ async fn listen(addresses: &[String], port: u16) -> Result<Vec<TcpListener>> {
     let mut listeners: Vec<TcpListener> = Vec::new();
     for address in addresses {
         if address == "localhost" {
-            let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
-            let also = first.as_ref().ok().and_then(|first| Some(first.local_addr().ok()?.port()));
-            let second = TcpListener::bind((Ipv6Addr::LOCALHOST, also.unwrap_or(port))).await;
-            match (first, second) {
-                (Err(why), Err(_)) => bail!(listen_error(port, &why)),
-                (first, second) => listeners.extend(first.into_iter().chain(second)),
+            let ipv4 = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+            let bound_port = ipv4.as_ref().ok().and_then(|ipv4| Some(ipv4.local_addr().ok()?.port()));
+            let ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, bound_port.unwrap_or(port))).await;
+            match (ipv4, ipv6) {
+                (Err(error), Err(_)) => bail!(listen_error(port, &error)),
+                (ipv4, ipv6) => listeners.extend(ipv4.into_iter().chain(ipv6)),
             }
             continue;
         }
         let ip: IpAddr =
             address.parse().with_context(|| format!("--address {address}: not an IP address"))?;
         let listener = TcpListener::bind(SocketAddr::new(ip, port)).await;
-        listeners.push(listener.map_err(|why| anyhow::anyhow!(listen_error(port, &why)))?);
+        listeners.push(listener.map_err(|error| anyhow::anyhow!(listen_error(port, &error)))?);
     }
     Ok(listeners)
 }
 
-fn listen_error(port: u16, why: &std::io::Error) -> String {
-    format!("unable to listen on port {port}: {why}: choose another port, or use :REMOTE for any free port")
+fn listen_error(port: u16, error: &std::io::Error) -> String {
+    format!("unable to listen on port {port}: {error}: choose another port, or use :REMOTE for any free port")
 }

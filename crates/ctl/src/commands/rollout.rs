@@ -43,7 +43,7 @@ pub(crate) enum RolloutCommand {
 #[derive(Args)]
 pub(crate) struct WorkloadArgs {
     /// TYPE NAME…, TYPE/NAME…, or TYPE for all workloads of that kind
-    #[arg(required = true)]
+    #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// Select workloads by label, such as app=web
     #[arg(short = 'l', long, default_value = "")]
@@ -117,8 +117,8 @@ pub(crate) async fn run(session: &Session, command: &RolloutCommand, out: &mut O
                 if resource.kind == "StatefulSet" {
                     bail!("undo is only supported for deployments and daemonsets so far");
                 }
-                let done = undo::run(session, resource, &name, args.to_revision).await?;
-                out.line(format!("{} {done}", reference(resource, &name)))?;
+                let message = undo::run(session, resource, &name, args.to_revision).await?;
+                out.line(format!("{} {message}", reference(resource, &name)))?;
             }
         }
     }
@@ -130,7 +130,7 @@ async fn resolve_workloads(
     session: &Session,
     args: &WorkloadArgs,
 ) -> Result<Vec<(&'static Resource, String)>> {
-    let mut named = Vec::new();
+    let mut workloads = Vec::new();
     for arg in resource_arg::parse_resource_args(&args.words)? {
         let resource = arg.resource;
         if resource.group != "apps" || !matches!(resource.kind, "Deployment" | "DaemonSet" | "StatefulSet") {
@@ -140,24 +140,24 @@ async fn resolve_workloads(
             if !args.selector.is_empty() {
                 bail!("names cannot be combined with -l");
             }
-            named.extend(arg.names.into_iter().map(|name| (resource, name)));
+            workloads.extend(arg.names.into_iter().map(|name| (resource, name)));
             continue;
         }
         let params = ListParams { label_selector: args.selector.clone(), ..ListParams::default() };
         let list = session.client.list(resource, &session.namespace, &params).await?;
-        named.extend(list.items.iter().map(|object| (resource, object.name().to_owned())));
+        workloads.extend(list.items.iter().map(|object| (resource, object.name().to_owned())));
     }
-    if named.is_empty() {
+    if workloads.is_empty() {
         bail!("no matching workloads in namespace {}", session.namespace);
     }
-    Ok(named)
+    Ok(workloads)
 }
 
 async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &mut Output) -> Result<()> {
-    let word = if paused { "paused" } else { "resumed" };
+    let action = if paused { "paused" } else { "resumed" };
     for (resource, name) in resolve_workloads(session, args).await? {
         if resource.kind != "Deployment" {
-            bail!("{} cannot be {word}: only deployments can", resource.plural);
+            bail!("{} cannot be {action}: only deployments can", resource.plural);
         }
         let changed = update_with_retry(session, resource, &name, |object| {
             if paused {
@@ -171,7 +171,7 @@ async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &
             let state = if paused { "already paused" } else { "not paused" };
             bail!("{} is {state}", reference(resource, &name));
         }
-        out.line(format!("{} {word}", reference(resource, &name)))?;
+        out.line(format!("{} {action}", reference(resource, &name)))?;
     }
     Ok(())
 }

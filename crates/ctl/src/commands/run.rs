@@ -77,37 +77,37 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) output_args: DryRunOutputArgs,
     /// Arguments for the image's command
-    #[arg(last = true)]
+    #[arg(last = true, value_name = "ARGS")]
     pub(crate) words: Vec<String>,
 }
 
 /// Creates the pod. If attached, returns the container's exit code.
 pub(crate) async fn run(session: &Session, args: &RunArgs, out: &mut Output) -> Result<ExitCode> {
-    let follows = args.attach || args.stdin;
-    if args.rm && !follows {
+    let attaches = args.attach || args.stdin;
+    if args.rm && !attaches {
         bail!("--rm requires --attach or -i");
     }
     let is_dry_run = !args.output_args.dry_run.suffix().is_empty();
-    if follows && is_dry_run {
+    if attaches && is_dry_run {
         bail!("--dry-run cannot be combined with --attach or -i");
     }
     let pods = resource_arg::resolve_kind("pods")?;
     let pod = create_object(session, args, pods, build_pod(args)?).await?;
-    let mut all = Vec::new();
+    let mut objects = Vec::new();
     if args.expose {
         let services = resource_arg::resolve_kind("services")?;
-        all.push((services, create_object(session, args, services, build_service(args)?).await?));
+        objects.push((services, create_object(session, args, services, build_service(args)?).await?));
     }
-    if !follows {
-        all.push((pods, pod));
+    if !attaches {
+        objects.push((pods, pod));
         let mut printer = ChangePrinter::default();
-        for (resource, object) in all {
+        for (resource, object) in objects {
             printer.print_change(&args.output_args, resource, object, "created", out)?;
         }
         return Ok(ExitCode::SUCCESS);
     }
     let streams = StreamOptions::from_flags(args.stdin, args.tty, out)?;
-    let followed = attach_when_running(session, &args.name, streams, out).await;
+    let attached = attach_when_running(session, &args.name, streams, out).await;
     if args.rm {
         let params = DeleteParams { uid: pod.uid().to_owned(), ..DeleteParams::default() };
         session.client.delete(pods, &session.namespace, &args.name, &params).await?;
@@ -115,7 +115,7 @@ pub(crate) async fn run(session: &Session, args: &RunArgs, out: &mut Output) -> 
             out.note(format!("pod {:?} deleted from {} namespace", args.name, session.namespace))?;
         }
     }
-    Ok(ExitCode::from(u8::try_from(followed?.unwrap_or_default()).unwrap_or(u8::MAX)))
+    Ok(ExitCode::from(u8::try_from(attached?.unwrap_or_default()).unwrap_or(u8::MAX)))
 }
 
 /// Creates the object, unless this is a client-side dry run.
@@ -148,8 +148,8 @@ fn build_pod(args: &RunArgs) -> Result<Object> {
     if let Some(policy) = &args.image_pull_policy {
         container["imagePullPolicy"] = json!(policy);
     }
-    for (field, is_so) in [("stdin", args.stdin), ("stdinOnce", args.stdin), ("tty", args.tty)] {
-        if is_so {
+    for (field, is_enabled) in [("stdin", args.stdin), ("stdinOnce", args.stdin), ("tty", args.tty)] {
+        if is_enabled {
             container[field] = true.into();
         }
     }

@@ -13,7 +13,7 @@ use crate::session::{Session, reference};
 #[derive(Args)]
 pub(crate) struct ScaleArgs {
     /// TYPE NAME… or TYPE/NAME…
-    #[arg(required_unless_present = "filename")]
+    #[arg(required_unless_present = "filename", value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,
@@ -34,9 +34,9 @@ pub(crate) async fn run(session: &Session, args: &ScaleArgs, out: &mut Output) -
         }
         if let Some(expected) = args.current_replicas {
             let scale = session.client.get_subresource(resource, &namespace, &name, "scale").await?;
-            let now = scale.get(&["spec", "replicas"]).and_then(Value::as_u64).unwrap_or_default();
-            if now != u64::from(expected) {
-                bail!("{} has {now} replicas, not {expected}", reference(resource, &name));
+            let current = scale.get(&["spec", "replicas"]).and_then(Value::as_u64).unwrap_or_default();
+            if current != u64::from(expected) {
+                bail!("{} has {current} replicas, not {expected}", reference(resource, &name));
             }
         }
         let patch = Patch::Merge(json!({"spec": {"replicas": args.replicas}}));

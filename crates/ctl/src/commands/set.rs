@@ -30,7 +30,7 @@ pub(crate) enum SetCommand {
 #[derive(Args)]
 pub(crate) struct SetArgs {
     /// TYPE NAME or TYPE/NAME, followed by the changes
-    #[arg(required_unless_present = "filename")]
+    #[arg(required_unless_present = "filename", value_name = "ARGS")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,
@@ -158,11 +158,11 @@ fn containers_mut<'a>(object: &'a mut Object, pattern: &str) -> Result<Vec<&'a m
     let lists = spec.into_iter().flat_map(serde_json::Map::iter_mut);
     let lists = lists.filter(|(key, _)| matches!(key.as_str(), "containers" | "initContainers"));
     let all = lists.filter_map(|(_, list)| list.as_array_mut()).flatten();
-    let chosen: Vec<&mut Value> = all.filter(|container| matches_name(pattern, container)).collect();
-    if chosen.is_empty() {
+    let selected: Vec<&mut Value> = all.filter(|container| matches_name(pattern, container)).collect();
+    if selected.is_empty() {
         bail!("{name} has no container {pattern:?}");
     }
-    Ok(chosen)
+    Ok(selected)
 }
 
 /// Returns whether a container's name matches a pattern with at most one `*`.

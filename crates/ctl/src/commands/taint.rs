@@ -17,7 +17,7 @@ const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 #[derive(Args)]
 pub(crate) struct TaintArgs {
     /// nodes NAME…, then KEY[=VALUE]:EFFECT… and KEY[:EFFECT]-…
-    #[arg(required = true)]
+    #[arg(required = true, value_name = "ARGS")]
     pub(crate) words: Vec<String>,
     #[command(flatten)]
     pub(crate) object_selector: ObjectSelector,
@@ -66,7 +66,7 @@ pub(crate) async fn run(session: &Session, args: &TaintArgs, out: &mut Output) -
 }
 
 fn parse_change(word: &str) -> Result<TaintChange> {
-    let wrong = || {
+    let syntax_error = || {
         anyhow!(
             "{word:?}: expected KEY[=VALUE]:EFFECT or KEY[:EFFECT]-, where EFFECT is one of {}",
             EFFECTS.join(", ")
@@ -76,13 +76,13 @@ fn parse_change(word: &str) -> Result<TaintChange> {
     let (body, effect) = body.rsplit_once(':').map_or((body, None), |(body, effect)| (body, Some(effect)));
     let (key, value) = body.split_once('=').unwrap_or((body, ""));
     if key.is_empty() || effect.is_some_and(|effect| !EFFECTS.contains(&effect)) {
-        return Err(wrong());
+        return Err(syntax_error());
     }
     let (key, effect) = (key.to_owned(), effect.map(str::to_owned));
     if removes {
         return Ok(TaintChange::Remove { key, effect });
     }
-    Ok(TaintChange::Set { key, value: value.to_owned(), effect: effect.ok_or_else(wrong)? })
+    Ok(TaintChange::Set { key, value: value.to_owned(), effect: effect.ok_or_else(syntax_error)? })
 }
 
 fn apply_changes(node: &mut Object, changes: &[TaintChange], overwrite: bool) -> Result<()> {
@@ -132,7 +132,7 @@ mod tests {
 
     fn after(changes: &str, overwrite: bool) -> String {
         let value = json!({"metadata": {"name": "n1"}, "spec": {"taints": [{"key": "a", "value": "1", "effect": "NoSchedule"}]}});
-        let mut node = Object::from_json(value.to_string().as_bytes()).expect("an object");
+        let mut node = Object::from_json(value.to_string().as_bytes()).expect("valid object");
         let changes = changes.split(' ').map(parse_change).collect::<Result<Vec<_>>>();
         match changes.and_then(|changes| apply_changes(&mut node, &changes, overwrite)) {
             Ok(()) => node.get(&["spec", "taints"]).map(Value::to_string).unwrap_or_default(),

@@ -74,18 +74,18 @@ async fn create(session: &Session, args: &CreateTokenArgs, out: &mut Output) -> 
         uses: args.uses.unwrap_or_default(),
     };
     // Safe to retry: an unused duplicate token expires.
-    let answer = session.client.ask(true, |channel| {
+    let response = session.client.ask(true, |channel| {
         let request = request.clone();
         async move { Ok(ClusterClient::new(channel).create_token(request).await?.into_inner()) }
     });
-    Ok(out.line(answer.await?.token)?)
+    Ok(out.line(response.await?.token)?)
 }
 
 async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Result<()> {
-    let answer = session.client.ask(true, |channel| async move {
+    let response = session.client.ask(true, |channel| async move {
         Ok(ClusterClient::new(channel).list_tokens(ListTokensRequest {}).await?.into_inner())
     });
-    let tokens = answer.await?.tokens;
+    let tokens = response.await?.tokens;
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
             let tokens: Vec<Value> = tokens.iter().map(to_json).collect();

@@ -97,11 +97,11 @@ fn millicores(usage: &Usage) -> u64 {
 
 async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) -> Result<()> {
     let name = args.name.clone().unwrap_or_default();
-    let answer = session.client.ask(true, |channel| {
+    let response = session.client.ask(true, |channel| {
         let request = NodeMetricsRequest { name: name.clone() };
         async move { Ok(MetricsClient::new(channel).nodes(request).await?.into_inner()) }
     });
-    let measured = answer.await?.nodes;
+    let measured = response.await?.nodes;
     let known =
         session.client.list(resource_arg::resolve_kind("nodes")?, "", &ListParams::default()).await?.items;
     let mut rows = Vec::new();
@@ -112,18 +112,19 @@ async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) ->
             rows.push(UsageRow { cells: cells.to_vec(), usage: Usage::default() });
             continue;
         };
-        let has = known.iter().find(|known| known.name() == node.name);
-        let has = Resources::from_quantities(has.and_then(|node| node.get(&["status", "allocatable"])));
-        let share = |used: u64, all: i128| {
-            if all > 0 { format!("{}%", i128::from(used) * 100 / all) } else { "<unknown>".to_owned() }
+        let allocatable = known.iter().find(|known| known.name() == node.name);
+        let allocatable =
+            Resources::from_quantities(allocatable.and_then(|node| node.get(&["status", "allocatable"])));
+        let share = |used: u64, total: i128| {
+            if total > 0 { format!("{}%", i128::from(used) * 100 / total) } else { "<unknown>".to_owned() }
         };
         let (cpu, memory) = (millicores(&usage), usage.memory_working_set_bytes);
         let cells = vec![
             node.name,
             format!("{cpu}m"),
-            share(cpu, has.cpu_millis),
+            share(cpu, allocatable.cpu_millis),
             format!("{}Mi", memory / MIB),
-            share(memory, has.memory_bytes),
+            share(memory, allocatable.memory_bytes),
         ];
         rows.push(UsageRow { cells, usage });
     }
@@ -137,33 +138,35 @@ async fn show_pods(session: &Session, args: &TopPodsArgs, out: &mut Output) -> R
         name: args.name.clone().unwrap_or_default(),
         label_selector: args.selector.clone(),
     };
-    let answer = session.client.ask(true, |channel| {
+    let response = session.client.ask(true, |channel| {
         let request = request.clone();
         async move { Ok(MetricsClient::new(channel).pods(request).await?.into_inner()) }
     });
-    let answer = answer.await?;
-    for error in &answer.errors {
+    let response = response.await?;
+    for error in &response.errors {
         out.note(format!("Warning: {error}"))?;
     }
-    if answer.pods.is_empty() {
+    if response.pods.is_empty() {
         if args.name.is_some() {
             bail!("metrics not available yet: the pod is not running");
         }
         return Ok(out.note("No resources found")?);
     }
     let mut rows = Vec::new();
-    for pod in answer.pods {
+    for pod in response.pods {
         let namespace = if args.all_namespaces { vec![pod.namespace.clone()] } else { Vec::new() };
-        let of = |container: Option<&str>, usage: Usage| {
+        let usage_row = |container: Option<&str>, usage: Usage| {
             let names = std::iter::once(pod.name.clone()).chain(container.map(str::to_owned));
             let amounts =
                 [format!("{}m", millicores(&usage)), format!("{}Mi", usage.memory_working_set_bytes / MIB)];
             UsageRow { cells: namespace.iter().cloned().chain(names).chain(amounts).collect(), usage }
         };
         if args.containers {
-            rows.extend(pod.containers.iter().map(|it| of(Some(&it.name), it.usage.unwrap_or_default())));
+            rows.extend(
+                pod.containers.iter().map(|it| usage_row(Some(&it.name), it.usage.unwrap_or_default())),
+            );
         } else {
-            rows.push(of(None, total_usage(pod.containers.iter().filter_map(|it| it.usage))));
+            rows.push(usage_row(None, total_usage(pod.containers.iter().filter_map(|it| it.usage))));
         }
     }
     let mut headers = if args.all_namespaces { vec!["NAMESPACE"] } else { Vec::new() };

@@ -29,16 +29,16 @@ pub(crate) async fn run(global: &GlobalArgs, args: &VersionArgs, out: &mut Outpu
     if let Some(form) = args.output {
         let mut value = json!({"clientVersion": {"gitVersion": client}});
         if !args.client {
-            let answer = connection::open_session(global)?.client.discover().await?;
-            value["serverVersion"] = json!({"gitVersion": format!("v{}", answer.version)});
+            let response = connection::open_session(global)?.client.discover().await?;
+            value["serverVersion"] = json!({"gitVersion": format!("v{}", response.version)});
         }
         print_value(&value, Some(form.into()), out)?;
         return Ok(ExitCode::SUCCESS);
     }
     out.line(format!("Client Version: {client}"))?;
     if !args.client {
-        let answer = connection::open_session(global)?.client.discover().await?;
-        out.line(format!("Server Version: v{}", answer.version))?;
+        let response = connection::open_session(global)?.client.discover().await?;
+        out.line(format!("Server Version: v{}", response.version))?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -52,13 +52,13 @@ mod tests {
     #[tokio::test]
     async fn prints_the_client_version_as_json() {
         let words = ["xctl", "version", "--client", "-o", "json"].map(std::ffi::OsString::from);
-        let cli = crate::parse(words).expect("a command");
+        let cli = crate::parse(words).expect("valid command line");
         let Command::Version(args) = cli.command else { panic!("version") };
         let sink = CapturedOutput::default();
         let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
-        run(&cli.global, &args, &mut out).await.expect("printed");
-        let value: serde_json::Value = serde_json::from_str(&sink.text()).expect("JSON");
-        let wanted = format!("v{}", env!("CARGO_PKG_VERSION"));
-        assert_eq!(value, json!({"clientVersion": {"gitVersion": wanted}}));
+        run(&cli.global, &args, &mut out).await.expect("command succeeds");
+        let value: serde_json::Value = serde_json::from_str(&sink.text()).expect("valid JSON");
+        let expected = format!("v{}", env!("CARGO_PKG_VERSION"));
+        assert_eq!(value, json!({"clientVersion": {"gitVersion": expected}}));
     }
 }

@@ -21,7 +21,7 @@ use condition::WaitCondition;
 #[derive(Args)]
 pub(crate) struct WaitArgs {
     /// TYPE NAME… or TYPE/NAME…
-    #[arg(required_unless_present = "filename")]
+    #[arg(required_unless_present = "filename", value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// condition=NAME[=VALUE], jsonpath='{PATH}'[=VALUE], create or delete
     #[arg(long, value_parser = WaitCondition::parse)]
@@ -38,7 +38,7 @@ const LONGEST_TIMEOUT: Duration = Duration::from_secs(7 * 86_400);
 
 fn parse_timeout(text: &str) -> Result<Duration, String> {
     match text.strip_prefix('-') {
-        Some(below) => durations::parse(below).map(|_| LONGEST_TIMEOUT),
+        Some(magnitude) => durations::parse(magnitude).map(|_| LONGEST_TIMEOUT),
         None => durations::parse(text),
     }
 }
@@ -71,11 +71,11 @@ async fn wait_for_object(
     name: &str,
     deadline: Instant,
 ) -> Result<bool> {
-    let present = session.client.find(resource, namespace, name).await?;
-    if condition.is_met(present.as_ref()) {
+    let current = session.client.find(resource, namespace, name).await?;
+    if condition.is_met(current.as_ref()) {
         return Ok(true);
     }
-    if present.is_none() && !condition.allows_missing_object() {
+    if current.is_none() && !condition.allows_missing_object() {
         return Err(session.client.get(resource, namespace, name).await.map(drop).err().map_or_else(
             || anyhow!("{} has only just been created: try again", reference(resource, name)),
             Into::into,

@@ -27,7 +27,7 @@ const MAX_LOGS: usize = 3;
 #[derive(Args)]
 pub(crate) struct WhyArgs {
     /// TYPE/NAME or TYPE NAME, such as pod/web or service web
-    #[arg(required = true)]
+    #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// Print machine-readable output: {subject, healthy, reasons, fixes}
     #[arg(short, long, value_enum)]
@@ -44,8 +44,8 @@ pub(crate) enum DataFormat {
 }
 
 impl From<DataFormat> for StructuredFormat {
-    fn from(form: DataFormat) -> Self {
-        match form {
+    fn from(format: DataFormat) -> Self {
+        match format {
             DataFormat::Json => Self::Json,
             DataFormat::Yaml => Self::Yaml,
         }
@@ -54,63 +54,63 @@ impl From<DataFormat> for StructuredFormat {
 
 /// Explains each object.
 pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> Result<ExitCode> {
-    let mut answers = Vec::new();
-    kind_suggestion::check_words(session, &args.words).await?;
-    for (row, name) in resource_arg::parse_named_objects(&args.words)? {
-        answers.push(explain_object(session, row, &name).await?);
+    let mut explanations = Vec::new();
+    kind_suggestion::reject_bare_name(session, &args.words).await?;
+    for (resource, name) in resource_arg::parse_named_objects(&args.words)? {
+        explanations.push(explain_object(session, resource, &name).await?);
     }
-    let Some(form) = args.output else {
+    let Some(format) = args.output else {
         let columns = out.columns();
-        for answer in &answers {
-            out.line(wrap::wrap_text(&printable(&answer.paragraph()), columns))?;
+        for explanation in &explanations {
+            out.line(wrap::wrap_text(&printable(&explanation.paragraph()), columns))?;
         }
         return Ok(ExitCode::SUCCESS);
     };
-    let mut values: Vec<Value> = answers.iter().map(Explanation::to_json).collect();
+    let mut values: Vec<Value> = explanations.iter().map(Explanation::to_json).collect();
     let value = if values.len() == 1 { values.remove(0) } else { Value::Array(values) };
-    print_value(&value, Some(form.into()), out)?;
+    print_value(&value, Some(format.into()), out)?;
     Ok(ExitCode::SUCCESS)
 }
 
-async fn explain_object(session: &Session, row: &'static Resource, name: &str) -> Result<Explanation> {
-    let namespace = session.namespace_of(row);
-    let object = match session.client.get(row, namespace, name).await {
+async fn explain_object(session: &Session, resource: &'static Resource, name: &str) -> Result<Explanation> {
+    let namespace = session.namespace_for(resource);
+    let object = match session.client.get(resource, namespace, name).await {
         Ok(object) => object,
         Err(error) if error.reason == Reason::NotFound => {
-            return explain_missing(session, row, name, error).await;
+            return explain_missing(session, resource, name, error).await;
         }
         Err(error) => return Err(error.into()),
     };
     let mut facts = new_facts(session);
     facts_query::add_related(session, &object, &mut facts).await?;
-    let mut answer = xebec_why::explain(&facts, &object);
+    let mut explanation = xebec_why::explain(&facts, &object);
     for _ in 0..MAX_LOGS {
-        let Some(wanted) = answer.missing_log.clone() else { break };
+        let Some(log_key) = explanation.missing_log.clone() else { break };
         // If the node cannot be reached, the explanation is complete without the log.
-        let Ok(lines) = facts_query::log_tail(session, &wanted).await else { break };
-        facts.add_log(wanted, lines);
-        answer = xebec_why::explain(&facts, &object);
+        let Ok(lines) = facts_query::log_tail(session, &log_key).await else { break };
+        facts.add_log(log_key, lines);
+        explanation = xebec_why::explain(&facts, &object);
     }
-    Ok(answer)
+    Ok(explanation)
 }
 
 /// Facts without objects: the current time, and the default namespace. With `-n`, the default
 /// namespace is unknown.
 fn new_facts(session: &Session) -> ClusterFacts {
-    let own = (!session.namespace_is_forced).then(|| session.namespace.clone());
-    ClusterFacts::new((session.now)(), own)
+    let default_namespace = (!session.namespace_is_forced).then(|| session.namespace.clone());
+    ClusterFacts::new((session.now)(), default_namespace)
 }
 
 async fn explain_missing(
     session: &Session,
-    row: &'static Resource,
+    resource: &'static Resource,
     name: &str,
     error: ApiError,
 ) -> Result<Explanation> {
     let mut facts = new_facts(session);
-    let namespace = session.namespace_of(row);
-    facts_query::add_similar(session, row, namespace, &mut facts).await?;
-    let hints = xebec_why::explain_missing(&facts, row.kind, namespace, name);
+    let namespace = session.namespace_for(resource);
+    facts_query::add_similar(session, resource, namespace, &mut facts).await?;
+    let hints = xebec_why::explain_missing(&facts, resource.kind, namespace, name);
     if hints.is_empty() {
         return Err(error.into());
     }

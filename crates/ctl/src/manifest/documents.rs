@@ -45,8 +45,8 @@ impl ParsedManifest {
     pub(super) fn parse(source: &str, text: &str) -> Self {
         let mut reader = ManifestReader { source, count: 0, documents: Self::default() };
         if is_web_page(text) {
-            let why = "this is a web page, not a manifest: use the URL of the raw file";
-            reader.fail(1, why.to_owned());
+            let reason = "this is a web page, not a manifest: use the URL of the raw file";
+            reader.fail(1, reason.to_owned());
             return reader.documents;
         }
         for (first_line, document) in split_documents(text) {
@@ -137,7 +137,8 @@ impl ManifestReader<'_> {
         match yaml::parse(document, None, max_json_bytes(document)) {
             Ok(parsed) => self.add(first_line, parsed),
             Err(error) => {
-                let hint = explain_other_format(document).map(|why| format!(": {why}")).unwrap_or_default();
+                let hint =
+                    explain_other_format(document).map(|reason| format!(": {reason}")).unwrap_or_default();
                 self.fail(first_line + error.line.saturating_sub(1), format!("{}{hint}", error.message));
             }
         }
@@ -178,7 +179,7 @@ impl ManifestReader<'_> {
     }
 }
 
-/// Recognises Markdown and templates, which contain YAML or produce it.
+/// Recognizes Markdown and templates, which contain YAML or produce it.
 fn explain_other_format(text: &str) -> Option<&'static str> {
     if text.lines().any(|line| line.starts_with("```")) {
         return Some("lines that begin with ``` are Markdown: remove them");

@@ -134,10 +134,11 @@ impl Downloader {
             let _ = connection.await;
             std::future::pending::<Infallible>().await
         };
-        let silent = || anyhow!("the server sent no data for {} s", self.idle_timeout.as_secs());
+        let idle_error = || anyhow!("the server sent no data for {} s", self.idle_timeout.as_secs());
         let answer = async {
-            let response =
-                timeout(self.idle_timeout, sender.send_request(request)).await.map_err(|_| silent())??;
+            let response = timeout(self.idle_timeout, sender.send_request(request))
+                .await
+                .map_err(|_| idle_error())??;
             let status = response.status();
             if status.is_server_error() {
                 return Ok(FetchResponse::ServerError(status));
@@ -151,7 +152,9 @@ impl Downloader {
                 bail!("the server returned {status}: check the URL");
             }
             let (mut body, mut bytes) = (response.into_body(), Vec::new());
-            while let Some(frame) = timeout(self.idle_timeout, body.frame()).await.map_err(|_| silent())? {
+            while let Some(frame) =
+                timeout(self.idle_timeout, body.frame()).await.map_err(|_| idle_error())?
+            {
                 let frame = frame.context("the download was interrupted")?;
                 if let Some(data) = frame.data_ref() {
                     bytes.extend_from_slice(data);

@@ -15,9 +15,9 @@ pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-config
 
 /// The value of the annotation for a manifest.
 pub(crate) fn last_applied_value(manifest: &Object) -> String {
-    let mut kept = without_server_state(manifest);
-    kept.remove(&["metadata", "annotations", LAST_APPLIED]);
-    let mut text = String::from_utf8_lossy(&kept.to_json()).into_owned();
+    let mut stored = without_server_state(manifest);
+    stored.remove(&["metadata", "annotations", LAST_APPLIED]);
+    let mut text = String::from_utf8_lossy(&stored.to_json()).into_owned();
     // kubectl ends the value with a newline too, so neither tool sees a change.
     text.push('\n');
     text
@@ -57,18 +57,18 @@ fn merge_value(
     live: Option<Value>,
     field: Option<&'static Field>,
 ) -> Value {
-    let has =
+    let has_strategy =
         |strategy: &str| field.is_some_and(|field| field.patch_strategy.split(',').any(|it| it == strategy));
     match (modified, live) {
-        (Value::Object(modified), live) if !has("replace") => {
+        (Value::Object(modified), live) if !has_strategy("replace") => {
             let mut live = if let Some(Value::Object(live)) = live { live } else { JsonMap::new() };
-            if has("retainKeys") && switches_variant(modified, &live) {
+            if has_strategy("retainKeys") && switches_variant(modified, &live) {
                 live.retain(|key, _| modified.contains_key(key));
             }
             let original = original.and_then(Value::as_object);
             Value::Object(merge_maps(original, modified, live, field.and_then(element_type)))
         }
-        (Value::Array(modified), Some(Value::Array(live))) if has("merge") => {
+        (Value::Array(modified), Some(Value::Array(live))) if has_strategy("merge") => {
             let original = original.and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
             Value::Array(merge_lists(original, modified, live, field))
         }
@@ -121,15 +121,17 @@ fn merge_lists(
     field: Option<&'static Field>,
 ) -> Vec<Value> {
     let keys = field.map(merge_keys).unwrap_or_default();
-    let find = |list: &[Value], like: &Value| list.iter().position(|item| is_same_item(item, like, &keys));
+    let find = |list: &[Value], item_to_find: &Value| {
+        list.iter().position(|item| is_same_item(item, item_to_find, &keys))
+    };
     let mut merged: Vec<Value> = Vec::new();
     for item in modified {
-        let was = find(original, item).map(|index| &original[index]);
-        let is = find(&live, item).map(|index| live[index].clone());
-        merged.push(merge_value(was, item, is, field));
+        let original_item = find(original, item).map(|index| &original[index]);
+        let live_item = find(&live, item).map(|index| live[index].clone());
+        merged.push(merge_value(original_item, item, live_item, field));
     }
-    let is_theirs = |item: &Value| find(modified, item).is_none() && find(original, item).is_none();
-    merged.extend(live.into_iter().filter(is_theirs));
+    let is_foreign = |item: &Value| find(modified, item).is_none() && find(original, item).is_none();
+    merged.extend(live.into_iter().filter(is_foreign));
     merged
 }
 

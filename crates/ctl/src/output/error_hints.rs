@@ -6,9 +6,9 @@ use xebec_client::{ApiError, Reason};
 /// Formats an error for stderr.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
     let text = format!("{error:#}");
-    let next = error.chain().find_map(|cause| cause.downcast_ref::<ApiError>()).and_then(hint_for);
-    let line = match next {
-        Some(next) => format!("{text}; {next}"),
+    let hint = error.chain().find_map(|cause| cause.downcast_ref::<ApiError>()).and_then(hint_for);
+    let line = match hint {
+        Some(hint) => format!("{text}; {hint}"),
         None => text,
     };
     line.split('\n').map(str::trim).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
@@ -52,24 +52,24 @@ const KUSTOMIZE: &str = "pipe the output of `kubectl kustomize DIR` into `xctl a
 
 /// Formats an error of clap without the usage text, and refers to `--help`.
 pub(crate) fn format_usage_error(text: &str) -> String {
-    let own = text.split("\n\nUsage:").next().unwrap_or_default();
-    let own = own.split("\n\nFor more information").next().unwrap_or_default();
-    let words: Vec<&str> = own.trim_start_matches("error: ").split_whitespace().collect();
+    let message = text.split("\n\nUsage:").next().unwrap_or_default();
+    let message = message.split("\n\nFor more information").next().unwrap_or_default();
+    let words: Vec<&str> = message.trim_start_matches("error: ").split_whitespace().collect();
     let command = text.split("Usage: xctl ").nth(1).and_then(|usage| usage.split_whitespace().next());
     let command = command.filter(|word| word.chars().all(|c| c.is_ascii_lowercase() || c == '-'));
-    if let Some(instead) = alternative_for(own, command.unwrap_or_default()) {
-        let first = own.lines().next().unwrap_or_default().trim_start_matches("error: ");
-        return format!("{first}: {instead}");
+    if let Some(alternative) = alternative_for(message, command.unwrap_or_default()) {
+        let first = message.lines().next().unwrap_or_default().trim_start_matches("error: ");
+        return format!("{first}: {alternative}");
     }
     let command = command.map(|command| format!("{command} ")).unwrap_or_default();
     format!("{}; see `xctl {command}--help`", words.join(" "))
 }
 
 fn alternative_for(text: &str, command: &str) -> Option<&'static str> {
-    let known = KUBECTL_ALTERNATIVES.iter().find(|(quoted, _)| text.contains(quoted));
+    let alternative_entry = KUBECTL_ALTERNATIVES.iter().find(|(quoted, _)| text.contains(quoted));
     let argument = text.split("unexpected argument '").nth(1).filter(|word| !word.starts_with('-'));
-    match (known, argument, command) {
-        (Some((_, instead)), ..) => Some(*instead),
+    match (alternative_entry, argument, command) {
+        (Some((_, alternative)), ..) => Some(*alternative),
         (None, Some(_), "exec" | "run") => Some("put the command after --, as in `xctl exec web -- ls`"),
         _ => None,
     }
@@ -113,7 +113,10 @@ mod tests {
     fn formats_usage_errors_as_one_line() {
         use clap::Parser as _;
         let cases = [
-            ("get", "the following required arguments were not provided: <WORDS>...; see `xctl get --help`"),
+            (
+                "get",
+                "the following required arguments were not provided: <RESOURCE>...; see `xctl get --help`",
+            ),
             (
                 "delte",
                 "unrecognized subcommand 'delte' tip: some similar subcommands exist: 'create', 'delete'; \
@@ -126,7 +129,7 @@ mod tests {
                  custom-columns=NAME:.metadata.name; see `xctl --help`",
             ),
         ];
-        for (words, told) in [
+        for (words, output) in [
             (
                 "exec web ls",
                 "unexpected argument 'ls' found: put the command after --, as in `xctl exec web -- ls`",
@@ -146,35 +149,37 @@ mod tests {
         .chain(cases)
         {
             let words = std::iter::once("xctl").chain(words.split(' '));
-            let error = crate::cli::Cli::try_parse_from(words).err().expect("wrong");
-            assert_eq!(format_usage_error(&error.to_string()), told);
+            let error = crate::cli::Cli::try_parse_from(words).err().expect("invalid command line");
+            assert_eq!(format_usage_error(&error.to_string()), output);
         }
     }
 
     #[test]
     fn an_unreachable_node_gets_its_own_hint() {
         let mut error = ApiError::new(Reason::ServiceUnavailable, "node n1 has no session with any master");
-        let told = |error: &ApiError| format_error(&anyhow::Error::from(error.clone()));
-        assert!(told(&error).ends_with("; check that a majority of the masters is running, then try again"));
+        let render = |error: &ApiError| format_error(&anyhow::Error::from(error.clone()));
+        assert!(
+            render(&error).ends_with("; check that a majority of the masters is running, then try again")
+        );
         error.details.insert("kind".into(), "nodes".into());
         error.details.insert("name".into(), "n1".into());
         assert_eq!(
-            told(&error),
+            render(&error),
             "node n1 has no session with any master; `xctl why node/n1` explains the problem"
         );
     }
 
     #[test]
     fn only_missing_permissions_suggest_a_role_binding() {
-        let told = |message: &str| hint_for(&ApiError::new(Reason::Forbidden, message));
+        let render = |message: &str| hint_for(&ApiError::new(Reason::Forbidden, message));
         let role = "ask the cluster administrator for a role binding, or use another user's --kubeconfig";
-        let lacking = "pods is forbidden: User \"a\" cannot list resource \"pods\" in API group \"\"";
-        assert_eq!(told(lacking).as_deref(), Some(role));
+        let denied = "pods is forbidden: User \"a\" cannot list resource \"pods\" in API group \"\"";
+        assert_eq!(render(denied).as_deref(), Some(role));
         for refused in [
             "pods \"a\" is forbidden: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2",
             "pods \"a\" is forbidden: pod rejected: RuntimeClass \"b\" not found",
         ] {
-            assert_eq!(told(refused), None, "{refused}");
+            assert_eq!(render(refused), None, "{refused}");
         }
     }
 

@@ -3,7 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gtmpl_ng::{Context, FuncError, Limits, ParseError, Template, Value as Item};
+use gtmpl_ng::{Context, FuncError, Limits, ParseError, Template, Value as TemplateValue};
 use serde_json::Value;
 
 /// Maximum size of a template's output and of a function's result.
@@ -31,7 +31,7 @@ impl GoTemplate {
     /// The value does not have the structure that the template expects.
     pub(crate) fn print(&self, value: &Value) -> Result<String, String> {
         let template = compile(&self.0).map_err(|error| error.to_string())?;
-        template.render(&Context::from(item(value))).map_err(|error| error.to_string())
+        template.render(&Context::from(to_template_value(value))).map_err(|error| error.to_string())
     }
 }
 
@@ -47,35 +47,35 @@ fn compile(text: &str) -> Result<Template, ParseError> {
     Ok(template)
 }
 
-fn item(value: &Value) -> Item {
+fn to_template_value(value: &Value) -> TemplateValue {
     match value {
-        Value::Null => Item::Nil,
-        Value::Bool(value) => Item::from(*value),
+        Value::Null => TemplateValue::Nil,
+        Value::Bool(value) => TemplateValue::from(*value),
         Value::Number(number) => match (number.as_i64(), number.as_u64()) {
-            (Some(number), _) => Item::from(number),
-            (None, Some(number)) => Item::from(number),
-            (None, None) => Item::from(number.as_f64().unwrap_or_default()),
+            (Some(number), _) => TemplateValue::from(number),
+            (None, Some(number)) => TemplateValue::from(number),
+            (None, None) => TemplateValue::from(number.as_f64().unwrap_or_default()),
         },
-        Value::String(text) => Item::from(text.as_str()),
-        Value::Array(items) => Item::Array(items.iter().map(item).collect()),
-        Value::Object(fields) => {
-            Item::Map(fields.iter().map(|(key, value)| (key.clone(), item(value))).collect())
-        }
+        Value::String(text) => TemplateValue::from(text.as_str()),
+        Value::Array(items) => TemplateValue::Array(items.iter().map(to_template_value).collect()),
+        Value::Object(fields) => TemplateValue::Map(
+            fields.iter().map(|(key, value)| (key.clone(), to_template_value(value))).collect(),
+        ),
     }
 }
 
 /// `exists . "spec" "containers" 0`: returns whether the keys and indices lead to a value.
-fn exists(args: &[Item]) -> Result<Item, FuncError> {
+fn exists(args: &[TemplateValue]) -> Result<TemplateValue, FuncError> {
     let (mut found, steps) =
         args.split_first().ok_or_else(|| FuncError::AtLeastXArgs("exists".to_owned(), 1))?;
     for (at, step) in steps.iter().enumerate() {
-        let index = if let Item::Number(number) = step { number.as_u64() } else { None };
+        let index = if let TemplateValue::Number(number) = step { number.as_u64() } else { None };
         let index = index.and_then(|index| usize::try_from(index).ok());
         let next = match (found, step, index) {
-            (Item::Map(fields), Item::String(key), _) => fields.get(key),
-            (Item::Array(items), _, Some(index)) => items.get(index),
+            (TemplateValue::Map(fields), TemplateValue::String(key), _) => fields.get(key),
+            (TemplateValue::Array(items), _, Some(index)) => items.get(index),
             // An index into a string is a byte, and a byte has no elements.
-            (Item::String(text), _, Some(index)) => {
+            (TemplateValue::String(text), _, Some(index)) => {
                 return Ok((index < text.len() && at + 1 == steps.len()).into());
             }
             _ => None,
@@ -83,12 +83,12 @@ fn exists(args: &[Item]) -> Result<Item, FuncError> {
         let Some(next) = next else { return Ok(false.into()) };
         found = next;
     }
-    Ok((!matches!(found, Item::Nil | Item::NoValue)).into())
+    Ok((!matches!(found, TemplateValue::Nil | TemplateValue::NoValue)).into())
 }
 
 /// `.data.password | base64decode`: decodes Base64 text.
-fn base64decode(args: &[Item]) -> Result<Item, FuncError> {
-    let [Item::String(text)] = args else {
+fn base64decode(args: &[TemplateValue]) -> Result<TemplateValue, FuncError> {
+    let [TemplateValue::String(text)] = args else {
         return Err(FuncError::Generic("base64decode: expected one string".to_owned()));
     };
     let bytes = STANDARD
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_cause() {
-        for (template, told) in [
+        for (template, expected) in [
             ("{{.metadata.name", "unclosed"),
             ("{{nofunc 1}}", "nofunc"),
             ("{{.metadata.name.x}}", "fields"),
@@ -173,7 +173,7 @@ mod tests {
             (r#"{{base64decode "/w=="}}"#, "the value is not UTF-8"),
         ] {
             let error = print(template);
-            assert!(error.contains(told), "{template}: {error}");
+            assert!(error.contains(expected), "{template}: {error}");
         }
     }
 

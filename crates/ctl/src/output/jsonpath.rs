@@ -89,7 +89,7 @@ impl PathStep {
             Self::All => children(value),
             Self::Descend => descendants(value),
             Self::Union(steps) => steps.iter().flat_map(|step| step.select(value)).collect(),
-            Self::Filter(filter) => children(value).into_iter().filter(|item| filter.holds(item)).collect(),
+            Self::Filter(filter) => children(value).into_iter().filter(|item| filter.matches(item)).collect(),
         }
     }
 }
@@ -125,23 +125,23 @@ fn resolve_index(index: i64, length: usize) -> Option<usize> {
 
 fn slice(value: &Value, from: Option<i64>, to: Option<i64>) -> Vec<&Value> {
     let Some(items) = value.as_array() else { return Vec::new() };
-    let bound = |index: Option<i64>, otherwise: usize| {
-        index.map_or(otherwise, |it| resolve_index(it, items.len()).unwrap_or_default())
+    let bound = |index: Option<i64>, default: usize| {
+        index.map_or(default, |it| resolve_index(it, items.len()).unwrap_or_default())
     };
     let to = bound(to, items.len()).min(items.len());
     items.get(bound(from, 0)..to).into_iter().flatten().collect()
 }
 
 impl FilterExpression {
-    fn holds(&self, item: &Value) -> bool {
+    fn matches(&self, item: &Value) -> bool {
         let found = self.path.find(item);
         let Some((comparison, expected)) = &self.test else { return !found.is_empty() };
-        found.into_iter().any(|value| comparison.holds(value, expected))
+        found.into_iter().any(|value| comparison.matches(value, expected))
     }
 }
 
 impl Comparison {
-    fn holds(self, value: &Value, expected: &Value) -> bool {
+    fn matches(self, value: &Value, expected: &Value) -> bool {
         let order = match (value.as_f64(), expected.as_f64()) {
             (Some(a), Some(b)) => a.partial_cmp(&b),
             _ => Some(scalar(value).cmp(&scalar(expected))),

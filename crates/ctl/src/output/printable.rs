@@ -20,15 +20,15 @@ pub(crate) fn printable_cell(text: &str) -> Cow<'_, str> {
     }
 }
 
-fn needs_escape(letter: char) -> bool {
-    letter.is_control() && !matches!(letter, '\n' | '\t')
+fn needs_escape(character: char) -> bool {
+    character.is_control() && !matches!(character, '\n' | '\t')
 }
 
-fn escape(letter: char) -> String {
-    match letter {
-        _ if !needs_escape(letter) => letter.to_string(),
-        '\0'..='\u{1f}' | '\u{7f}' => format!("^{}", char::from(letter as u8 ^ 0x40)),
-        _ => format!("\\u{:04x}", u32::from(letter)),
+fn escape(character: char) -> String {
+    match character {
+        _ if !needs_escape(character) => character.to_string(),
+        '\0'..='\u{1f}' | '\u{7f}' => format!("^{}", char::from(character as u8 ^ 0x40)),
+        _ => format!("\\u{:04x}", u32::from(character)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Formats tables as kubectl does: columns separated by three spaces, without lines. Colours show the state
+//! Formats tables as kubectl does: columns separated by three spaces, without lines. Colors show the state
 //! and never change the text.
 
 use owo_colors::{OwoColorize as _, Style};
@@ -51,7 +51,7 @@ fn format_row(widths: &[usize], cells: &[String], style: impl Fn(usize) -> Style
     line
 }
 
-/// Columns whose values are coloured by state.
+/// Columns whose values are colored by state.
 const STATE_COLUMNS: &[&str] = &["STATUS", "PHASE", "CONDITION", "TYPE", "REACHABLE"];
 
 fn cell_style(headers: &[String], row: &[String], index: usize) -> Style {
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_coloured_by_their_meaning() {
+    fn conditions_are_colored_by_their_meaning() {
         let rows = [["Ready", "False"], ["MemoryPressure", "False"], ["Odd", "False"]];
         let rows: Vec<Vec<String>> = rows.iter().map(|row| row.map(str::to_owned).to_vec()).collect();
         let lines = format_rows(&["TYPE", "STATUS"], &rows);

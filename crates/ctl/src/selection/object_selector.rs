@@ -55,12 +55,12 @@ pub(crate) async fn resolve_targets(
     words: &[String],
     object_selector: &ObjectSelector,
 ) -> Result<Vec<Result<ObjectRef, String>>> {
-    let target = |chosen: SelectedObject| match chosen {
+    let target = |selected: SelectedObject| match selected {
         SelectedObject::Named(target) => target,
         SelectedObject::Found(resource, object) => object_ref(resource, &object),
     };
-    let chosen = select_objects(session, words, object_selector).await?;
-    Ok(chosen.into_iter().map(|it| it.map(target)).collect())
+    let selected = select_objects(session, words, object_selector).await?;
+    Ok(selected.into_iter().map(|it| it.map(target)).collect())
 }
 
 /// Fetches the selected objects.
@@ -73,8 +73,8 @@ pub(crate) async fn fetch_objects(
     object_selector: &ObjectSelector,
 ) -> Result<Vec<(&'static Resource, Object)>> {
     let mut objects = Vec::new();
-    for chosen in select_objects(session, words, object_selector).await? {
-        objects.push(match chosen.map_err(|error| anyhow!(error))? {
+    for selected in select_objects(session, words, object_selector).await? {
+        objects.push(match selected.map_err(|error| anyhow!(error))? {
             SelectedObject::Found(resource, object) => (resource, object),
             SelectedObject::Named((resource, namespace, name)) => {
                 (resource, session.client.get(resource, &namespace, &name).await?)
@@ -99,24 +99,24 @@ async fn select_objects(
     if object_selector.all_namespaces && !object_selector.has_query() {
         bail!("-A requires -l, --field-selector or --all: a name is only unique within a namespace");
     }
-    let mut chosen = Vec::new();
+    let mut selected = Vec::new();
     for arg in resource_arg::parse_resource_args(words)? {
         let resource = arg.resource;
         match (arg.names.is_empty(), object_selector.has_query()) {
             (false, false) => {
-                let namespace = session.namespace_of(resource);
+                let namespace = session.namespace_for(resource);
                 let named = arg.names.into_iter().map(|name| (resource, namespace.to_owned(), name));
-                chosen.extend(named.map(|target| Ok(SelectedObject::Named(target))));
+                selected.extend(named.map(|target| Ok(SelectedObject::Named(target))));
             }
             (true, true) => {
                 let found = list_matching(session, resource, object_selector).await?;
-                chosen.extend(found.into_iter().map(|object| Ok(SelectedObject::Found(resource, object))));
+                selected.extend(found.into_iter().map(|object| Ok(SelectedObject::Found(resource, object))));
             }
             (true, false) => bail!("specify the {} by name, or use -l SELECTOR or --all", resource.plural),
             (false, true) => bail!("names cannot be combined with -l, --field-selector or --all"),
         }
     }
-    Ok(chosen)
+    Ok(selected)
 }
 
 fn object_ref(resource: &'static Resource, object: &Object) -> ObjectRef {
@@ -128,7 +128,7 @@ async fn list_matching(
     resource: &'static Resource,
     object_selector: &ObjectSelector,
 ) -> Result<Vec<Object>> {
-    let namespace = if object_selector.all_namespaces { "" } else { session.namespace_of(resource) };
+    let namespace = if object_selector.all_namespaces { "" } else { session.namespace_for(resource) };
     let params = ListParams {
         label_selector: object_selector.selector.clone(),
         field_selector: object_selector.field_selector.clone(),

@@ -32,7 +32,7 @@ pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Objec
         ]);
     };
     let owner = resource_arg::resolve_kind(kind)?;
-    let object = session.client.get(owner, session.namespace_of(owner), name).await?;
+    let object = session.client.get(owner, session.namespace_for(owner), name).await?;
     if owner.kind == "Pod" {
         return Ok(vec![object]);
     }
@@ -51,30 +51,30 @@ pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Objec
 ///
 /// # Errors
 /// The pod has no container of that name.
-pub(crate) fn select_container(pod: &Object, named: &str, out: &mut Output) -> Result<String> {
+pub(crate) fn select_container(pod: &Object, requested: &str, out: &mut Output) -> Result<String> {
     let names = |field: &str| {
         let containers = pod.get(&["spec", field]).and_then(Value::as_array).into_iter().flatten();
         containers.filter_map(|container| container["name"].as_str()).collect::<Vec<_>>()
     };
-    let own = names("containers");
-    let is_there = |name: &str| {
-        own.contains(&name)
+    let regular = names("containers");
+    let exists = |name: &str| {
+        regular.contains(&name)
             || names("initContainers").contains(&name)
             || names("ephemeralContainers").contains(&name)
     };
-    if !named.is_empty() {
-        let there = is_there(named).then(|| named.to_owned());
-        return there.ok_or_else(|| {
-            anyhow!("pod {} has no container {named:?}: it has {}", pod.name(), own.join(", "))
+    if !requested.is_empty() {
+        let found = exists(requested).then(|| requested.to_owned());
+        return found.ok_or_else(|| {
+            anyhow!("pod {} has no container {requested:?}: it has {}", pod.name(), regular.join(", "))
         });
     }
-    if let Some(chosen) = pod.annotation(DEFAULT_CONTAINER).filter(|chosen| is_there(chosen)) {
-        return Ok(chosen.to_owned());
+    if let Some(annotated) = pod.annotation(DEFAULT_CONTAINER).filter(|annotated| exists(annotated)) {
+        return Ok(annotated.to_owned());
     }
-    let first = own.first().copied().unwrap_or_default();
-    if own.len() > 1 {
+    let first = regular.first().copied().unwrap_or_default();
+    if regular.len() > 1 {
         // A closed stderr is no reason to stop.
-        let _ = out.note(format!("Defaulted container {first:?} out of: {}", own.join(", ")));
+        let _ = out.note(format!("Defaulted container {first:?} out of: {}", regular.join(", ")));
     }
     Ok(first.to_owned())
 }

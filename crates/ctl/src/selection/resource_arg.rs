@@ -87,18 +87,18 @@ fn resolve_kinds(list: &str) -> Result<Vec<&'static Resource>> {
 /// Resolves a kind by its name, short name or `NAME.GROUP`.
 pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
     resource_table::resolve(word).ok_or_else(|| {
-        let near = resource_table::all().iter().find(|resource| {
-            let near = |name: &str| is_near(name, &word.to_ascii_lowercase());
-            near(resource.plural) || near(resource.singular)
+        let similar = resource_table::all().iter().find(|resource| {
+            let similar = |name: &str| is_typo(name, &word.to_ascii_lowercase());
+            similar(resource.plural) || similar(resource.singular)
         });
-        let guess =
-            near.map(|resource| format!(" (did you mean {:?}?)", resource.plural)).unwrap_or_default();
-        anyhow!("unknown kind {word:?}{guess}: `xctl api-resources` lists all kinds")
+        let hint =
+            similar.map(|resource| format!(" (did you mean {:?}?)", resource.plural)).unwrap_or_default();
+        anyhow!("unknown kind {word:?}{hint}: `xctl api-resources` lists all kinds")
     })
 }
 
 /// Returns whether the words differ by one letter or by two swapped letters.
-fn is_near(a: &str, b: &str) -> bool {
+fn is_typo(a: &str, b: &str) -> bool {
     strsim::osa_distance(a, b) <= 1
 }
 
@@ -106,7 +106,7 @@ fn is_near(a: &str, b: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn read(words: &str) -> String {
+    fn parse_and_format(words: &str) -> String {
         let words: Vec<String> = words.split_whitespace().map(String::from).collect();
         match parse_resource_args(&words) {
             Ok(all) => {
@@ -119,11 +119,11 @@ mod tests {
 
     #[test]
     fn parses_resource_arguments_like_kubectl() {
-        assert_eq!(read("po"), "pods[]");
-        assert_eq!(read("deploy web db"), "deployments[web db]");
-        assert_eq!(read("pod/a svc/b pods/c"), "pods[a c] services[b]");
-        assert_eq!(read("pods,svc,po"), "pods[] services[]");
-        assert_eq!(read("deployments.apps"), "deployments[]");
+        assert_eq!(parse_and_format("po"), "pods[]");
+        assert_eq!(parse_and_format("deploy web db"), "deployments[web db]");
+        assert_eq!(parse_and_format("pod/a svc/b pods/c"), "pods[a c] services[b]");
+        assert_eq!(parse_and_format("pods,svc,po"), "pods[] services[]");
+        assert_eq!(parse_and_format("deployments.apps"), "deployments[]");
     }
 
     #[test]
@@ -135,8 +135,8 @@ mod tests {
             ("pod/a b", "\"b\": expected TYPE/NAME for every object, or one TYPE followed by names"),
             ("all web", "`all` takes no names: use TYPE/NAME for each object"),
         ];
-        for (words, answer) in cases {
-            assert_eq!(read(words), answer);
+        for (words, expected) in cases {
+            assert_eq!(parse_and_format(words), expected);
         }
     }
 }

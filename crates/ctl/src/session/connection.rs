@@ -72,20 +72,20 @@ fn find_kubeconfig(option: Option<&Path>, environment: &Environment) -> Result<P
     if let Some(path) = option {
         return Ok(path.to_owned());
     }
-    let mut places: Vec<PathBuf> = match &environment.kubeconfig {
+    let mut candidates: Vec<PathBuf> = match &environment.kubeconfig {
         Some(list) => list.split(':').filter(|path| !path.is_empty()).map(PathBuf::from).collect(),
         None => vec![PathBuf::from(SYSTEM_KUBECONFIG)],
     };
     if environment.kubeconfig.is_none()
         && let Some(home) = &environment.home
     {
-        places.push(home.join(".kube/config"));
+        candidates.push(home.join(".kube/config"));
     }
-    places.iter().find(|path| path.exists()).cloned().ok_or_else(|| {
-        let looked: Vec<String> = places.iter().map(|path| path.display().to_string()).collect();
+    candidates.iter().find(|path| path.exists()).cloned().ok_or_else(|| {
+        let searched: Vec<String> = candidates.iter().map(|path| path.display().to_string()).collect();
         anyhow!(
             "no kubeconfig found at {}: specify one with --kubeconfig FILE or KUBECONFIG",
-            looked.join(" or ")
+            searched.join(" or ")
         )
     })
 }
@@ -101,48 +101,48 @@ mod tests {
 
     #[tokio::test]
     async fn warns_about_an_expired_certificate() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("config");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let path = directory.path().join("config");
         let mut params = CertificateParams::default();
         params.not_after = rcgen::date_time_ymd(2020, 1, 1);
-        let key = KeyPair::generate().expect("a key");
-        let certificate = params.self_signed(&key).expect("signed").pem().into_bytes();
+        let key = KeyPair::generate().expect("key is generated");
+        let certificate = params.self_signed(&key).expect("certificate is signed").pem().into_bytes();
         let trust = Trust::Ca(certificate.clone());
         let identity = Identity::Certificate { certificate, key: key.serialize_pem().into_bytes() };
         let kubeconfig = Kubeconfig {
-            servers: vec!["https://127.0.0.1:1".parse().expect("a server")],
+            servers: vec!["https://127.0.0.1:1".parse().expect("valid server URL")],
             credentials: Credentials { trust, identity },
             namespace: "default".to_owned(),
             name: "xebec".to_owned(),
         };
-        kubeconfig.write(&path).expect("written");
+        kubeconfig.write(&path).expect("file is written");
         let global = GlobalArgs {
             kubeconfig: Some(path.clone()),
             context: None,
             namespace: None,
             request_timeout: Duration::from_secs(1),
         };
-        let (_, expiry_warning) = open_session_with_warning(&global).expect("a session");
-        let begins = format!("the client certificate of {} expired on 2020-01-01: ", path.display());
+        let (_, expiry_warning) = open_session_with_warning(&global).expect("session opens");
+        let prefix = format!("the client certificate of {} expired on 2020-01-01: ", path.display());
         assert!(
-            expiry_warning.as_ref().is_some_and(|expiry_warning| expiry_warning.starts_with(&begins)),
+            expiry_warning.as_ref().is_some_and(|expiry_warning| expiry_warning.starts_with(&prefix)),
             "{expiry_warning:?}"
         );
     }
 
     #[test]
     fn kubeconfig_option_precedes_environment_and_default_paths() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let file = folder.path().join("config");
-        std::fs::write(&file, "").expect("written");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let file = directory.path().join("config");
+        std::fs::write(&file, "").expect("file is written");
         let environment = |kubeconfig: Option<String>| Environment { kubeconfig, home: None };
         let option = Path::new("/given");
-        assert_eq!(find_kubeconfig(Some(option), &environment(None)).expect("given"), option);
+        assert_eq!(find_kubeconfig(Some(option), &environment(None)).expect("option is used"), option);
         let list = format!("/nowhere:{}", file.display());
-        assert_eq!(find_kubeconfig(None, &environment(Some(list))).expect("the second exists"), file);
+        assert_eq!(find_kubeconfig(None, &environment(Some(list))).expect("second path exists"), file);
         let error =
-            find_kubeconfig(None, &environment(Some("/nowhere".into()))).expect_err("it is not there");
-        let words = "no kubeconfig found at /nowhere: specify one with --kubeconfig FILE or KUBECONFIG";
-        assert_eq!(error.to_string(), words);
+            find_kubeconfig(None, &environment(Some("/nowhere".into()))).expect_err("file is missing");
+        let expected = "no kubeconfig found at /nowhere: specify one with --kubeconfig FILE or KUBECONFIG";
+        assert_eq!(error.to_string(), expected);
     }
 }

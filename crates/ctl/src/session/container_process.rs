@@ -15,7 +15,7 @@ use xebec_rpc::v1::{ExecResponse, TerminalSize, exec_response};
 
 use crate::output::{Output, terminal};
 
-/// Maximum number of messages that wait for the network.
+/// Maximum number of queued outgoing messages.
 const MAX_QUEUED_CHUNKS: usize = 16;
 const CHUNK_BYTES: usize = 16 << 10;
 
@@ -79,7 +79,7 @@ pub(crate) fn request_stream<T: Send + 'static>(first: T) -> (mpsc::Sender<T>, R
 /// An error of the server, or a signal that terminates this program. The terminal's mode is restored in any
 /// case.
 pub(crate) async fn relay_until_exit<T: Send + 'static>(
-    mut answers: Streaming<ExecResponse>,
+    mut responses: Streaming<ExecResponse>,
     sender: mpsc::Sender<T>,
     request: fn(ProcessInput) -> T,
     streams: StreamOptions,
@@ -100,7 +100,7 @@ pub(crate) async fn relay_until_exit<T: Send + 'static>(
     let mut code = None;
     loop {
         let message = tokio::select! {
-            message = answers.message() => message.map_err(|status| from_status(&status))?,
+            message = responses.message() => message.map_err(|status| from_status(&status))?,
             _ = terminated.recv() => bail!("terminated"),
             _ = hung_up.recv() => bail!("the terminal was closed"),
         };

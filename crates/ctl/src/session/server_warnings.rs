@@ -27,8 +27,9 @@ mod tests {
     fn a_warning_is_printed_once() {
         let printed = Arc::new(Mutex::new(Vec::new()));
         let lines = printed.clone();
-        let warn = deduplicated(move |text| lines.lock().expect("no panic").push(text.to_owned()));
+        let warn =
+            deduplicated(move |text| lines.lock().expect("lock is not poisoned").push(text.to_owned()));
         ["a", "b", "a", "b", "c"].into_iter().for_each(warn);
-        assert_eq!(*printed.lock().expect("no panic"), ["a", "b", "c"]);
+        assert_eq!(*printed.lock().expect("lock is not poisoned"), ["a", "b", "c"]);
     }
 }

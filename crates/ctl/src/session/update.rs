@@ -47,10 +47,10 @@ pub(crate) async fn update_with_retry(
     edit: impl Fn(&mut Object) -> Result<()>,
 ) -> Result<Option<Object>> {
     retry_on_conflict(async || {
-        let present = session.client.get(resource, session.namespace_of(resource), name).await?;
-        let mut edited = present.clone();
+        let current = session.client.get(resource, session.namespace_for(resource), name).await?;
+        let mut edited = current.clone();
         edit(&mut edited)?;
-        if edited == present {
+        if edited == current {
             return Ok(None);
         }
         Ok(Some(session.client.update(resource, &edited).await?))

@@ -13,7 +13,7 @@ async fn save(cluster: &TestCluster, name: &str, words: &str) {
 
 #[tokio::test]
 async fn every_command_accepts_the_output_of_get() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     save(&cluster, "paint.yaml", "cm paint").await;
     save(&cluster, "all.yaml", "cm,deploy,svc").await;
     cluster.write(
@@ -84,7 +84,7 @@ async fn every_command_accepts_the_output_of_get() {
         $ xctl apply -f DIR/job.yaml
         job.batch/once configured
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
     let [selected, uid] = ["{.spec.selector.matchLabels.*}", "{.metadata.uid}"]
         .map(|path| format!("get job once -o jsonpath={path}"));
     assert_eq!(cluster.xctl(&selected).await, cluster.xctl(&uid).await, "the new Job selects its own pods");
@@ -92,21 +92,21 @@ async fn every_command_accepts_the_output_of_get() {
 
 #[tokio::test]
 async fn replace_force_deletes_nothing_if_validation_fails() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster
         .write("paint.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: paint, labels: {a b: c}}}");
     let before = cluster.xctl("get cm paint -o yaml").await;
-    let told = cluster.xctl("replace --force -f DIR/paint.yaml").await;
-    let why = "error: configmap/paint: nothing was deleted because the new object was rejected: ConfigMap \
+    let output = cluster.xctl("replace --force -f DIR/paint.yaml").await;
+    let expected = "error: configmap/paint: nothing was deleted because the new object was rejected: ConfigMap \
          \"paint\" is invalid";
-    assert!(told.starts_with(why), "{told}");
+    assert!(output.starts_with(expected), "{output}");
     assert_eq!(cluster.xctl("get cm paint -o yaml").await, before);
 }
 
 /// The server can only check an address after the old Service is gone.
 #[tokio::test]
 async fn replace_force_restores_the_old_object_if_creation_fails() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let service = |name: &str, address: &str| {
         format!(
             "{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{clusterIP: {address}, ports: [{{port: 80}}]}}}}"
@@ -116,8 +116,8 @@ async fn replace_force_restores_the_old_object_if_creation_fails() {
     cluster.write("b.yaml", &service("b", "10.43.0.78"));
     cluster.xctl("create -f DIR/a.yaml,DIR/b.yaml").await;
     cluster.write("a.yaml", &service("a", "10.43.0.78"));
-    let told = cluster.xctl("replace --force -f DIR/a.yaml").await;
-    assert!(told.starts_with("error: service/a: cannot recreate the object: "), "{told}");
-    assert!(told.contains("; the old object was restored"), "{told}");
+    let output = cluster.xctl("replace --force -f DIR/a.yaml").await;
+    assert!(output.starts_with("error: service/a: cannot recreate the object: "), "{output}");
+    assert!(output.contains("; the old object was restored"), "{output}");
     assert_eq!(cluster.xctl("get svc a -o jsonpath={.spec.clusterIP}").await, "10.43.0.77");
 }

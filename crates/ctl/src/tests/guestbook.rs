@@ -2,15 +2,15 @@
 
 use expect_test::expect;
 
-use crate::tests::test_cluster::cluster;
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::start_api_server;
 
 const GUESTBOOK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/guestbook");
 
 #[tokio::test]
 async fn applies_shows_and_deletes_the_guestbook() {
-    let client = cluster().await;
-    let xctl = async |words: &str| typed(client.clone(), &words.replace("GUESTBOOK", GUESTBOOK)).await;
+    let client = start_api_server().await;
+    let xctl = async |words: &str| run_xctl(client.clone(), &words.replace("GUESTBOOK", GUESTBOOK)).await;
     let created = xctl("apply -f GUESTBOOK").await;
     expect![[r#"
         configmap/guestbook created

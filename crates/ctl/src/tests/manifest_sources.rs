@@ -11,7 +11,7 @@ use xebec_client::fake::Fake;
 use super::{object, xctl};
 
 /// The same text in every supported encoding.
-fn forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
+fn encodings(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     let (marked, windows) = (format!("\u{feff}{text}"), text.replace('\n', "\r\n"));
     let utf16 =
         |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
@@ -28,11 +28,14 @@ fn forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-fn manifests(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
-    let (folders, files): (Vec<_>, Vec<_>) = entries.partition(|path| path.is_dir());
-    let files = files.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "yaml"));
-    folders.iter().flat_map(|folder| manifests(folder)).chain(files).collect()
+fn manifests(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory)
+        .expect("directory is accessible")
+        .map(|entry| entry.expect("entry is readable").path());
+    let (directories, files): (Vec<_>, Vec<_>) = entries.partition(|path| path.is_dir());
+    let files =
+        files.into_iter().filter(|path| path.extension().is_some_and(|extension| extension == "yaml"));
+    directories.iter().flat_map(|directory| manifests(directory)).chain(files).collect()
 }
 
 #[tokio::test]
@@ -40,17 +43,17 @@ async fn reads_the_examples_in_every_encoding() {
     let fake = Fake::start().await;
     let examples = manifests(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples"));
     assert!(examples.len() >= 18, "{examples:?}");
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("saved.yaml");
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("saved.yaml");
     let words = format!("create --dry-run=client -o json -f {}", path.display());
     for example in examples {
-        let text = std::fs::read_to_string(&example).expect("a manifest");
-        std::fs::write(&path, &text).expect("written");
+        let text = std::fs::read_to_string(&example).expect("manifest is readable");
+        std::fs::write(&path, &text).expect("file is written");
         let clean = xctl(&fake, &words).await;
         assert!(clean.starts_with('{') && !clean.contains("[failed]"), "{clean}");
-        for (form, bytes) in forms(&text) {
-            std::fs::write(&path, bytes).expect("written");
-            assert_eq!(xctl(&fake, &words).await, clean, "{}: {form}", example.display());
+        for (variant, bytes) in encodings(&text) {
+            std::fs::write(&path, bytes).expect("file is written");
+            assert_eq!(xctl(&fake, &words).await, clean, "{}: {variant}", example.display());
         }
     }
 }
@@ -58,9 +61,9 @@ async fn reads_the_examples_in_every_encoding() {
 #[tokio::test]
 async fn errors_about_unreadable_files_contain_a_hint() {
     let fake = Fake::start().await;
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("directory is accessible");
     let start = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  ";
-    let mut told = String::new();
+    let mut output = String::new();
     for (name, bytes) in [
         ("latin.yaml", [start.as_bytes(), b"name: a\ndata: {city: W\xfcrzburg}\n"].concat()),
         ("space.yaml", format!("{start}name:\u{a0}web\n").into_bytes()),
@@ -73,9 +76,9 @@ async fn errors_about_unreadable_files_contain_a_hint() {
                 .into(),
         ),
     ] {
-        let path = folder.path().join(name);
-        std::fs::write(&path, bytes).expect("written");
-        told.push_str(&xctl(&fake, &format!("apply -f {}", path.display())).await);
+        let path = directory.path().join(name);
+        std::fs::write(&path, bytes).expect("file is written");
+        output.push_str(&xctl(&fake, &format!("apply -f {}", path.display())).await);
     }
     expect![[r#"
         error: latin.yaml: line 5 is not UTF-8 (byte 0xfc): save the file as UTF-8, or convert it, as in `iconv -f WINDOWS-1252 -t UTF-8 FILE`
@@ -92,7 +95,7 @@ async fn errors_about_unreadable_files_contain_a_hint() {
         error: capitals.yaml: document 4 (line 10): kind: missing: write it so, not "Kind"
         [failed]
     "#]]
-    .assert_eq(&told.replace(&format!("{}/", folder.path().display()), ""));
+    .assert_eq(&output.replace(&format!("{}/", directory.path().display()), ""));
     assert!(fake.store.get("configmaps", "default", "a").is_none());
 }
 
@@ -103,14 +106,14 @@ async fn reads_the_output_of_get_back() {
         "f": "🎉\r\n", "g": "\u{1b}[1m", "h": "2020-01-01", "i": "1_000", "j": " \n\n x\n"});
     fake.store.put(object(&json!({"apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": "texts", "namespace": "default"}, "data": data})));
-    let folder = tempfile::tempdir().expect("a folder");
-    for form in ["json", "yaml"] {
-        let path = folder.path().join(format!("texts.{form}"));
-        let text = xctl(&fake, &format!("get configmap texts -o {form}")).await;
-        std::fs::write(&path, text).expect("written");
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    for variant in ["json", "yaml"] {
+        let path = directory.path().join(format!("texts.{variant}"));
+        let text = xctl(&fake, &format!("get configmap texts -o {variant}")).await;
+        std::fs::write(&path, text).expect("file is written");
         let read = xctl(&fake, &format!("create --dry-run=client -o json -f {}", path.display())).await;
-        let read: serde_json::Value = serde_json::from_str(&read).expect("JSON");
-        assert_eq!(read["data"], data, "{form}");
+        let read: serde_json::Value = serde_json::from_str(&read).expect("valid JSON");
+        assert_eq!(read["data"], data, "{variant}");
     }
 }
 
@@ -119,26 +122,29 @@ async fn reads_patches_and_env_files_in_every_encoding() {
     let fake = Fake::start().await;
     fake.store.put(object(&json!({"apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": "paint", "namespace": "default"}, "data": {}})));
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("saved");
-    for (number, (form, bytes)) in forms("COLOR=größer\n\n# no\nSHAPE= round\n").into_iter().enumerate() {
-        std::fs::write(&path, bytes).expect("written");
-        let made = xctl(&fake, &format!("create cm e{number} --from-env-file {}", path.display())).await;
-        assert_eq!(made, format!("configmap/e{number} created\n"), "{form}");
-        let made = fake.store.get("configmaps", "default", &format!("e{number}")).expect("made");
-        assert_eq!(made.get(&["data"]), Some(&json!({"COLOR": "größer", "SHAPE": " round"})), "{form}");
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("saved");
+    for (number, (variant, bytes)) in
+        encodings("COLOR=größer\n\n# no\nSHAPE= round\n").into_iter().enumerate()
+    {
+        std::fs::write(&path, bytes).expect("file is written");
+        let created = xctl(&fake, &format!("create cm e{number} --from-env-file {}", path.display())).await;
+        assert_eq!(created, format!("configmap/e{number} created\n"), "{variant}");
+        let created =
+            fake.store.get("configmaps", "default", &format!("e{number}")).expect("creation succeeds");
+        assert_eq!(created.get(&["data"]), Some(&json!({"COLOR": "größer", "SHAPE": " round"})), "{variant}");
     }
-    for (form, bytes) in forms("data:\n  shape: round\n  on: yes\nimmutable: no\n") {
-        std::fs::write(&path, bytes).expect("written");
+    for (variant, bytes) in encodings("data:\n  shape: round\n  on: yes\nimmutable: no\n") {
+        std::fs::write(&path, bytes).expect("file is written");
         let words = format!("patch cm paint --type merge --patch-file {}", path.display());
         let patched = xctl(&fake, &words).await;
-        assert!(patched.starts_with("configmap/paint patched"), "{form}: {patched}");
-        let paint = fake.store.get("configmaps", "default", "paint").expect("there");
+        assert!(patched.starts_with("configmap/paint patched"), "{variant}: {patched}");
+        let paint = fake.store.get("configmaps", "default", "paint").expect("entry exists");
         let data = json!({"shape": "round", "on": "yes"});
         assert_eq!(
             (paint.get(&["data"]), paint.get(&["immutable"])),
             (Some(&data), Some(&json!(false))),
-            "{form}"
+            "{variant}"
         );
     }
 }
@@ -154,19 +160,19 @@ async fn prints_changed_objects_through_templates() {
 #[tokio::test]
 async fn reads_manifests_from_urls() {
     let fake = Fake::start().await;
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let address = format!("http://{}/maps.yaml", listener.local_addr().expect("bound"));
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let address = format!("http://{}/maps.yaml", listener.local_addr().expect("listener is bound"));
     let server = tokio::spawn(async move {
-        let (mut client, _) = listener.accept().await.expect("a client");
+        let (mut client, _) = listener.accept().await.expect("client connects");
         let mut request = [0; 4];
-        client.read_exact(&mut request).await.expect("a request");
+        client.read_exact(&mut request).await.expect("request arrives");
         let file = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: far}\n";
         let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{file}", file.len());
-        client.write_all(answer.as_bytes()).await.expect("sent");
+        client.write_all(answer.as_bytes()).await.expect("response is sent");
         // The client closes the connection.
         let _ = client.read_to_end(&mut Vec::new()).await;
         request
     });
     assert_eq!(xctl(&fake, &format!("apply -f {address}")).await, "configmap/far created\n");
-    assert_eq!(&server.await.expect("served"), b"GET ");
+    assert_eq!(&server.await.expect("server finishes"), b"GET ");
 }

@@ -12,7 +12,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_server::{Cluster, ClusterServer};
 
-use super::typed;
+use super::run_xctl;
 
 /// Allows the removal of m2 only, and records all requested removals.
 #[derive(Clone, Default)]
@@ -24,21 +24,21 @@ impl Cluster for FakeMasters {
         &self,
         _: Request<v1::ClusterStatusRequest>,
     ) -> Result<Response<v1::ClusterStatusResponse>, Status> {
-        Err(Status::unimplemented("not asked for"))
+        Err(Status::unimplemented("not used by these tests"))
     }
 
     async fn join_master(
         &self,
         _: Request<v1::JoinMasterRequest>,
     ) -> Result<Response<v1::JoinMasterResponse>, Status> {
-        Err(Status::unimplemented("not asked for"))
+        Err(Status::unimplemented("not used by these tests"))
     }
 
     async fn promote_master(
         &self,
         _: Request<v1::PromoteMasterRequest>,
     ) -> Result<Response<v1::PromoteMasterResponse>, Status> {
-        Err(Status::unimplemented("not asked for"))
+        Err(Status::unimplemented("not used by these tests"))
     }
 
     async fn remove_master(
@@ -46,7 +46,7 @@ impl Cluster for FakeMasters {
         request: Request<v1::RemoveMasterRequest>,
     ) -> Result<Response<v1::RemoveMasterResponse>, Status> {
         let name = request.into_inner().name;
-        self.0.lock().expect("nobody panics").push(name.clone());
+        self.0.lock().expect("lock is not poisoned").push(name.clone());
         let refused = match name.as_str() {
             "m2" => return Ok(Response::new(v1::RemoveMasterResponse {})),
             // The outcome is unknown.
@@ -63,14 +63,14 @@ impl Cluster for FakeMasters {
         &self,
         _: Request<v1::TransferLeadershipRequest>,
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
-        Err(Status::unimplemented("not asked for"))
+        Err(Status::unimplemented("not used by these tests"))
     }
 
     async fn create_token(
         &self,
         _: Request<v1::CreateTokenRequest>,
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
-        Err(Status::unimplemented("not asked for"))
+        Err(Status::unimplemented("not used by these tests"))
     }
 
     async fn list_tokens(
@@ -94,28 +94,29 @@ impl Cluster for FakeMasters {
         &self,
         request: Request<v1::DeleteTokenRequest>,
     ) -> Result<Response<v1::DeleteTokenResponse>, Status> {
-        self.0.lock().expect("nobody panics").push(request.into_inner().id);
+        self.0.lock().expect("lock is not poisoned").push(request.into_inner().id);
         Ok(Response::new(v1::DeleteTokenResponse {}))
     }
 }
 
 /// Returns a client of the fake masters, and their address.
-async fn client_of(masters: FakeMasters) -> (Client, String) {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let server = format!("http://{}", listener.local_addr().expect("bound"));
+async fn start_masters(masters: FakeMasters) -> (Client, String) {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let server = format!("http://{}", listener.local_addr().expect("listener is bound"));
     let services = TonicServer::builder().add_service(ClusterServer::new(masters));
     tokio::spawn(services.serve_with_incoming(TcpListenerStream::new(listener)));
-    let nobody = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
-    let client = Client::new(vec![server.parse().expect("a server")], &nobody).expect("usable");
+    let anonymous = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
+    let client = Client::new(vec![server.parse().expect("valid server URL")], &anonymous)
+        .expect("valid client settings");
     (client, server)
 }
 
 #[tokio::test]
 async fn removes_a_master_once_and_explains_how_it_rejoins() {
     let masters = FakeMasters::default();
-    let (client, server) = client_of(masters.clone()).await;
-    let xctl = async |words: &str| typed(client.clone(), words).await.replace(&server, "SERVER");
-    let told = [
+    let (client, server) = start_masters(masters.clone()).await;
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await.replace(&server, "SERVER");
+    let output = [
         xctl("cluster remove-master m2").await,
         xctl("cluster remove-master m3").await,
         xctl("cluster remove-master m9").await,
@@ -127,16 +128,16 @@ async fn removes_a_master_once_and_explains_how_it_rejoins() {
         error: there is no master "m9": the masters are m1, m2, m3
         [failed]
     "#]]
-    .assert_eq(&told.concat());
-    assert_eq!(*masters.0.lock().expect("nobody panics"), ["m2", "m3", "m9"], "and none twice");
+    .assert_eq(&output.concat());
+    assert_eq!(*masters.0.lock().expect("lock is not poisoned"), ["m2", "m3", "m9"], "no removal is retried");
 }
 
 #[tokio::test]
 async fn lists_and_removes_tokens_by_id() {
     let masters = FakeMasters::default();
-    let (client, _) = client_of(masters.clone()).await;
-    let xctl = async |words: &str| typed(client.clone(), words).await;
-    let told = [
+    let (client, _) = start_masters(masters.clone()).await;
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await;
+    let output = [
         xctl("token ls").await,
         xctl("token list -o name").await,
         xctl("token rm 0a1b2c3d xbc1aa.4e5f6a7b.secret").await,
@@ -150,13 +151,17 @@ async fn lists_and_removes_tokens_by_id() {
         token 0a1b2c3d revoked
         token 4e5f6a7b revoked
     "#]]
-    .assert_eq(&told.concat());
-    let json: serde_json::Value = serde_json::from_str(&xctl("token ls -o json").await).expect("JSON");
+    .assert_eq(&output.concat());
+    let json: serde_json::Value = serde_json::from_str(&xctl("token ls -o json").await).expect("valid JSON");
     let spare = &json["tokens"][0];
     assert_eq!(
         (spare["id"].as_str(), spare["for"].as_str(), spare.get("uses")),
         (Some("0a1b2c3d"), Some("node"), None)
     );
     assert_eq!((&json["tokens"][1]["used"], &json["tokens"][1]["uses"]), (&1.into(), &2.into()));
-    assert_eq!(*masters.0.lock().expect("nobody panics"), ["0a1b2c3d", "4e5f6a7b"], "no secret is sent");
+    assert_eq!(
+        *masters.0.lock().expect("lock is not poisoned"),
+        ["0a1b2c3d", "4e5f6a7b"],
+        "no secret is sent"
+    );
 }

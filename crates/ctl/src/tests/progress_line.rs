@@ -10,29 +10,29 @@ use tokio::time::timeout;
 use xebec_client::Patch;
 
 use super::test_cluster::TestCluster;
-use super::{CapturedOutput, typed_on};
+use super::{CapturedOutput, run_xctl_with_output};
 use crate::output::Output;
 use crate::selection::resource_arg;
 
 /// A terminal with one line.
 #[derive(Clone, Debug, Default)]
-struct FakeTerminal(Arc<Mutex<Shown>>);
+struct FakeTerminal(Arc<Mutex<ScreenState>>);
 
 #[derive(Debug, Default)]
-struct Shown {
+struct ScreenState {
     line: String,
     /// The line after each flush.
     frames: Vec<String>,
 }
 
 impl FakeTerminal {
-    fn shown(&self) -> MutexGuard<'_, Shown> {
-        self.0.lock().expect("nobody panics")
+    fn state(&self) -> MutexGuard<'_, ScreenState> {
+        self.0.lock().expect("lock is not poisoned")
     }
 
     /// Waits until the terminal has shown this text.
-    async fn shows(&self, text: &str) {
-        while !self.shown().frames.iter().any(|frame| frame.contains(text)) {
+    async fn wait_for_text(&self, text: &str) {
+        while !self.state().frames.iter().any(|frame| frame.contains(text)) {
             tokio::task::yield_now().await;
         }
     }
@@ -64,47 +64,48 @@ impl TermLike for FakeTerminal {
     }
 
     fn write_str(&self, text: &str) -> io::Result<()> {
-        self.shown().line.push_str(text);
+        self.state().line.push_str(text);
         Ok(())
     }
 
     fn clear_line(&self) -> io::Result<()> {
-        self.shown().line.clear();
+        self.state().line.clear();
         Ok(())
     }
 
     fn flush(&self) -> io::Result<()> {
-        let mut shown = self.shown();
-        let frame = shown.line.trim_end().to_owned();
-        shown.frames.push(frame);
+        let mut state = self.state();
+        let frame = state.line.trim_end().to_owned();
+        state.frames.push(frame);
         Ok(())
     }
 }
 
-async fn report(cluster: &TestCluster, status: &Value) {
+async fn patch_status(cluster: &TestCluster, status: &Value) {
     let patch = Patch::Merge(json!({"status": status}));
-    let row = resource_arg::resolve_kind("deployments").expect("a kind");
-    cluster.client.patch_subresource(row, "default", "web", "status", &patch).await.expect("patched");
+    let row = resource_arg::resolve_kind("deployments").expect("known kind");
+    cluster.client.patch_subresource(row, "default", "web", "status", &patch).await.expect("patch succeeds");
 }
 
 #[tokio::test]
 async fn shows_rollout_progress_in_one_line() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let (sink, screen) = (CapturedOutput::default(), FakeTerminal::default());
     let drawn = screen.clone();
     let out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()))
         .with_screen(move || ProgressDrawTarget::term_like(Box::new(drawn.clone())));
-    let following = typed_on(out, &sink, cluster.client.clone(), "rollout status deploy/web");
+    let following = run_xctl_with_output(out, &sink, cluster.client.clone(), "rollout status deploy/web");
     let rolling_out = async {
-        screen.shows("Waiting for deployment spec update to be observed...").await;
-        report(&cluster, &json!({"observedGeneration": 1, "replicas": 2, "updatedReplicas": 1})).await;
-        screen.shows("1 out of 2 new replicas have been updated...").await;
-        report(&cluster, &json!({"updatedReplicas": 2, "readyReplicas": 2, "availableReplicas": 2})).await;
+        screen.wait_for_text("Waiting for deployment spec update to be observed...").await;
+        patch_status(&cluster, &json!({"observedGeneration": 1, "replicas": 2, "updatedReplicas": 1})).await;
+        screen.wait_for_text("1 out of 2 new replicas have been updated...").await;
+        patch_status(&cluster, &json!({"updatedReplicas": 2, "readyReplicas": 2, "availableReplicas": 2}))
+            .await;
     };
     let both = async { tokio::join!(following, rolling_out) };
-    let (told, ()) = timeout(Duration::from_secs(30), both).await.expect("in time");
-    assert_eq!(told, "deployment \"web\" successfully rolled out\n");
-    let shown = screen.shown();
-    let longest = shown.frames.iter().map(|frame| frame.matches("Waiting").count()).max();
-    assert_eq!((longest, shown.line.as_str()), (Some(1), ""), "{:#?}", shown.frames);
+    let (output, ()) = timeout(Duration::from_secs(30), both).await.expect("finishes in time");
+    assert_eq!(output, "deployment \"web\" successfully rolled out\n");
+    let state = screen.state();
+    let longest = state.frames.iter().map(|frame| frame.matches("Waiting").count()).max();
+    assert_eq!((longest, state.line.as_str()), (Some(1), ""), "{:#?}", state.frames);
 }

@@ -4,14 +4,18 @@ use expect_test::expect;
 use xebec_client::fake::Fake;
 
 use crate::tests::check;
-use crate::tests::test_cluster::{TestCluster, WEB};
+use crate::tests::test_cluster::{BASE_MANIFEST, TestCluster};
 
 #[tokio::test]
 async fn selects_many_objects_at_once() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster.write(
         "deploy.yaml",
-        &WEB.split("---").next().expect("the first").replacen("name: web,", "name: shop,", 1),
+        &BASE_MANIFEST.split("---").next().expect("first document exists").replacen(
+            "name: web,",
+            "name: shop,",
+            1,
+        ),
     );
     let lines = r#"
         apply -f DIR/deploy.yaml,DIR/web.yaml
@@ -88,12 +92,12 @@ async fn selects_many_objects_at_once() {
         deployment.apps/shop deleted
         deployment.apps/web deleted
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn every_command_reads_manifests() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster.write("other.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: other}\ndata: {a: b}\n");
     let lines = "
         create -f DIR/other.yaml --dry-run=client -o yaml
@@ -105,7 +109,7 @@ async fn every_command_reads_manifests() {
         apply
         replace -f DIR/none.yaml
     ";
-    let folder = cluster.folder.path().display().to_string();
+    let directory = cluster.directory.path().display().to_string();
     expect![[r#"
         $ xctl create -f DIR/other.yaml --dry-run=client -o yaml
         apiVersion: v1
@@ -143,12 +147,12 @@ async fn every_command_reads_manifests() {
         error: read DIR/none.yaml: No such file or directory (os error 2)
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await.replace(&folder, "DIR"));
+    .assert_eq(&cluster.transcript(lines).await.replace(&directory, "DIR"));
 }
 
 #[tokio::test]
 async fn a_dry_run_changes_nothing() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         create configmap other --from-literal a=1 --dry-run=server
         create configmap other --from-literal a=1 --dry-run=client
@@ -174,7 +178,7 @@ async fn a_dry_run_changes_nothing() {
         $ xctl get cm paint -o jsonpath={.data.color}{"\n"}
         red
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]

@@ -11,10 +11,10 @@ use xebec_client::{Client, Credentials, Identity, Trust};
 use xebec_rpc::v1::pods_server::PodsServer;
 use xebec_rpc::v1::resources_server::ResourcesServer;
 
+use super::run_xctl;
 use super::streams::FakeAgent;
-use super::typed;
 
-pub(super) const WEB: &str = "
+pub(super) const BASE_MANIFEST: &str = "
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web, labels: {app: web}}
@@ -37,7 +37,7 @@ kind: Node
 metadata: {name: n1}
 ";
 
-pub(super) const HELD: &str = "
+pub(super) const FINALIZER_MANIFEST: &str = "
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: ledger, finalizers: [example.com/keep]}
@@ -52,23 +52,23 @@ spec:
     spec: {containers: [{name: shop, image: 'shop:1', envFrom: [{configMapRef: {name: ledger}}]}]}
 ";
 
-fn admin() -> CertificateDer<'static> {
-    let mut params = CertificateParams::new(Vec::new()).expect("no names");
+fn admin_certificate() -> CertificateDer<'static> {
+    let mut params = CertificateParams::new(Vec::new()).expect("valid parameters");
     params.distinguished_name.push(DnType::CommonName, "xebec-admin");
     params.distinguished_name.push(DnType::OrganizationName, "system:masters");
-    let key = KeyPair::generate().expect("a key");
-    params.self_signed(&key).expect("signed").der().clone()
+    let key = KeyPair::generate().expect("key is generated");
+    params.self_signed(&key).expect("certificate is signed").der().clone()
 }
 
 /// Returns a client with administrator permissions.
-pub(super) async fn cluster() -> Client {
-    cluster_with(None).await
+pub(super) async fn start_api_server() -> Client {
+    start_api_server_with(None).await
 }
 
-/// As `cluster`, with a server for the streams of pods.
-pub(super) async fn cluster_with(agent: Option<FakeAgent>) -> Client {
+/// Like `start_api_server`, with a server for the streams of pods.
+pub(super) async fn start_api_server_with(agent: Option<FakeAgent>) -> Client {
     let fixture = Fixture::new().await;
-    let chain: PeerCertificates = Arc::new(vec![admin()]);
+    let chain: PeerCertificates = Arc::new(vec![admin_certificate()]);
     let service = ResourcesServer::with_interceptor(
         ResourcesService::new(fixture.server),
         move |mut request: tonic::Request<()>| {
@@ -76,50 +76,55 @@ pub(super) async fn cluster_with(agent: Option<FakeAgent>) -> Client {
             Ok(request)
         },
     );
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let server = format!("http://{}", listener.local_addr().expect("bound")).parse().expect("a server");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let server = format!("http://{}", listener.local_addr().expect("listener is bound"))
+        .parse()
+        .expect("valid server URL");
     let services =
         TonicServer::builder().add_service(service).add_optional_service(agent.map(PodsServer::new));
     tokio::spawn(services.serve_with_incoming(TcpListenerStream::new(listener)));
-    let nobody = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
-    Client::new(vec![server], &nobody).expect("usable")
+    let anonymous = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
+    Client::new(vec![server], &anonymous).expect("valid client settings")
 }
 
-pub(super) async fn applied(client: &Client, text: &str) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("all.yaml");
-    std::fs::write(&path, text).expect("written");
-    let told = typed(client.clone(), &format!("apply -f {}", path.display())).await;
-    assert!(!told.contains("[failed]"), "{told}");
+pub(super) async fn apply_manifest(client: &Client, text: &str) {
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("all.yaml");
+    std::fs::write(&path, text).expect("file is written");
+    let output = run_xctl(client.clone(), &format!("apply -f {}", path.display())).await;
+    assert!(!output.contains("[failed]"), "{output}");
 }
 
 /// A cluster with a Deployment, a ConfigMap and a node, and a temporary directory that replaces `DIR` in
 /// command lines.
 pub(super) struct TestCluster {
     pub(super) client: xebec_client::Client,
-    pub(super) folder: tempfile::TempDir,
+    pub(super) directory: tempfile::TempDir,
 }
 
 impl TestCluster {
-    pub(super) async fn open() -> Self {
-        let cluster = Self { client: cluster().await, folder: tempfile::tempdir().expect("a folder") };
-        cluster.write("web.yaml", WEB);
-        let made = cluster.xctl("apply -f DIR/web.yaml").await;
-        assert_eq!(made, "deployment.apps/web created\nconfigmap/paint created\nnode/n1 created\n");
+    pub(super) async fn start() -> Self {
+        let cluster = Self {
+            client: start_api_server().await,
+            directory: tempfile::tempdir().expect("directory is accessible"),
+        };
+        cluster.write("web.yaml", BASE_MANIFEST);
+        let created = cluster.xctl("apply -f DIR/web.yaml").await;
+        assert_eq!(created, "deployment.apps/web created\nconfigmap/paint created\nnode/n1 created\n");
         cluster
     }
 
     pub(super) fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.folder.path().join(name), text).expect("written");
+        std::fs::write(self.directory.path().join(name), text).expect("file is written");
     }
 
     pub(super) async fn xctl(&self, words: &str) -> String {
-        let words = words.replace("DIR", &self.folder.path().display().to_string());
-        typed(self.client.clone(), &words).await
+        let words = words.replace("DIR", &self.directory.path().display().to_string());
+        run_xctl(self.client.clone(), &words).await
     }
 
     /// Runs several command lines. Returns each with its output.
-    pub(super) async fn session(&self, lines: &str) -> String {
+    pub(super) async fn transcript(&self, lines: &str) -> String {
         let mut text = String::new();
         for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
             text.push_str(&format!("$ xctl {line}\n{}", self.xctl(line).await));

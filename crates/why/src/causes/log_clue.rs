@@ -204,7 +204,7 @@ mod tests {
     fn facts() -> (ClusterFacts, Object) {
         let object = |kind: &str, name: &str, namespace: &str| {
             let value = json!({"kind": kind, "metadata": {"name": name, "namespace": namespace}});
-            Object::from_json(value.to_string().as_bytes()).expect("an object")
+            Object::from_json(value.to_string().as_bytes()).expect("valid object")
         };
         let mut facts = ClusterFacts::new(0, Some("default".to_owned()));
         facts.set_objects(

@@ -56,7 +56,8 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
         let remaining = time::human_duration(end - facts.now);
         let grace = pod.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_i64).unwrap_or(0);
         let summary = format!(
-            "{} was deleted {age} ago, and its containers have {remaining} left of their {grace}s grace period.",
+            "{} was deleted {age} ago, and its containers have {remaining} left of their {grace}s grace \
+             period.",
             kind_and_name(pod)
         );
         let explanation = Explanation::unhealthy(pod, summary)

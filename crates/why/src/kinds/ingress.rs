@@ -127,8 +127,8 @@ impl<'a> IngressBackend<'a> {
             if let Some(other) = facts.objects("Service").find(|known| known.name() == self.service) {
                 let other_namespace = other.namespace();
                 let summary = format!(
-                    "{opening} the Service {} is in namespace {other_namespace}, and an Ingress can only route to \
-                     Services in its own namespace, {namespace}.",
+                    "{opening} the Service {} is in namespace {other_namespace}, and an Ingress can only \
+                     route to Services in its own namespace, {namespace}.",
                     self.service
                 );
                 return Some(Explanation::unhealthy(ingress, summary).fix(format!(

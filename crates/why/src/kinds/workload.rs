@@ -45,8 +45,8 @@ fn explain_not_observed(object: &Object) -> Explanation {
 }
 
 /// The fix if a controller only needs more time.
-pub(crate) const RETRY_SHORTLY: &str = "Check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster \
-     has a leader.";
+pub(crate) const RETRY_SHORTLY: &str = "Check again in a moment, and if nothing changes, run \
+    `xctl cluster status` to verify that the cluster has a leader.";
 
 fn explain_deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
     let mut sets = facts.owned("ReplicaSet", object);

@@ -71,7 +71,7 @@ fn terminated_containers() {
     large["spec"]["containers"][0]["resources"] = json!({"limits": {"memory": "64Mi"}});
     situation(large).check("Pod/web", &expect!["Pod web keeps restarting: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s."]);
     let log_key =
-        situation(crashing(1, "Error")).explain("Pod", "web").missing_log.expect("its log would help");
+        situation(crashing(1, "Error")).explain("Pod", "web").missing_log.expect("log is requested");
     assert_eq!(
         (log_key.pod.as_str(), log_key.uid.as_str(), log_key.container.as_str(), log_key.previous),
         ("web", "Pod-web", "web", false)

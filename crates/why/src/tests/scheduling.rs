@@ -8,7 +8,7 @@ use super::{Situation, node, pod};
 fn pending(requests: &Value, spec: &Value) -> Value {
     let mut pod = pod("big");
     pod["status"] = json!({"phase": "Pending"});
-    pod["spec"].as_object_mut().expect("a spec").remove("nodeName");
+    pod["spec"].as_object_mut().expect("spec exists").remove("nodeName");
     pod["spec"]["containers"][0]["resources"] = json!({"requests": requests});
     for (key, value) in spec.as_object().into_iter().flatten() {
         pod["spec"][key] = value.clone();

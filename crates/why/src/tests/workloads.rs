@@ -115,7 +115,7 @@ fn nodes() {
     let mut short = node("n1", "2", "4Gi");
     short["status"]["conditions"]
         .as_array_mut()
-        .expect("a list")
+        .expect("conditions are a list")
         .push(json!({"type": "DiskPressure", "status": "True"}));
     Situation::default().with(short).check(
         "Node/n1",

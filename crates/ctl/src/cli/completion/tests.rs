@@ -2,13 +2,13 @@
 
 use super::*;
 
-fn at(line: &str) -> Candidates {
+fn candidates(line: &str) -> Candidates {
     let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
     candidates_for(&words)
 }
 
 fn words(line: &str) -> Vec<String> {
-    match at(line) {
+    match candidates(line) {
         Candidates::Words(words) => words,
         other => panic!("{line}: {other:?}"),
     }
@@ -16,19 +16,19 @@ fn words(line: &str) -> Vec<String> {
 
 #[test]
 fn completes_object_names_after_kinds() {
-    assert_eq!(at("get pods we"), names_of_kind("pods", ""));
-    assert_eq!(at("get -n shop -o wide deploy "), names_of_kind("deploy", ""));
-    assert_eq!(at("why deployment/"), names_of_kind("deployment", "deployment/"));
-    assert_eq!(at("delete pod/a svc/b"), names_of_kind("svc", "svc/"));
-    assert_eq!(at("rollout status deploy we"), names_of_kind("deploy", ""));
-    assert_eq!(at("set image deployment/w"), names_of_kind("deployment", "deployment/"));
-    assert_eq!(at("logs we"), names_of_kind("pods", ""));
-    assert_eq!(at("exec deploy/"), names_of_kind("deploy", "deploy/"));
-    assert_eq!(at("drain n"), names_of_kind("nodes", ""));
-    assert_eq!(at("get -n "), names_of_kind("namespaces", ""));
-    assert_eq!(at("get --namespace=de"), names_of_kind("namespaces", "--namespace="));
-    assert_eq!(at("logs web -c "), Candidates::Containers { of: "web".into() });
-    assert_eq!(at("config use-context "), Candidates::Contexts);
+    assert_eq!(candidates("get pods we"), names_of_kind("pods", ""));
+    assert_eq!(candidates("get -n shop -o wide deploy "), names_of_kind("deploy", ""));
+    assert_eq!(candidates("why deployment/"), names_of_kind("deployment", "deployment/"));
+    assert_eq!(candidates("delete pod/a svc/b"), names_of_kind("svc", "svc/"));
+    assert_eq!(candidates("rollout status deploy we"), names_of_kind("deploy", ""));
+    assert_eq!(candidates("set image deployment/w"), names_of_kind("deployment", "deployment/"));
+    assert_eq!(candidates("logs we"), names_of_kind("pods", ""));
+    assert_eq!(candidates("exec deploy/"), names_of_kind("deploy", "deploy/"));
+    assert_eq!(candidates("drain n"), names_of_kind("nodes", ""));
+    assert_eq!(candidates("get -n "), names_of_kind("namespaces", ""));
+    assert_eq!(candidates("get --namespace=de"), names_of_kind("namespaces", "--namespace="));
+    assert_eq!(candidates("logs web -c "), Candidates::Containers { pod: "web".into() });
+    assert_eq!(candidates("config use-context "), Candidates::Contexts);
 }
 
 #[test]
@@ -44,8 +44,8 @@ fn completes_commands_kinds_and_options() {
     assert!(words("patch pod web --type ").contains(&"json".to_owned()));
     assert!(words("patch pod web --type=").contains(&"--type=merge".to_owned()));
     assert_eq!(words("completion "), ["bash", "zsh", "fish"]);
-    assert_eq!(at("apply -f "), Candidates::ShellDefault);
-    assert_eq!(at("exec web -- l"), Candidates::ShellDefault);
+    assert_eq!(candidates("apply -f "), Candidates::ShellDefault);
+    assert_eq!(candidates("exec web -- l"), Candidates::ShellDefault);
 }
 
 #[test]

@@ -108,20 +108,20 @@ impl Pruner {
     ) -> Result<Vec<(&'static Resource, Object)>> {
         let mut pruned = Vec::new();
         let params = ListParams { label_selector: self.selector.clone(), field_selector: String::new() };
-        let (namespaced, others): (Vec<&'static Resource>, Vec<_>) =
+        let (namespaced, cluster_scoped): (Vec<&'static Resource>, Vec<_>) =
             self.kinds.iter().copied().partition(|resource| resource.namespaced);
-        let places = self
+        let scopes = self
             .applied_namespaces
             .iter()
             .flat_map(|namespace| namespaced.iter().map(move |resource| (namespace.as_str(), *resource)));
-        for (namespace, resource) in places.chain(others.iter().map(|resource| ("", *resource))) {
+        for (namespace, resource) in scopes.chain(cluster_scoped.iter().map(|resource| ("", *resource))) {
             for object in session.client.list(resource, namespace, &params).await?.items {
                 if object.annotation(LAST_APPLIED).is_none() || self.applied_uids.contains(object.uid()) {
                     continue;
                 }
                 if !dry_run.is_client() {
-                    let only = DeleteParams { uid: object.uid().to_owned(), ..DeleteParams::default() };
-                    match session.client.delete(resource, namespace, object.name(), &only).await {
+                    let by_uid = DeleteParams { uid: object.uid().to_owned(), ..DeleteParams::default() };
+                    match session.client.delete(resource, namespace, object.name(), &by_uid).await {
                         Ok(_) => {}
                         Err(error) if error.reason == Reason::NotFound => continue,
                         Err(error) => return Err(error.into()),

@@ -83,23 +83,23 @@ pub(super) fn credentials(config: &mut Mapping, args: &SetCredentialsArgs) -> Re
 fn entry_settings<'a>(
     config: &'a mut Mapping,
     list: &str,
-    word: &str,
+    field: &str,
     name: &str,
 ) -> Result<&'a mut Mapping> {
     let all = entries(config, list)?;
-    let is_it = |entry: &Value| entry.get("name").and_then(Value::as_str) == Some(name);
-    let at = match all.iter().position(is_it) {
-        Some(at) => at,
+    let has_name = |entry: &Value| entry.get("name").and_then(Value::as_str) == Some(name);
+    let index = match all.iter().position(has_name) {
+        Some(index) => index,
         None => {
             let mut entry = Mapping::new();
             entry.insert("name".into(), name.into());
-            entry.insert(word.into(), Value::Mapping(Mapping::new()));
+            entry.insert(field.into(), Value::Mapping(Mapping::new()));
             all.push(Value::Mapping(entry));
             all.len() - 1
         }
     };
-    let found = all[at].get_mut(word).and_then(Value::as_mapping_mut);
-    found.ok_or_else(|| anyhow!("{list}[{name}].{word}: expected a map"))
+    let found = all[index].get_mut(field).and_then(Value::as_mapping_mut);
+    found.ok_or_else(|| anyhow!("{list}[{name}].{field}: expected a map"))
 }
 
 /// Stores a file's path or its embedded content, and removes the other one.

@@ -23,10 +23,10 @@ users:
   user: {token: secret, client-key-data: Yg==}
 ";
 
-fn typed(folder: &Path, words: &str) -> String {
-    let path = folder.join("config");
+fn run_config(directory: &Path, words: &str) -> String {
+    let path = directory.join("config");
     let words = format!("xctl --kubeconfig {} config {words}", path.display());
-    let cli = crate::cli::Cli::try_parse_from(words.split_whitespace()).expect("a command");
+    let cli = crate::cli::Cli::try_parse_from(words.split_whitespace()).expect("valid command line");
     let crate::cli::Command::Config(command) = cli.command else { panic!("config") };
     let sink = CapturedOutput::default();
     let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
@@ -38,19 +38,19 @@ fn typed(folder: &Path, words: &str) -> String {
 
 #[test]
 fn shows_and_changes_contexts() {
-    let folder = tempfile::tempdir().expect("a folder");
-    std::fs::write(folder.path().join("config"), CONFIG).expect("written");
-    let typed = |words: &str| typed(folder.path(), words);
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    std::fs::write(directory.path().join("config"), CONFIG).expect("file is written");
+    let run_config = |words: &str| run_config(directory.path(), words);
     expect![[r#"
         CURRENT   NAME    CLUSTER   AUTHINFO   NAMESPACE
         *         here    here      me         
                   there   there     me         shop
     "#]]
-    .assert_eq(&typed("get-contexts"));
-    assert_eq!(typed("use-context there"), "Switched to context \"there\".\n");
-    assert_eq!(typed("current-context"), "there\n");
-    assert_eq!(typed("use-context nowhere"), "error: no context exists with the name: \"nowhere\"\n");
-    assert_eq!(typed("set-context --current -n blue"), "Context \"there\" modified.\n");
+    .assert_eq(&run_config("get-contexts"));
+    assert_eq!(run_config("use-context there"), "Switched to context \"there\".\n");
+    assert_eq!(run_config("current-context"), "there\n");
+    assert_eq!(run_config("use-context nowhere"), "error: no context exists with the name: \"nowhere\"\n");
+    assert_eq!(run_config("set-context --current -n blue"), "Context \"there\" modified.\n");
     expect![[r#"
         apiVersion: v1
         kind: Config
@@ -76,7 +76,7 @@ fn shows_and_changes_contexts() {
             token: REDACTED
             client-key-data: DATA+OMITTED
     "#]]
-    .assert_eq(&typed("view"));
+    .assert_eq(&run_config("view"));
     let lines = "
         get-contexts -o name
         get-contexts there --no-headers
@@ -96,9 +96,9 @@ fn shows_and_changes_contexts() {
     ";
     let mut text = String::new();
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        text.push_str(&format!("$ {line}\n{}\n", typed(line).trim_end()));
+        text.push_str(&format!("$ {line}\n{}\n", run_config(line).trim_end()));
     }
-    let file = folder.path().join("config").display().to_string();
+    let file = directory.path().join("config").display().to_string();
     expect![[r#"
         $ get-contexts -o name
         here
@@ -140,24 +140,24 @@ fn shows_and_changes_contexts() {
 
 #[test]
 fn creates_and_updates_clusters_and_users() {
-    let folder = tempfile::tempdir().expect("a folder");
-    std::fs::write(folder.path().join("config"), CONFIG).expect("written");
-    std::fs::write(folder.path().join("ca.crt"), "ca").expect("written");
-    let typed = |words: &str| typed(folder.path(), words);
-    let ca = folder.path().join("ca.crt").display().to_string();
-    assert_eq!(typed("set-cluster dev --server https://10.0.0.9:6443"), "Cluster \"dev\" set.\n");
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    std::fs::write(directory.path().join("config"), CONFIG).expect("file is written");
+    std::fs::write(directory.path().join("ca.crt"), "ca").expect("file is written");
+    let run_config = |words: &str| run_config(directory.path(), words);
+    let ca = directory.path().join("ca.crt").display().to_string();
+    assert_eq!(run_config("set-cluster dev --server https://10.0.0.9:6443"), "Cluster \"dev\" set.\n");
     assert_eq!(
-        typed(&format!("set-cluster dev --certificate-authority {ca} --embed-certs")),
+        run_config(&format!("set-cluster dev --certificate-authority {ca} --embed-certs")),
         "Cluster \"dev\" set.\n"
     );
-    assert_eq!(typed("set-credentials ann --token first"), "User \"ann\" set.\n");
+    assert_eq!(run_config("set-credentials ann --token first"), "User \"ann\" set.\n");
     assert_eq!(
-        typed(&format!("set-credentials ann --client-certificate {ca} --client-key {ca}")),
+        run_config(&format!("set-credentials ann --client-certificate {ca} --client-key {ca}")),
         "User \"ann\" set.\n"
     );
-    assert_eq!(typed("set-context dev --cluster dev --user ann"), "Context \"dev\" created.\n");
+    assert_eq!(run_config("set-context dev --cluster dev --user ann"), "Context \"dev\" created.\n");
     assert_eq!(
-        typed("set-credentials ann --embed-certs"),
+        run_config("set-credentials ann --embed-certs"),
         "error: --embed-certs requires --client-certificate or --client-key\n"
     );
     expect![[r#"
@@ -181,6 +181,7 @@ fn creates_and_updates_clusters_and_users() {
             client-key: FOLDER/ca.crt
     "#]]
     .assert_eq(
-        &typed("view --minify --raw --context dev").replace(&folder.path().display().to_string(), "FOLDER"),
+        &run_config("view --minify --raw --context dev")
+            .replace(&directory.path().display().to_string(), "FOLDER"),
     );
 }

@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use serde_yaml_ng::{Mapping, Value};
 
-use super::{context, current};
+use super::{context_mut, current_context};
 use crate::cli::GlobalArgs;
 use crate::commands::get::OutputFormat;
 use crate::output::Output;
@@ -37,16 +37,18 @@ pub(super) fn run(global: &GlobalArgs, args: &ViewArgs, mut config: Mapping, out
         Some(OutputFormat::Yaml) | None => {
             Ok(out.write_bytes(serde_yaml_ng::to_string(&config)?.as_bytes())?)
         }
-        Some(view) => Ok(out.write_bytes(view.render(&serde_json::to_value(&config)?)?.as_bytes())?),
+        Some(format) => Ok(out.write_bytes(format.render(&serde_json::to_value(&config)?)?.as_bytes())?),
     }
 }
 
 /// Removes everything except the current context, its cluster and its user.
 fn keep_current_context(config: &mut Mapping) -> Result<()> {
-    let name = current(config).to_owned();
-    let used = context(config, &name)?.clone();
-    let named = |key: &str| used.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-    for (list, kept) in [("contexts", name), ("clusters", named("cluster")), ("users", named("user"))] {
+    let name = current_context(config).to_owned();
+    let used = context_mut(config, &name)?.clone();
+    let referenced_name = |key: &str| used.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
+    for (list, kept) in
+        [("contexts", name), ("clusters", referenced_name("cluster")), ("users", referenced_name("user"))]
+    {
         if let Some(entries) = config.get_mut(list).and_then(Value::as_sequence_mut) {
             entries.retain(|entry| entry.get("name").and_then(Value::as_str) == Some(kept.as_str()));
         }

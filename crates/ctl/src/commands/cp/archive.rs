@@ -18,32 +18,32 @@ const MAX_LISTED: usize = 10;
 /// Packs a file or a directory under another name. Symbolic links inside it are preserved.
 pub(super) fn pack(from: &Path, name: &Path, to: impl Write) -> Result<()> {
     let mut archive = Builder::new(BufWriter::with_capacity(CHUNK_BYTES, to));
-    let mut left = vec![(from.to_owned(), name.to_owned())];
-    while let Some((path, name)) = left.pop() {
-        append_path(&mut archive, &path, &name, path == from, &mut left)
+    let mut pending = vec![(from.to_owned(), name.to_owned())];
+    while let Some((path, name)) = pending.pop() {
+        append_path(&mut archive, &path, &name, path == from, &mut pending)
             .with_context(|| format!("cannot copy {}", path.display()))?;
     }
     archive.into_inner()?.flush()?;
     Ok(())
 }
 
-/// Appends one path to the archive. The children of a directory are added to `left`.
+/// Appends one path to the archive. The children of a directory are added to `pending`.
 fn append_path(
     archive: &mut Builder<impl Write>,
     path: &Path,
     name: &Path,
-    follows: bool,
-    left: &mut Vec<(PathBuf, PathBuf)>,
+    follows_links: bool,
+    pending: &mut Vec<(PathBuf, PathBuf)>,
 ) -> io::Result<()> {
     let mut header = Header::new_gnu();
-    header.set_metadata(&if follows { fs::metadata(path)? } else { fs::symlink_metadata(path)? });
+    header.set_metadata(&if follows_links { fs::metadata(path)? } else { fs::symlink_metadata(path)? });
     match header.entry_type() {
         EntryType::Regular => append_file(archive, header, name, fs::File::open(path)?),
         EntryType::Symlink => archive.append_link(&mut header, name, fs::read_link(path)?),
         EntryType::Directory => {
             for entry in fs::read_dir(path)? {
                 let entry = entry?;
-                left.push((entry.path(), name.join(entry.file_name())));
+                pending.push((entry.path(), name.join(entry.file_name())));
             }
             archive.append_data(&mut header, name, io::empty())
         }
@@ -67,21 +67,21 @@ fn append_file(
 /// Entries that were not unpacked.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct SkippedEntries {
-    named: Vec<String>,
-    more: usize,
+    listed: Vec<String>,
+    unlisted: usize,
 }
 
 impl SkippedEntries {
-    fn add(&mut self, what: String) {
-        if self.named.len() < MAX_LISTED { self.named.push(what) } else { self.more += 1 }
+    fn add(&mut self, entry_name: String) {
+        if self.listed.len() < MAX_LISTED { self.listed.push(entry_name) } else { self.unlisted += 1 }
     }
 
     /// One warning for each listed entry, and one for the number of the others.
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines: Vec<String> =
-            self.named.iter().map(|what| format!("warning: skipping {what}")).collect();
-        if self.more > 0 {
-            lines.push(format!("warning: skipping {} more", self.more));
+            self.listed.iter().map(|entry_name| format!("warning: skipping {entry_name}")).collect();
+        if self.unlisted > 0 {
+            lines.push(format!("warning: skipping {} more", self.unlisted));
         }
         lines
     }
@@ -127,8 +127,8 @@ fn unpack_entry(
     match entry.header().entry_type() {
         EntryType::Directory => Ok(fs::create_dir_all(destination)?),
         EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-            if let Some(folder) = destination.parent() {
-                fs::create_dir_all(folder)?;
+            if let Some(directory) = destination.parent() {
+                fs::create_dir_all(directory)?;
             }
             entry.unpack(destination)?;
             Ok(())
@@ -167,11 +167,11 @@ mod tests {
 
     fn packed(from: &Path, name: &str) -> Vec<u8> {
         let mut bytes = Vec::new();
-        pack(from, Path::new(name), &mut bytes).expect("packed");
+        pack(from, Path::new(name), &mut bytes).expect("packing succeeds");
         bytes
     }
 
-    fn sent(entries: &[(&str, EntryType, &str)]) -> Vec<u8> {
+    fn raw_archive(entries: &[(&str, EntryType, &str)]) -> Vec<u8> {
         let mut archive = Builder::new(Vec::new());
         for (path, kind, text) in entries {
             let mut header = Header::new_gnu();
@@ -181,41 +181,47 @@ mod tests {
             header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
             let linked = matches!(kind, EntryType::Link | EntryType::Symlink);
             if linked {
-                header.set_link_name(text).expect("short");
+                header.set_link_name(text).expect("link name fits");
             }
             let body = if linked { "" } else { text };
             header.set_size(body.len() as u64);
             header.set_cksum();
-            archive.append(&header, body.as_bytes()).expect("packed");
+            archive.append(&header, body.as_bytes()).expect("packing succeeds");
         }
-        archive.into_inner().expect("whole")
+        archive.into_inner().expect("complete archive")
     }
 
     #[test]
     fn a_directory_survives_a_round_trip_except_for_links() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let (from, to) = (folder.path().join("from"), folder.path().join("to"));
-        fs::create_dir_all(from.join("deep")).expect("made");
-        fs::write(from.join("deep/run"), "text").expect("written");
-        fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o750)).expect("ours");
-        symlink("/etc/passwd", from.join("link")).expect("made");
-        let skipped = unpack(&packed(&from, "tmp/x")[..], Path::new("/tmp/x"), &to).expect("unpacked");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let (from, to) = (directory.path().join("from"), directory.path().join("to"));
+        fs::create_dir_all(from.join("deep")).expect("creation succeeds");
+        fs::write(from.join("deep/run"), "text").expect("file is written");
+        fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o750)).expect("mode is set");
+        symlink("/etc/passwd", from.join("link")).expect("creation succeeds");
+        let skipped =
+            unpack(&packed(&from, "tmp/x")[..], Path::new("/tmp/x"), &to).expect("unpacking succeeds");
         assert_eq!(skipped.lines(), ["warning: skipping symlink: tmp/x/link -> /etc/passwd"]);
-        assert_eq!(fs::read_to_string(to.join("deep/run")).expect("there"), "text");
-        let mode = fs::metadata(to.join("deep/run")).expect("there").permissions().mode();
+        assert_eq!(fs::read_to_string(to.join("deep/run")).expect("entry exists"), "text");
+        let mode = fs::metadata(to.join("deep/run")).expect("entry exists").permissions().mode();
         assert_eq!((mode & 0o777, to.join("link").exists()), (0o750, false));
     }
 
     #[test]
     fn packs_sparse_files() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("holes");
-        fs::File::create(&path).and_then(|file| file.write_all_at(b"end", 1 << 20)).expect("written");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let path = directory.path().join("holes");
+        fs::File::create(&path).and_then(|file| file.write_all_at(b"end", 1 << 20)).expect("file is written");
         let (bytes, mut text) = (packed(&path, "holes"), Vec::new());
         let mut archive = Archive::new(&bytes[..]);
-        let mut entry = archive.entries().expect("entries").next().expect("one").expect("whole");
+        let mut entry = archive
+            .entries()
+            .expect("valid archive")
+            .next()
+            .expect("archive has an entry")
+            .expect("complete archive");
         assert_eq!(entry.header().entry_type(), EntryType::Regular);
-        entry.read_to_end(&mut text).expect("whole");
+        entry.read_to_end(&mut text).expect("complete archive");
         assert!(text.len() == (1 << 20) + 3 && text.ends_with(b"\0end"), "{} bytes", text.len());
     }
 
@@ -226,55 +232,56 @@ mod tests {
             let mut header = Header::new_gnu();
             header.set_entry_type(EntryType::Regular);
             header.set_size(4);
-            append_file(&mut archive, header, Path::new(name), data.as_bytes()).expect("packed");
+            append_file(&mut archive, header, Path::new(name), data.as_bytes()).expect("packing succeeds");
         }
-        let (bytes, mut texts) = (archive.into_inner().expect("whole"), Vec::new());
-        for entry in Archive::new(&bytes[..]).entries().expect("entries") {
-            texts.push(io::read_to_string(entry.expect("whole")).expect("text"));
+        let (bytes, mut texts) = (archive.into_inner().expect("complete archive"), Vec::new());
+        for entry in Archive::new(&bytes[..]).entries().expect("valid archive") {
+            texts.push(io::read_to_string(entry.expect("complete archive")).expect("valid UTF-8"));
         }
         assert_eq!(texts, ["ab\0\0", "abcd", "abcd"]);
     }
 
     #[test]
     fn unpacks_a_file_to_a_path_or_into_a_directory() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let bytes = sent(&[("tmp/a", EntryType::Regular, "text")]);
-        for (to, wanted) in [("b", "b"), (".", "a")] {
-            let to = folder.path().join(to);
-            unpack(&bytes[..], Path::new("/tmp/a"), &to).expect("unpacked");
-            assert_eq!(fs::read_to_string(folder.path().join(wanted)).expect("there"), "text");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let bytes = raw_archive(&[("tmp/a", EntryType::Regular, "text")]);
+        for (to, expected) in [("b", "b"), (".", "a")] {
+            let to = directory.path().join(to);
+            unpack(&bytes[..], Path::new("/tmp/a"), &to).expect("unpacking succeeds");
+            assert_eq!(fs::read_to_string(directory.path().join(expected)).expect("entry exists"), "text");
         }
-        let linked = sent(&[("d/a", EntryType::Regular, "text"), ("d/b", EntryType::Link, "d/a")]);
-        let to = folder.path().join("d");
-        unpack(&linked[..], Path::new("d"), &to).expect("unpacked");
-        assert_eq!(fs::read_to_string(to.join("b")).expect("there"), "text");
+        let linked = raw_archive(&[("d/a", EntryType::Regular, "text"), ("d/b", EntryType::Link, "d/a")]);
+        let to = directory.path().join("d");
+        unpack(&linked[..], Path::new("d"), &to).expect("unpacking succeeds");
+        assert_eq!(fs::read_to_string(to.join("b")).expect("entry exists"), "text");
     }
 
     #[test]
     fn hard_links_do_not_write_through_symbolic_links() {
-        let scratch = tempfile::tempdir().expect("a folder");
-        let (to, beside) = (scratch.path().join("d"), scratch.path().join("beside"));
-        fs::create_dir(&to).expect("made");
-        fs::write(&beside, "ours").expect("written");
-        symlink(&beside, to.join("b")).expect("made");
-        let (folder, file, link) = (EntryType::Directory, EntryType::Regular, EntryType::Link);
-        let entries = [("d", folder, ""), ("d/a", file, "text"), ("d/b", link, "d/a"), ("d/a", link, "d/a")];
-        unpack(&sent(&entries)[..], Path::new("d"), &to).expect("unpacked");
-        let read = |path: &Path| fs::read_to_string(path).expect("there");
-        assert_eq!([read(&beside), read(&to.join("a")), read(&to.join("b"))], ["ours", "text", "text"]);
+        let scratch = tempfile::tempdir().expect("directory is accessible");
+        let (to, outside) = (scratch.path().join("d"), scratch.path().join("beside"));
+        fs::create_dir(&to).expect("creation succeeds");
+        fs::write(&outside, "ours").expect("file is written");
+        symlink(&outside, to.join("b")).expect("creation succeeds");
+        let (directory, file, link) = (EntryType::Directory, EntryType::Regular, EntryType::Link);
+        let entries =
+            [("d", directory, ""), ("d/a", file, "text"), ("d/b", link, "d/a"), ("d/a", link, "d/a")];
+        unpack(&raw_archive(&entries)[..], Path::new("d"), &to).expect("unpacking succeeds");
+        let read = |path: &Path| fs::read_to_string(path).expect("entry exists");
+        assert_eq!([read(&outside), read(&to.join("a")), read(&to.join("b"))], ["ours", "text", "text"]);
     }
 
     #[test]
     fn writes_nothing_outside_the_target() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let to = folder.path().join("to");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let to = directory.path().join("to");
         for path in ["tmp/x/../../../beside", "tmp/y", "/etc/shadow", "tmp/x/a/../../b"] {
-            let bytes = sent(&[(path, EntryType::Regular, "text")]);
+            let bytes = raw_archive(&[(path, EntryType::Regular, "text")]);
             let error = unpack(&bytes[..], Path::new("/tmp/x"), &to).expect_err(path);
             assert!(error.to_string().contains("which is outside the requested path"), "{path}: {error:#}");
         }
-        assert!(fs::read_dir(folder.path()).expect("there").next().is_none());
-        let nothing = unpack(&sent(&[])[..], Path::new("/tmp/x"), &to).expect_err("nothing came");
+        assert!(fs::read_dir(directory.path()).expect("entry exists").next().is_none());
+        let nothing = unpack(&raw_archive(&[])[..], Path::new("/tmp/x"), &to).expect_err("empty archive");
         assert_eq!(nothing.to_string(), "the container sent an empty archive");
     }
 }

@@ -40,8 +40,8 @@ impl CopyLocation {
             Some((namespace, pod)) => (Some(namespace.to_owned()), pod),
             None => (None, pod),
         };
-        let named = !pod.is_empty() && !pod.contains('/') && namespace.as_deref() != Some("");
-        if !named || path.is_empty() {
+        let is_valid_pod = !pod.is_empty() && !pod.contains('/') && namespace.as_deref() != Some("");
+        if !is_valid_pod || path.is_empty() {
             bail!("{word:?}: expected [NAMESPACE/]POD:PATH, or ./{word} for a local file");
         }
         Ok(Self::Remote(ContainerPath { namespace, pod: pod.to_owned(), path: path.to_owned() }))
@@ -66,13 +66,13 @@ pub(super) fn relative_path(path: &Path) -> Option<PathBuf> {
 pub(super) fn normalize_path(path: &str) -> PathBuf {
     let mut clean = PathBuf::new();
     for component in Path::new(path).components() {
-        let climbs = component == Component::ParentDir;
+        let is_parent = component == Component::ParentDir;
         match component {
             Component::CurDir => {}
-            _ if climbs && matches!(clean.components().next_back(), Some(Component::Normal(_))) => {
+            _ if is_parent && matches!(clean.components().next_back(), Some(Component::Normal(_))) => {
                 clean.pop();
             }
-            _ if climbs && clean.has_root() => {}
+            _ if is_parent && clean.has_root() => {}
             other => clean.push(other),
         }
     }
@@ -84,15 +84,15 @@ pub(super) fn normalize_path(path: &str) -> PathBuf {
 /// # Errors
 /// The root directory has no name.
 pub(super) fn copied_name(path: &Path) -> Result<OsString> {
-    let whole = if path.file_name().is_some() { path.to_owned() } else { path.canonicalize()? };
-    let name = whole.file_name().with_context(|| format!("{} has no name", path.display()))?;
+    let resolved = if path.file_name().is_some() { path.to_owned() } else { path.canonicalize()? };
+    let name = resolved.file_name().with_context(|| format!("{} has no name", path.display()))?;
     Ok(name.to_owned())
 }
 
 /// Splits a remote path into the directory where the archive is unpacked and the name inside the archive.
 pub(super) fn split_target(path: &Path) -> Option<(PathBuf, PathBuf)> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    Some((folder.unwrap_or(Path::new(".")).to_owned(), path.file_name()?.into()))
+    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());
+    Some((directory.unwrap_or(Path::new(".")).to_owned(), path.file_name()?.into()))
 }
 
 #[cfg(test)]
@@ -101,28 +101,28 @@ mod tests {
 
     #[test]
     fn parses_locations_like_kubectl() {
-        let there = |namespace: Option<&str>, pod: &str, path: &str| {
+        let remote = |namespace: Option<&str>, pod: &str, path: &str| {
             let namespace = namespace.map(str::to_owned);
             CopyLocation::Remote(ContainerPath { namespace, pod: pod.to_owned(), path: path.to_owned() })
         };
         let read = |word: &str| CopyLocation::parse(word).expect(word);
-        assert_eq!(read("web:/tmp/a"), there(None, "web", "/tmp/a"));
-        assert_eq!(read("shop/web:a:b"), there(Some("shop"), "web", "a:b"));
+        assert_eq!(read("web:/tmp/a"), remote(None, "web", "/tmp/a"));
+        assert_eq!(read("shop/web:a:b"), remote(Some("shop"), "web", "a:b"));
         for path in ["a", "./web:a", "/tmp/web:a", "../x"] {
             assert_eq!(read(path), CopyLocation::Local(path.into()));
         }
-        for wrong in ["", ":", ":/a", "web:", "a/b/c:/d", "shop/:a"] {
-            CopyLocation::parse(wrong).expect_err(wrong);
+        for invalid in ["", ":", ":/a", "web:", "a/b/c:/d", "shop/:a"] {
+            CopyLocation::parse(invalid).expect_err(invalid);
         }
     }
 
     #[test]
     fn normalizes_paths_like_tar() {
-        let made = |path: &str| relative_path(Path::new(path)).map(|path| path.display().to_string());
-        assert_eq!(made("/tmp/a").as_deref(), Some("tmp/a"));
-        assert_eq!(made("../../a/./b/").as_deref(), Some("a/b"));
-        assert_eq!(made("."), Some(String::new()));
-        assert_eq!(made("a/../b"), None);
+        let relative = |path: &str| relative_path(Path::new(path)).map(|path| path.display().to_string());
+        assert_eq!(relative("/tmp/a").as_deref(), Some("tmp/a"));
+        assert_eq!(relative("../../a/./b/").as_deref(), Some("a/b"));
+        assert_eq!(relative("."), Some(String::new()));
+        assert_eq!(relative("a/../b"), None);
         let parts = split_target(Path::new("a"));
         assert_eq!(parts, Some((".".into(), "a".into())));
         assert_eq!(split_target(Path::new("/")), None);
@@ -132,13 +132,13 @@ mod tests {
 
     #[test]
     fn a_copy_keeps_the_name_from_the_command_line() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let (current, release) = (folder.path().join("current"), folder.path().join("release"));
-        std::fs::create_dir(&release).expect("made");
-        std::os::unix::fs::symlink(&release, &current).expect("made");
-        let name = |path: &Path| copied_name(path).expect("it has one");
+        let directory = tempfile::tempdir().expect("directory is accessible");
+        let (current, release) = (directory.path().join("current"), directory.path().join("release"));
+        std::fs::create_dir(&release).expect("creation succeeds");
+        std::os::unix::fs::symlink(&release, &current).expect("creation succeeds");
+        let name = |path: &Path| copied_name(path).expect("path has a name");
         assert_eq!([name(&current), name(&current.join("."))], ["current", "current"]);
-        assert_eq!(Some(name(&release.join("..")).as_os_str()), folder.path().file_name());
-        assert_eq!(copied_name(Path::new("/")).expect_err("none").to_string(), "/ has no name");
+        assert_eq!(Some(name(&release.join("..")).as_os_str()), directory.path().file_name());
+        assert_eq!(copied_name(Path::new("/")).expect_err("root has no name").to_string(), "/ has no name");
     }
 }

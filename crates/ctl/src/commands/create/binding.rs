@@ -59,12 +59,12 @@ fn subjects(session: &Session, args: &BindingArgs) -> Result<Vec<Value>> {
     for (kind, names) in [("User", &args.user), ("Group", &args.group)] {
         subjects.extend(names.iter().map(|name| json!({"apiGroup": GROUP, "kind": kind, "name": name})));
     }
-    for written in &args.serviceaccount {
+    for account in &args.serviceaccount {
         let pair =
-            written.split_once(':').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
+            account.split_once(':').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
         let (namespace, name) = pair.ok_or_else(|| {
             anyhow!(
-                "--serviceaccount {written}: expected NAMESPACE:NAME, such as {}:default",
+                "--serviceaccount {account}: expected NAMESPACE:NAME, such as {}:default",
                 session.namespace
             )
         })?;

@@ -53,9 +53,9 @@ pub(super) fn build_config_map(args: &DataArgs) -> Result<Object> {
 /// Reads all keys and values, in the order of the arguments.
 pub(super) fn read_entries(args: &DataArgs) -> Result<Vec<(String, Vec<u8>)>> {
     let mut data: Vec<(String, Vec<u8>)> = Vec::new();
-    let mut known = BTreeSet::new();
+    let mut seen_keys = BTreeSet::new();
     let mut add = |key: &str, value: Vec<u8>| -> Result<()> {
-        if !known.insert(key.to_owned()) {
+        if !seen_keys.insert(key.to_owned()) {
             bail!("the key {key:?} is given twice");
         }
         data.push((key.to_owned(), value));
@@ -66,8 +66,8 @@ pub(super) fn read_entries(args: &DataArgs) -> Result<Vec<(String, Vec<u8>)>> {
         let (key, value) = pair.ok_or_else(|| anyhow!("--from-literal {literal:?}: expected KEY=VALUE"))?;
         add(key, value.as_bytes().to_vec())?;
     }
-    for named in &args.from_file {
-        for (key, path) in files_of_argument(named)? {
+    for argument in &args.from_file {
+        for (key, path) in files_of_argument(argument)? {
             let value = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
             add(&key, value)?;
         }
@@ -97,19 +97,20 @@ fn parse_env_lines(text: &str) -> Result<Vec<(&str, &str)>> {
 }
 
 /// The keys and files of one `--from-file` argument. A directory stands for its files.
-fn files_of_argument(named: &str) -> Result<Vec<(String, PathBuf)>> {
-    if let Some((key, path)) = named.split_once('=') {
+fn files_of_argument(argument: &str) -> Result<Vec<(String, PathBuf)>> {
+    if let Some((key, path)) = argument.split_once('=') {
         return Ok(vec![(key.to_owned(), PathBuf::from(path))]);
     }
-    let path = PathBuf::from(named);
+    let path = PathBuf::from(argument);
     let key = |path: &PathBuf| {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
-        name.ok_or_else(|| anyhow!("--from-file {named:?}: the path has no file name: use KEY=FILE"))
+        name.ok_or_else(|| anyhow!("--from-file {argument:?}: the path has no file name: use KEY=FILE"))
     };
     if !path.is_dir() {
         return Ok(vec![(key(&path)?, path)]);
     }
-    let entries = std::fs::read_dir(&path).with_context(|| format!("cannot read the directory {named}"))?;
+    let entries =
+        std::fs::read_dir(&path).with_context(|| format!("cannot read the directory {argument}"))?;
     let mut files = Vec::new();
     for entry in entries {
         let path = entry?.path();

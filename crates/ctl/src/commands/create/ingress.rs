@@ -65,20 +65,20 @@ pub(super) fn build_ingress(args: &IngressArgs) -> Result<Object> {
 }
 
 fn parse_rule(text: &str) -> Result<IngressRule> {
-    let wrong =
+    let syntax_error =
         || anyhow!("--rule {text}: expected HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls");
-    let (place, rest) = text.split_once('=').ok_or_else(wrong)?;
+    let (host_and_path, rest) = text.split_once('=').ok_or_else(syntax_error)?;
     let (target, tls) = rest.split_once(',').map_or((rest, None), |(target, tls)| (target, Some(tls)));
-    let at = place.find('/').ok_or_else(wrong)?;
-    let (host, path) = place.split_at(at);
+    let at = host_and_path.find('/').ok_or_else(syntax_error)?;
+    let (host, path) = host_and_path.split_at(at);
     let (path, path_type) = path.strip_suffix('*').map_or((path, "Exact"), |path| (path, "Prefix"));
-    let backend = parse_backend(target).ok_or_else(wrong)?;
+    let backend = parse_backend(target).ok_or_else(syntax_error)?;
     let tls = match tls {
         None => None,
         Some("tls") => Some(String::new()),
         Some(tls) => match tls.split_once('=') {
             Some(("tls", secret)) => Some(secret.to_owned()),
-            _ => bail!(wrong()),
+            _ => bail!(syntax_error()),
         },
     };
     Ok(IngressRule {

@@ -81,13 +81,13 @@ fn pod_spec(name: &str, image: &str, command: &[String], restart: &str) -> Value
 }
 
 async fn job_from_cron_job(session: &Session, name: &str, from: &str) -> Result<Object> {
-    let wrong = || anyhow!("--from {from}: expected cronjob/NAME");
-    let (kind, of) = from.split_once('/').ok_or_else(wrong)?;
+    let syntax_error = || anyhow!("--from {from}: expected cronjob/NAME");
+    let (kind, cron_job_name) = from.split_once('/').ok_or_else(syntax_error)?;
     let resource = resource_arg::resolve_kind(kind)?;
     if resource.kind != "CronJob" {
-        bail!(wrong());
+        bail!(syntax_error());
     }
-    let cron_job = session.client.get(resource, &session.namespace, of).await?;
+    let cron_job = session.client.get(resource, &session.namespace, cron_job_name).await?;
     let mut job = new_object("batch/v1", "Job", name);
     for field in ["labels", "annotations"] {
         if let Some(map) = cron_job.get(&["spec", "jobTemplate", "metadata", field]) {

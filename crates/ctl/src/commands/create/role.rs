@@ -63,6 +63,6 @@ fn rule_resource(word: &str) -> Result<(&'static str, String)> {
         Some((kind, subresource)) => (kind, format!("/{subresource}")),
         None => (word, String::new()),
     };
-    let row = resource_arg::resolve_kind(kind)?;
-    Ok((row.group, format!("{}{subresource}", row.plural)))
+    let resource = resource_arg::resolve_kind(kind)?;
+    Ok((resource.group, format!("{}{subresource}", resource.plural)))
 }

@@ -95,8 +95,8 @@ fn build_tls_secret(args: &TlsArgs) -> Result<Object> {
     let certificate = read_pem_file("--cert", &args.cert)?;
     let key = read_pem_file("--key", &args.key)?;
     let chain = parse_chain(&certificate).with_context(|| format!("--cert {}", args.cert.display()))?;
-    let of_key = || format!("--key {}", args.key.display());
-    parse_key(&key).and_then(|key| check_key_matches(chain, key)).with_context(of_key)?;
+    let key_context = || format!("--key {}", args.key.display());
+    parse_key(&key).and_then(|key| check_key_matches(chain, key)).with_context(key_context)?;
     let data = vec![("tls.crt".to_owned(), certificate), ("tls.key".to_owned(), key)];
     Ok(new_secret(&args.name, "kubernetes.io/tls", data))
 }

@@ -29,9 +29,10 @@ pub(crate) struct TokenArgs {
 pub(super) async fn run(session: &Session, args: &TokenArgs, out: &mut Output) -> Result<ExitCode> {
     let accounts = resource_arg::resolve_kind("serviceaccounts")?;
     let request = token_request(args);
-    let made = session.client.create_subresource(accounts, &session.namespace, &args.name, "token", &request);
-    let made = made.await?;
-    let token = made.get(&["status", "token"]).and_then(Value::as_str);
+    let created =
+        session.client.create_subresource(accounts, &session.namespace, &args.name, "token", &request);
+    let created = created.await?;
+    let token = created.get(&["status", "token"]).and_then(Value::as_str);
     out.line(token.ok_or_else(|| anyhow!("the server returned no token"))?)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -58,8 +59,8 @@ mod tests {
             duration: Some(Duration::from_secs(600)),
             audience: vec!["vault".to_owned()],
         };
-        let wanted = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
+        let expected = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
             "spec": {"audiences": ["vault"], "expirationSeconds": 600}});
-        assert_eq!(token_request(&args).into_value(), wanted);
+        assert_eq!(token_request(&args).into_value(), expected);
     }
 }

@@ -6,20 +6,20 @@ use super::page::{DescriptionPage, scalar};
 
 /// Describes a container. A template has no `status`.
 pub(super) fn describe(spec: &Value, status: Option<&Value>, page: &mut DescriptionPage) {
-    let of_status = |field: &str| scalar(status.and_then(|status| status.get(field)));
-    page.optional("Container ID", of_status("containerID"));
+    let status_field = |field: &str| scalar(status.and_then(|status| status.get(field)));
+    page.optional("Container ID", status_field("containerID"));
     page.field("Image", scalar(spec.get("image")));
-    page.optional("Image ID", of_status("imageID"));
-    page.optional("Ports", ports(spec, "containerPort"));
-    page.optional("Host Ports", ports(spec, "hostPort"));
+    page.optional("Image ID", status_field("imageID"));
+    page.optional("Ports", format_ports(spec, "containerPort"));
+    page.optional("Host Ports", format_ports(spec, "hostPort"));
     let seccomp = spec.pointer("/securityContext/seccompProfile");
     page.optional("Seccomp Profile", seccomp_profile(seccomp));
     for (name, field) in [("Command", "command"), ("Args", "args")] {
-        page.optional(name, words(spec.get(field)));
+        page.optional(name, join_words(spec.get(field)));
     }
     if let Some(status) = status {
-        state("State", status.get("state"), page);
-        state("Last State", status.get("lastState"), page);
+        describe_state("State", status.get("state"), page);
+        describe_state("Last State", status.get("lastState"), page);
         page.field("Ready", scalar(status.get("ready")));
         page.field("Restart Count", scalar(status.get("restartCount")));
     }
@@ -28,27 +28,27 @@ pub(super) fn describe(spec: &Value, status: Option<&Value>, page: &mut Descript
         [("Liveness", "livenessProbe"), ("Readiness", "readinessProbe"), ("Startup", "startupProbe")]
     {
         if let Some(spec) = spec.get(field) {
-            page.field(name, probe(spec));
+            page.field(name, format_probe(spec));
         }
     }
-    page.optional("Environment From", lines(spec, "envFrom", source));
-    page.optional("Environment", lines(spec, "env", variable));
-    page.optional("Mounts", lines(spec, "volumeMounts", mount));
+    page.optional("Environment From", format_lines(spec, "envFrom", source));
+    page.optional("Environment", format_lines(spec, "env", variable));
+    page.optional("Mounts", format_lines(spec, "volumeMounts", mount));
     let device =
         |device: &Value| format!("{} from {}", scalar(device.get("devicePath")), scalar(device.get("name")));
-    page.optional("Devices", lines(spec, "volumeDevices", device));
+    page.optional("Devices", format_lines(spec, "volumeDevices", device));
 }
 
 fn list<'a>(value: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> {
     value.get(field).and_then(Value::as_array).into_iter().flatten()
 }
 
-fn lines(spec: &Value, field: &str, line: impl Fn(&Value) -> String) -> String {
+fn format_lines(spec: &Value, field: &str, line: impl Fn(&Value) -> String) -> String {
     list(spec, field).map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// The container's ports as `8080/TCP (http)`. Ports without this field are skipped.
-fn ports(spec: &Value, field: &str) -> String {
+fn format_ports(spec: &Value, field: &str) -> String {
     let ports = list(spec, "ports").filter_map(|port| {
         let number = scalar(port.get(field));
         let protocol = scalar(port.get("protocol"));
@@ -62,8 +62,8 @@ fn ports(spec: &Value, field: &str) -> String {
 
 /// A seccomp profile as `Localhost my.json`.
 pub(super) fn seccomp_profile(profile: Option<&Value>) -> String {
-    let of = |field: &str| scalar(profile.and_then(|profile| profile.get(field)));
-    format!("{} {}", of("type"), of("localhostProfile")).trim_end().to_owned()
+    let text_at = |field: &str| scalar(profile.and_then(|profile| profile.get(field)));
+    format!("{} {}", text_at("type"), text_at("localhostProfile")).trim_end().to_owned()
 }
 
 /// `Requests` and `Limits` of a container or of a whole pod.
@@ -76,12 +76,12 @@ pub(super) fn resources(resources: Option<&Value>, page: &mut DescriptionPage) {
     }
 }
 
-fn words(list: Option<&Value>) -> String {
+fn join_words(list: Option<&Value>) -> String {
     let words = list.and_then(Value::as_array).into_iter().flatten().map(|word| scalar(Some(word)));
     words.collect::<Vec<_>>().join(" ")
 }
 
-fn state(name: &str, state: Option<&Value>, page: &mut DescriptionPage) {
+fn describe_state(name: &str, state: Option<&Value>, page: &mut DescriptionPage) {
     let Some((kind, detail)) = state.and_then(Value::as_object).and_then(|state| state.iter().next()) else {
         return;
     };
@@ -102,35 +102,36 @@ fn state(name: &str, state: Option<&Value>, page: &mut DescriptionPage) {
     page.field(name, text);
 }
 
-fn probe(spec: &Value) -> String {
-    let of = |pointer: &str| scalar(spec.pointer(pointer));
-    let what = if spec.get("httpGet").is_some() {
-        let scheme = of("/httpGet/scheme").to_ascii_lowercase();
+fn format_probe(spec: &Value) -> String {
+    let text_at = |pointer: &str| scalar(spec.pointer(pointer));
+    let action = if spec.get("httpGet").is_some() {
+        let scheme = text_at("/httpGet/scheme").to_ascii_lowercase();
         let scheme = if scheme.is_empty() { "http" } else { &scheme };
-        let (host, port, path) = (of("/httpGet/host"), of("/httpGet/port"), of("/httpGet/path"));
+        let (host, port, path) =
+            (text_at("/httpGet/host"), text_at("/httpGet/port"), text_at("/httpGet/path"));
         format!("http-get {scheme}://{host}:{port}{path}")
     } else if spec.get("tcpSocket").is_some() {
-        format!("tcp-socket {}:{}", of("/tcpSocket/host"), of("/tcpSocket/port"))
+        format!("tcp-socket {}:{}", text_at("/tcpSocket/host"), text_at("/tcpSocket/port"))
     } else if let Some(exec) = spec.get("exec") {
-        format!("exec [{}]", words(exec.get("command")))
+        format!("exec [{}]", join_words(exec.get("command")))
     } else {
-        format!("grpc :{} {}", of("/grpc/port"), of("/grpc/service")).trim_end().to_owned()
+        format!("grpc :{} {}", text_at("/grpc/port"), text_at("/grpc/service")).trim_end().to_owned()
     };
-    let seconds = |key: &str, default: &str| {
+    let setting = |key: &str, default: &str| {
         let value = scalar(spec.get(key));
         if value.is_empty() { default.to_owned() } else { value }
     };
     format!(
-        "{what} delay={}s timeout={}s period={}s success={} failure={}",
-        seconds("initialDelaySeconds", "0"),
-        seconds("timeoutSeconds", "1"),
-        seconds("periodSeconds", "10"),
-        seconds("successThreshold", "1"),
-        seconds("failureThreshold", "3"),
+        "{action} delay={}s timeout={}s period={}s success={} failure={}",
+        setting("initialDelaySeconds", "0"),
+        setting("timeoutSeconds", "1"),
+        setting("periodSeconds", "10"),
+        setting("successThreshold", "1"),
+        setting("failureThreshold", "3"),
     )
 }
 
-fn optional(source: &Value) -> &'static str {
+fn optional_suffix(source: &Value) -> &'static str {
     if source.get("optional") == Some(&Value::Bool(true)) { ", optional" } else { "" }
 }
 
@@ -141,7 +142,7 @@ fn source(source: &Value) -> String {
     let kinds = [("configMapRef", "configmap"), ("secretRef", "secret")];
     let found = kinds.into_iter().find_map(|(field, kind)| Some((kind, source.get(field)?)));
     let (kind, object) = found.unwrap_or(("unknown", &Value::Null));
-    format!("{kind} {:?}{prefix}{}", scalar(object.get("name")), optional(object))
+    format!("{kind} {:?}{prefix}{}", scalar(object.get("name")), optional_suffix(object))
 }
 
 fn variable(variable: &Value) -> String {
@@ -149,7 +150,7 @@ fn variable(variable: &Value) -> String {
     let from = |kind: &str| variable.pointer(&format!("/valueFrom/{kind}"));
     let keyed = |kind: &str, source: &Value| {
         let (key, object) = (scalar(source.get("key")), scalar(source.get("name")));
-        format!("{name}: <key {key:?} of {kind} {object:?}{}>", optional(source))
+        format!("{name}: <key {key:?} of {kind} {object:?}{}>", optional_suffix(source))
     };
     if let Some(source) = from("secretKeyRef") {
         keyed("secret", source)

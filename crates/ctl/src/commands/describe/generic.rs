@@ -10,7 +10,7 @@ use super::page::{DescriptionPage, scalar};
 
 /// Describes an object.
 pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
-    page.head(object);
+    page.metadata(object);
     let (is_secret, is_config) = (object.kind() == "Secret", object.kind() == "ConfigMap");
     for (key, value) in object.as_map() {
         match key.as_str() {
@@ -58,8 +58,8 @@ pub(super) fn value(name: &str, value: &Value, page: &mut DescriptionPage) {
         }
         Value::Array(items) => page.section(name, |page| {
             for (index, item) in items.iter().enumerate() {
-                let own = item.get("name").or_else(|| item.get("type")).and_then(Value::as_str);
-                self::value(&own.map_or_else(|| (index + 1).to_string(), str::to_owned), item, page);
+                let item_name = item.get("name").or_else(|| item.get("type")).and_then(Value::as_str);
+                self::value(&item_name.map_or_else(|| (index + 1).to_string(), str::to_owned), item, page);
             }
         }),
         _ => page.field(name, scalar(Some(value))),
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     fn described(value: &Value) -> String {
-        let object = Object::from_json(value.to_string().as_bytes()).expect("an object");
+        let object = Object::from_json(value.to_string().as_bytes()).expect("valid object");
         let mut page = DescriptionPage::default();
         describe(&object, &mut page);
         page.finish()

@@ -18,13 +18,13 @@ pub(super) type Backends = BTreeMap<String, Option<(Object, Vec<Object>)>>;
 /// Fetches the Services of an Ingress and their EndpointSlices.
 pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Result<Backends> {
     let mut found = Backends::new();
-    let row = resource_arg::resolve_kind("services")?;
+    let resource = resource_arg::resolve_kind("services")?;
     for backend in all_backends(ingress) {
         let name = scalar(backend.pointer("/service/name"));
         if name.is_empty() || found.contains_key(&name) {
             continue;
         }
-        let service = match session.client.get(row, ingress.namespace(), &name).await {
+        let service = match session.client.get(resource, ingress.namespace(), &name).await {
             Ok(service) => Some((service.clone(), service::list_endpoint_slices(session, &service).await?)),
             Err(error) if error.reason == Reason::NotFound => None,
             Err(error) => return Err(error.into()),
@@ -36,7 +36,7 @@ pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Resul
 
 /// Describes an Ingress.
 pub(super) fn describe(ingress: &Object, backends: &Backends, page: &mut DescriptionPage) {
-    page.head(ingress);
+    page.metadata(ingress);
     let addresses = list(ingress.get(&["status", "loadBalancer", "ingress"]));
     let addresses: Vec<String> = addresses.map(|address| scalar(address.get("ip"))).collect();
     page.field("Address", addresses.join(","));
@@ -45,8 +45,8 @@ pub(super) fn describe(ingress: &Object, backends: &Backends, page: &mut Descrip
         Some(backend) => page.field("Default Backend", backend_line(backend, backends)),
         None => page.field("Default Backend", "<default>"),
     }
-    let secured: Vec<String> = list(ingress.get(&["spec", "tls"])).map(tls_line).collect();
-    page.optional("TLS", secured.join("\n"));
+    let tls_lines: Vec<String> = list(ingress.get(&["spec", "tls"])).map(tls_line).collect();
+    page.optional("TLS", tls_lines.join("\n"));
     let mut rows = Vec::new();
     for rule in list(ingress.get(&["spec", "rules"])) {
         let host = scalar(rule.get("host"));

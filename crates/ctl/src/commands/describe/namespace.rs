@@ -29,11 +29,11 @@ pub(super) fn describe(namespace: &Object, limits: &[Object], page: &mut Descrip
     generic::describe(namespace, page);
     let (mut quotas, mut ranges) = (Vec::new(), Vec::new());
     for limit in limits {
-        for (resource, most) in
+        for (resource, hard_limit) in
             limit.get(&["status", "hard"]).and_then(Value::as_object).into_iter().flatten()
         {
             let used = scalar(limit.get(&["status", "used", resource]));
-            quotas.push(vec![limit.name().to_owned(), resource.clone(), used, scalar(Some(most))]);
+            quotas.push(vec![limit.name().to_owned(), resource.clone(), used, scalar(Some(hard_limit))]);
         }
         for rule in limit.get(&["spec", "limits"]).and_then(Value::as_array).into_iter().flatten() {
             ranges.extend(rows(limit.name(), rule));
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn describes_quotas_and_limits() {
-        let object = |value: Value| Object::from_json(value.to_string().as_bytes()).expect("an object");
+        let object = |value: Value| Object::from_json(value.to_string().as_bytes()).expect("valid object");
         let quota = object(json!({"kind": "ResourceQuota", "metadata": {"name": "small"},
             "status": {"hard": {"pods": "5"}, "used": {"pods": "2"}}}));
         let range = object(json!({"kind": "LimitRange", "metadata": {"name": "sizes"},

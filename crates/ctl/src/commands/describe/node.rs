@@ -22,7 +22,7 @@ pub(super) async fn list_pods(session: &Session, node: &Object) -> Result<Vec<Ob
 
 /// Describes a node.
 pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPage) {
-    page.head(node);
+    page.metadata(node);
     let roles = node.labels().filter_map(|(key, _)| key.strip_prefix("node-role.kubernetes.io/"));
     page.field("Roles", roles.collect::<Vec<_>>().join(", "));
     let taints: Vec<String> = taint::taints(node)
@@ -33,8 +33,8 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
         })
         .collect();
     page.field("Taints", taints.join("\n"));
-    let closed = scalar(node.get(&["spec", "unschedulable"]));
-    page.field("Unschedulable", if closed.is_empty() { "false" } else { &closed });
+    let unschedulable = scalar(node.get(&["spec", "unschedulable"]));
+    page.field("Unschedulable", if unschedulable.is_empty() { "false" } else { &unschedulable });
     page.conditions(node);
     let addresses = node.get(&["status", "addresses"]).and_then(Value::as_array);
     let addresses = addresses.into_iter().flatten();
@@ -55,7 +55,7 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
         .iter()
         .map(|pod| {
             let [cpu, memory] = ["cpu", "memory"].map(|resource| declared_amounts(pod, "requests", resource));
-            let [most_cpu, most_memory] =
+            let [cpu_limit, memory_limit] =
                 ["cpu", "memory"].map(|resource| declared_amounts(pod, "limits", resource));
             let status = pod::phase(pod).to_owned();
             vec![
@@ -63,9 +63,9 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
                 pod.name().to_owned(),
                 status,
                 cpu,
-                most_cpu,
+                cpu_limit,
                 memory,
-                most_memory,
+                memory_limit,
             ]
         })
         .collect();
@@ -76,7 +76,7 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
 
 /// The sum of the pods' requests and limits, also as a share of the node's allocatable resources.
 fn allocated_resources(node: &Object, pods: &[Object]) -> Vec<Vec<String>> {
-    let has = Resources::from_quantities(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_quantities(node.get(&["status", "allocatable"]));
     let (mut requests, mut limits) = (Resources::default(), Resources::default());
     for pod in pods {
         requests.add(&pod::requests(pod));
@@ -85,16 +85,18 @@ fn allocated_resources(node: &Object, pods: &[Object]) -> Vec<Vec<String>> {
             limits.add(&Resources::from_quantities(container.pointer("/resources/limits")));
         }
     }
-    let share =
-        |used: i128, of: i128| if of > 0 { format!(" ({}%)", used * 100 / of) } else { String::new() };
-    let cpu = |it: &Resources| format!("{}m{}", it.cpu_millis, share(it.cpu_millis, has.cpu_millis));
-    let memory =
-        |it: &Resources| format!("{}Mi{}", it.memory_bytes >> 20, share(it.memory_bytes, has.memory_bytes));
+    let share = |used: i128, total: i128| {
+        if total > 0 { format!(" ({}%)", used * 100 / total) } else { String::new() }
+    };
+    let cpu = |it: &Resources| format!("{}m{}", it.cpu_millis, share(it.cpu_millis, allocatable.cpu_millis));
+    let memory = |it: &Resources| {
+        format!("{}Mi{}", it.memory_bytes >> 20, share(it.memory_bytes, allocatable.memory_bytes))
+    };
     let mut rows = vec![
         vec!["cpu".to_owned(), cpu(&requests), cpu(&limits)],
         vec!["memory".to_owned(), memory(&requests), memory(&limits)],
     ];
-    for (name, all) in has.other.iter().filter(|(name, _)| *name != "pods") {
+    for (name, all) in allocatable.other.iter().filter(|(name, _)| *name != "pods") {
         let amount = |it: &Resources| {
             let amount = it.other.get(name).copied().unwrap_or_default();
             format!("{amount}{}", share(amount, *all))

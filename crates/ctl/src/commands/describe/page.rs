@@ -70,7 +70,7 @@ impl DescriptionPage {
     }
 
     /// Adds the common fields of all objects, such as name, labels and owner.
-    pub(super) fn head(&mut self, object: &Object) {
+    pub(super) fn metadata(&mut self, object: &Object) {
         self.field("Name", object.name());
         self.optional("Namespace", object.namespace());
         self.field("Labels", pairs(object.labels()));
@@ -79,16 +79,16 @@ impl DescriptionPage {
         self.optional("Created", object.text(&["metadata", "creationTimestamp"]));
         self.optional("Deleted", object.text(&["metadata", "deletionTimestamp"]));
         let owners = object.get(&["metadata", "ownerReferences"]).and_then(Value::as_array);
-        let controls = |owner: &&Value| owner.get("controller") == Some(&Value::Bool(true));
-        if let Some(owner) = owners.into_iter().flatten().find(controls) {
+        let is_controller = |owner: &&Value| owner.get("controller") == Some(&Value::Bool(true));
+        if let Some(owner) = owners.into_iter().flatten().find(is_controller) {
             self.field(
                 "Controlled By",
                 format!("{}/{}", scalar(owner.get("kind")), scalar(owner.get("name"))),
             );
         }
-        let holds = object.get(&["metadata", "finalizers"]).and_then(Value::as_array);
-        let holds = holds.into_iter().flatten().map(|name| scalar(Some(name)));
-        self.optional("Finalizers", holds.collect::<Vec<_>>().join("\n"));
+        let finalizers = object.get(&["metadata", "finalizers"]).and_then(Value::as_array);
+        let finalizers = finalizers.into_iter().flatten().map(|name| scalar(Some(name)));
+        self.optional("Finalizers", finalizers.collect::<Vec<_>>().join("\n"));
     }
 
     /// Adds `status.conditions` as a table.
@@ -122,11 +122,11 @@ impl DescriptionPage {
 pub(super) fn pairs<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let lines: Vec<String> = pairs
         .map(|(key, value)| {
-            let mut shown: String = value.chars().take(MAX_VALUE_LENGTH).collect();
-            if shown.len() < value.len() {
-                shown.push('…');
+            let mut truncated: String = value.chars().take(MAX_VALUE_LENGTH).collect();
+            if truncated.len() < value.len() {
+                truncated.push('…');
             }
-            format!("{key}={}", shown.replace('\n', " "))
+            format!("{key}={}", truncated.replace('\n', " "))
         })
         .collect();
     lines.join("\n")

@@ -10,10 +10,10 @@ use super::{container, volumes};
 
 /// Describes a pod.
 pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
-    page.head(object);
+    page.metadata(object);
     let spec = object.get(&["spec"]).unwrap_or(&Value::Null);
     page.optional("Priority", scalar(spec.get("priority")));
-    placement(spec, page);
+    describe_runtime_settings(spec, page);
     let node = match (object.text(&["spec", "nodeName"]), object.text(&["status", "hostIP"])) {
         ("", _) => String::new(),
         (name, "") => name.to_owned(),
@@ -22,7 +22,7 @@ pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
     page.field("Node", node);
     page.optional("Nominated Node", object.text(&["status", "nominatedNodeName"]));
     page.optional("Start Time", object.text(&["status", "startTime"]));
-    page.field("Status", status(object));
+    page.field("Status", format_status(object));
     page.optional("Reason", object.text(&["status", "reason"]));
     page.optional("Message", object.text(&["status", "message"]));
     page.field("IP", object.text(&["status", "podIP"]));
@@ -37,13 +37,13 @@ pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
         ("Containers", "containers", "containerStatuses"),
         ("Ephemeral Containers", "ephemeralContainers", "ephemeralContainerStatuses"),
     ] {
-        containers(heading, spec.get(specs), object.get(&["status", statuses]), page);
+        describe_containers(heading, spec.get(specs), object.get(&["status", statuses]), page);
     }
-    page.table("Readiness Gates", &["TYPE", "STATUS"], &gates(object));
+    page.table("Readiness Gates", &["TYPE", "STATUS"], &readiness_gate_rows(object));
     page.conditions(object);
     volumes::describe(spec.get("volumes"), page);
     page.field("QoS Class", pod::qos_class(object));
-    selection(spec, page);
+    describe_scheduling(spec, page);
 }
 
 /// Describes a pod template.
@@ -55,16 +55,16 @@ pub(super) fn template(template: &Value, page: &mut DescriptionPage) {
     page.field("Labels", map("/metadata/labels"));
     page.optional("Annotations", map("/metadata/annotations"));
     let spec = template.get("spec").unwrap_or(&Value::Null);
-    placement(spec, page);
-    containers("Init Containers", spec.get("initContainers"), None, page);
-    containers("Containers", spec.get("containers"), None, page);
+    describe_runtime_settings(spec, page);
+    describe_containers("Init Containers", spec.get("initContainers"), None, page);
+    describe_containers("Containers", spec.get("containers"), None, page);
     volumes::describe(spec.get("volumes"), page);
     if spec.get("nodeSelector").is_some() || spec.get("tolerations").is_some() {
-        selection(spec, page);
+        describe_scheduling(spec, page);
     }
 }
 
-fn placement(spec: &Value, page: &mut DescriptionPage) {
+fn describe_runtime_settings(spec: &Value, page: &mut DescriptionPage) {
     for (name, field) in [
         ("Priority Class", "priorityClassName"),
         ("Runtime Class", "runtimeClassName"),
@@ -79,19 +79,19 @@ fn placement(spec: &Value, page: &mut DescriptionPage) {
 }
 
 /// The node selector, the tolerations and the topology spread constraints.
-fn selection(spec: &Value, page: &mut DescriptionPage) {
+fn describe_scheduling(spec: &Value, page: &mut DescriptionPage) {
     let list = |field: &str| spec.get(field).and_then(Value::as_array).into_iter().flatten();
     let selector = spec.get("nodeSelector").and_then(Value::as_object).into_iter().flatten();
     page.field(
         "Node-Selectors",
         pairs(selector.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))),
     );
-    page.field("Tolerations", list("tolerations").map(toleration).collect::<Vec<_>>().join("\n"));
+    page.field("Tolerations", list("tolerations").map(format_toleration).collect::<Vec<_>>().join("\n"));
     let spread: Vec<String> = list("topologySpreadConstraints").map(spread).collect();
     page.optional("Topology Spread", spread.join("\n"));
 }
 
-fn status(object: &Object) -> String {
+fn format_status(object: &Object) -> String {
     if object.is_terminating() {
         let grace = scalar(object.get(&["metadata", "deletionGracePeriodSeconds"]));
         return format!("Terminating (grace period {grace}s)");
@@ -99,7 +99,7 @@ fn status(object: &Object) -> String {
     pod::phase(object).to_owned()
 }
 
-fn toleration(value: &Value) -> String {
+fn format_toleration(value: &Value) -> String {
     let text = |key: &str| scalar(value.get(key));
     let equals = if text("value").is_empty() { String::new() } else { format!("={}", text("value")) };
     let effect = if text("effect").is_empty() { String::new() } else { format!(":{}", text("effect")) };
@@ -115,12 +115,12 @@ fn spread(constraint: &Value) -> String {
     let selector = constraint.get("labelSelector").map(LabelSelector::from_object);
     let pairs = selector.iter().flat_map(LabelSelector::exact).map(|(key, value)| format!("{key}={value}"));
     let pairs: Vec<String> = pairs.collect();
-    let of = if pairs.is_empty() { String::new() } else { format!(" for {}", pairs.join(",")) };
-    let (key, how, skew) = (text("topologyKey"), text("whenUnsatisfiable"), text("maxSkew"));
-    format!("{key}: {how} when max skew {skew} is exceeded{of}")
+    let scope = if pairs.is_empty() { String::new() } else { format!(" for {}", pairs.join(",")) };
+    let (key, policy, skew) = (text("topologyKey"), text("whenUnsatisfiable"), text("maxSkew"));
+    format!("{key}: {policy} when max skew {skew} is exceeded{scope}")
 }
 
-fn gates(object: &Object) -> Vec<Vec<String>> {
+fn readiness_gate_rows(object: &Object) -> Vec<Vec<String>> {
     let gates = object.get(&["spec", "readinessGates"]).and_then(Value::as_array).into_iter().flatten();
     let gates = gates.map(|gate| scalar(gate.get("conditionType")));
     gates
@@ -131,7 +131,12 @@ fn gates(object: &Object) -> Vec<Vec<String>> {
         .collect()
 }
 
-fn containers(heading: &str, specs: Option<&Value>, statuses: Option<&Value>, page: &mut DescriptionPage) {
+fn describe_containers(
+    heading: &str,
+    specs: Option<&Value>,
+    statuses: Option<&Value>,
+    page: &mut DescriptionPage,
+) {
     let specs = specs.and_then(Value::as_array).filter(|specs| !specs.is_empty());
     let Some(specs) = specs else { return };
     page.section(heading, |page| {

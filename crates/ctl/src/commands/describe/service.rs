@@ -14,13 +14,13 @@ use crate::session::Session;
 pub(super) async fn list_endpoint_slices(session: &Session, service: &Object) -> Result<Vec<Object>> {
     let label_selector = format!("{SERVICE_NAME}={}", service.name());
     let params = ListParams { label_selector, ..ListParams::default() };
-    let row = resource_arg::resolve_kind("endpointslices.discovery.k8s.io")?;
-    Ok(session.client.list(row, service.namespace(), &params).await?.items)
+    let resource = resource_arg::resolve_kind("endpointslices.discovery.k8s.io")?;
+    Ok(session.client.list(resource, service.namespace(), &params).await?.items)
 }
 
 /// Describes a Service.
 pub(super) fn describe(service: &Object, slices: &[Object], page: &mut DescriptionPage) {
-    page.head(service);
+    page.metadata(service);
     page.field("Selector", pairs(service.text_map(&["spec", "selector"])));
     page.field("Type", service.text(&["spec", "type"]));
     page.optional("IP Family Policy", service.text(&["spec", "ipFamilyPolicy"]));
@@ -38,9 +38,9 @@ pub(super) fn describe(service: &Object, slices: &[Object], page: &mut Descripti
     let ports = service.get(&["spec", "ports"]).and_then(Value::as_array);
     for port in ports.into_iter().flatten() {
         let name = scalar(port.get("name"));
-        let shown = if name.is_empty() { "<unset>" } else { &name };
+        let display_name = if name.is_empty() { "<unset>" } else { &name };
         let protocol = scalar(port.get("protocol"));
-        page.field("Port", format!("{shown}  {}/{protocol}", scalar(port.get("port"))));
+        page.field("Port", format!("{display_name}  {}/{protocol}", scalar(port.get("port"))));
         page.field("Target Port", scalar(port.get("targetPort")));
         page.optional("Node Port", scalar(port.get("nodePort")));
         page.field("Endpoints", endpoints(slices, &name));

@@ -14,22 +14,22 @@ pub(super) fn describe(volumes: Option<&Value>, page: &mut DescriptionPage) {
 /// A volume as `data: persistentVolumeClaim claimName=data`.
 fn volume(volume: &Value) -> String {
     let sources = volume.as_object().into_iter().flatten().filter(|(key, _)| *key != "name");
-    let sources: Vec<String> = sources.map(|(kind, source)| written(kind, source)).collect();
+    let sources: Vec<String> = sources.map(|(kind, source)| format_source(kind, source)).collect();
     let sources = if sources.is_empty() { "none".to_owned() } else { sources.join("; ") };
     format!("{}: {sources}", scalar(volume.get("name")))
 }
 
-fn written(kind: &str, source: &Value) -> String {
+fn format_source(kind: &str, source: &Value) -> String {
     // A projected volume has several sources.
     if let Some(parts) = source.get("sources").and_then(Value::as_array) {
         let parts = parts.iter().filter_map(Value::as_object).flatten();
-        let parts: Vec<String> = parts.map(|(kind, source)| written(kind, source)).collect();
+        let parts: Vec<String> = parts.map(|(kind, source)| format_source(kind, source)).collect();
         return format!("{kind} of {}", parts.join("; "));
     }
     let mut text = kind.to_owned();
     for (key, value) in source.as_object().into_iter().flatten() {
         let value = match value {
-            Value::Array(items) => keys(items),
+            Value::Array(items) => format_keys(items),
             other => scalar(Some(other)),
         };
         if !value.is_empty() {
@@ -40,7 +40,7 @@ fn written(kind: &str, source: &Value) -> String {
 }
 
 /// The keys that become files, with their paths.
-fn keys(items: &[Value]) -> String {
+fn format_keys(items: &[Value]) -> String {
     let items = items.iter().map(|item| {
         let key = ["key", "path"].map(|field| scalar(item.get(field)));
         key.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(":")

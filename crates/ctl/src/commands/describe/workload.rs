@@ -16,40 +16,43 @@ pub(super) async fn list_replica_sets(session: &Session, owner: &Object) -> Resu
     if owner.kind() != "Deployment" {
         return Ok(Vec::new());
     }
-    let row = resource_arg::resolve_kind("replicasets.apps")?;
-    let mut sets = session.client.list(row, owner.namespace(), &ListParams::default()).await?.items;
+    let resource = resource_arg::resolve_kind("replicasets.apps")?;
+    let mut sets = session.client.list(resource, owner.namespace(), &ListParams::default()).await?.items;
     sets.retain(|set| set.controller_uid() == Some(owner.uid()));
     Ok(sets)
 }
 
 /// Describes a workload.
 pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionPage) {
-    page.head(object);
+    page.metadata(object);
     page.field("Selector", pairs(object.text_map(&["spec", "selector", "matchLabels"])));
-    page.field("Replicas", replicas(object));
+    page.field("Replicas", format_replicas(object));
     let strategy = object.get(&["spec", "strategy"]).or_else(|| object.get(&["spec", "updateStrategy"]));
     if let Some(strategy) = strategy {
-        let of = |key: &str| scalar(strategy.pointer(&format!("/rollingUpdate/{key}")));
+        let rolling_update = |key: &str| scalar(strategy.pointer(&format!("/rollingUpdate/{key}")));
         let mut text = scalar(strategy.get("type"));
         for (key, name) in [("maxUnavailable", "max unavailable"), ("maxSurge", "max surge")] {
-            if !of(key).is_empty() {
-                text.push_str(&format!(", {} {name}", of(key)));
+            if !rolling_update(key).is_empty() {
+                text.push_str(&format!(", {} {name}", rolling_update(key)));
             }
         }
-        let partition = of("partition");
+        let partition = rolling_update("partition");
         if !partition.is_empty() && partition != "0" {
             text.push_str(&format!(", partition {partition}"));
         }
         page.field("Strategy", text);
     }
-    let of_spec = |field: &str| scalar(object.get(&["spec", field]));
+    let spec_field = |field: &str| scalar(object.get(&["spec", field]));
     for (name, field) in [
         ("Min Ready Seconds", "minReadySeconds"),
         ("Progress Deadline", "progressDeadlineSeconds"),
         ("Paused", "paused"),
         ("Service Name", "serviceName"),
     ] {
-        page.optional(name, Some(of_spec(field)).filter(|it| it != "0" && it != "false").unwrap_or_default());
+        page.optional(
+            name,
+            Some(spec_field(field)).filter(|it| it != "0" && it != "false").unwrap_or_default(),
+        );
     }
     if let Some(template) = object.get(&["spec", "template"]) {
         page.section("Pod Template", |page| pod::template(template, page));
@@ -71,7 +74,7 @@ pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionP
     page.table("Replica Sets", &["NAME", "REVISION", "DESIRED", "READY"], &rows);
 }
 
-fn replicas(object: &Object) -> String {
+fn format_replicas(object: &Object) -> String {
     let status = |key: &str| object.get(&["status", key]).and_then(Value::as_i64).unwrap_or_default();
     if object.kind() == "DaemonSet" {
         return format!(

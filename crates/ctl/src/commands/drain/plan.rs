@@ -13,7 +13,7 @@ pub(super) struct DrainPlan<'a> {
     pub(super) evicted: Vec<&'a Object>,
     pub(super) warnings: Vec<String>,
     /// Errors: if there are any, no pod is evicted.
-    pub(super) refused: Vec<String>,
+    pub(super) errors: Vec<String>,
 }
 
 /// Pods that need an option, and the messages about them.
@@ -21,13 +21,13 @@ struct PodCategory {
     names: Vec<String>,
     allowed: bool,
     warning: &'static str,
-    refusal: &'static str,
+    error: &'static str,
 }
 
 /// Sorts the pods of a node into categories and applies the options.
 pub(super) fn plan_drain<'a>(pods: &'a [Object], args: &DrainArgs) -> DrainPlan<'a> {
     let mut plan = DrainPlan::default();
-    let group = |allowed, warning, refusal| PodCategory { names: Vec::new(), allowed, warning, refusal };
+    let group = |allowed, warning, error| PodCategory { names: Vec::new(), allowed, warning, error };
     let mut groups = [
         group(
             args.ignore_daemonsets,
@@ -45,7 +45,7 @@ pub(super) fn plan_drain<'a>(pods: &'a [Object], args: &DrainArgs) -> DrainPlan<
             "cannot delete Pods that declare no controller (use --force to override)",
         ),
     ];
-    let [daemons, local, alone] = &mut groups;
+    let [daemons, local, unmanaged] = &mut groups;
     for pod in pods {
         let name = format!("{}/{}", pod.namespace(), pod.name());
         if is_terminal(pod) {
@@ -57,7 +57,7 @@ pub(super) fn plan_drain<'a>(pods: &'a [Object], args: &DrainArgs) -> DrainPlan<
                 local.names.push(name.clone());
             }
             if controller_kind(pod).is_none() {
-                alone.names.push(name);
+                unmanaged.names.push(name);
             }
             plan.evicted.push(pod);
         }
@@ -65,7 +65,7 @@ pub(super) fn plan_drain<'a>(pods: &'a [Object], args: &DrainArgs) -> DrainPlan<
     for group in groups.into_iter().filter(|group| !group.names.is_empty()) {
         let names = group.names.join(", ");
         if !group.allowed {
-            plan.refused.push(format!("{}: {names}", group.refusal));
+            plan.errors.push(format!("{}: {names}", group.error));
         } else {
             plan.warnings.push(format!("{}: {names}", group.warning));
         }
@@ -97,7 +97,7 @@ mod tests {
             owner.map(|kind| json!({"kind": kind, "controller": true})).into_iter().collect();
         let value = json!({"metadata": {"name": name, "namespace": "default", "ownerReferences": owners},
             "spec": spec, "status": {"phase": phase}});
-        Object::from_json(value.to_string().as_bytes()).expect("an object")
+        Object::from_json(value.to_string().as_bytes()).expect("valid object")
     }
 
     fn planned(options: &str) -> String {
@@ -109,11 +109,11 @@ mod tests {
             pod("done", None, &json!({}), "Succeeded"),
         ];
         let words = ["xctl", "drain", "n1"].into_iter().chain(options.split_whitespace());
-        let cli = crate::cli::Cli::try_parse_from(words).expect("a command");
+        let cli = crate::cli::Cli::try_parse_from(words).expect("valid command line");
         let crate::cli::Command::Drain(args) = cli.command else { panic!("drain") };
         let plan = plan_drain(&pods, &args);
         let names: Vec<&str> = plan.evicted.iter().map(|pod| pod.name()).collect();
-        format!("{}\n{}\n{}\n", names.join(" "), plan.warnings.join("\n"), plan.refused.join("\n"))
+        format!("{}\n{}\n{}\n", names.join(" "), plan.warnings.join("\n"), plan.errors.join("\n"))
     }
 
     #[test]

@@ -7,7 +7,7 @@ use serde_json::Value;
 use xebec_api::text_file;
 use xebec_api::text_format::yaml;
 
-use super::print::json_lines;
+use super::print::pretty_json;
 use crate::output::go_template::GoTemplate;
 use crate::output::jsonpath::{JsonPath, JsonPathTemplate};
 
@@ -35,10 +35,11 @@ pub(crate) enum OutputFormat {
 }
 
 /// The formats that error messages list.
-const FORMS: &str = "wide, json, yaml, name, jsonpath='{.items[*].metadata.name}', go-template='{{.metadata.name}}', \
-     custom-columns=NAME:.metadata.name";
+const LIST_FORMATS: &str = "wide, json, yaml, name, jsonpath='{.items[*].metadata.name}', \
+    go-template='{{.metadata.name}}', custom-columns=NAME:.metadata.name";
 /// The formats for commands that print single objects.
-const FORMS_FOR_ONE: &str = "json, yaml, name, jsonpath='{.metadata.name}', go-template='{{.metadata.name}}'";
+const OBJECT_FORMATS: &str =
+    "json, yaml, name, jsonpath='{.metadata.name}', go-template='{{.metadata.name}}'";
 
 impl OutputFormat {
     /// Combines `-o` and `--template`.
@@ -50,11 +51,11 @@ impl OutputFormat {
         template: Option<&str>,
     ) -> Result<Option<Self>, String> {
         match (output, template) {
-            (Some(Self::TemplateOption(form)), Some(text)) if !text.is_empty() => {
-                format!("{form}={text}").parse().map(Some)
+            (Some(Self::TemplateOption(format_name)), Some(text)) if !text.is_empty() => {
+                format!("{format_name}={text}").parse().map(Some)
             }
-            (Some(Self::TemplateOption(form)), _) => {
-                Err(format!("-o {form}=… requires a value; the supported formats are {FORMS}"))
+            (Some(Self::TemplateOption(format_name)), _) => {
+                Err(format!("-o {format_name}=… requires a value; the supported formats are {LIST_FORMATS}"))
             }
             (None, Some(text)) => GoTemplate::parse(text).map(Self::GoTemplate).map(Some),
             (output, _) => Ok(output.cloned()),
@@ -67,11 +68,11 @@ impl OutputFormat {
     /// The format is unknown or prints only lists, or its template is invalid.
     pub(crate) fn parse_for_object(text: &str) -> Result<Self, String> {
         if text.starts_with("custom-columns") {
-            return Err(format!("the supported formats are {FORMS_FOR_ONE}"));
+            return Err(format!("the supported formats are {OBJECT_FORMATS}"));
         }
-        match Self::parse(text, FORMS_FOR_ONE)? {
-            Self::TemplateOption(form) => Err(format!("-o {form}=… requires a value")),
-            view => Ok(view),
+        match Self::parse(text, OBJECT_FORMATS)? {
+            Self::TemplateOption(format_name) => Err(format!("-o {format_name}=… requires a value")),
+            format => Ok(format),
         }
     }
 
@@ -81,47 +82,49 @@ impl OutputFormat {
     /// The format does not print values, or the template fails for this value.
     pub(crate) fn render(&self, value: &Value) -> Result<String> {
         match self {
-            Self::Json => Ok(json_lines(value)),
+            Self::Json => Ok(pretty_json(value)),
             Self::Yaml => Ok(yaml::to_string(value)),
             Self::JsonPath(template) => Ok(template.print(value)),
             Self::JsonPathAsJson(path) => {
-                Ok(json_lines(&path.find(value).into_iter().cloned().collect::<Value>()))
+                Ok(pretty_json(&path.find(value).into_iter().cloned().collect::<Value>()))
             }
-            Self::GoTemplate(template) => template.print(value).map_err(|why| anyhow!(why)),
+            Self::GoTemplate(template) => template.print(value).map_err(|message| anyhow!(message)),
             Self::Wide | Self::Name | Self::Columns(_) | Self::TemplateOption(_) => {
                 bail!("unsupported output format: use yaml, json, jsonpath=… or go-template=…")
             }
         }
     }
 
-    /// Parses a format. The error message lists `forms`.
-    fn parse(text: &str, forms: &str) -> Result<Self, String> {
-        let (form, argument) = text.split_once('=').unwrap_or((text, ""));
-        match (form, argument) {
+    /// Parses a format. The error message lists `supported`.
+    fn parse(text: &str, supported: &str) -> Result<Self, String> {
+        let (format_name, argument) = text.split_once('=').unwrap_or((text, ""));
+        match (format_name, argument) {
             ("wide", "") => Ok(Self::Wide),
             ("json", "") => Ok(Self::Json),
             ("yaml", "") => Ok(Self::Yaml),
             ("name", "") => Ok(Self::Name),
             ("custom-columns", "") => {
-                Err(format!("{form}=… requires a value; the supported formats are {forms}"))
+                Err(format!("{format_name}=… requires a value; the supported formats are {supported}"))
             }
             (
                 "jsonpath" | "jsonpath-file" | "go-template" | "go-template-file" | "template"
                 | "templatefile",
                 "",
-            ) => Ok(Self::TemplateOption(form.to_owned())),
+            ) => Ok(Self::TemplateOption(format_name.to_owned())),
             ("go-template" | "template", template) => GoTemplate::parse(template).map(Self::GoTemplate),
             ("go-template-file" | "templatefile", path) => {
-                GoTemplate::parse(&read(path)?).map(Self::GoTemplate)
+                GoTemplate::parse(&read_template(path)?).map(Self::GoTemplate)
             }
             ("jsonpath", template) => JsonPathTemplate::parse(template).map(Self::JsonPath),
             ("jsonpath-as-json", path) => JsonPath::parse(path).map(Self::JsonPathAsJson),
-            ("jsonpath-file", path) => JsonPathTemplate::parse(read(path)?.trim_end()).map(Self::JsonPath),
-            ("custom-columns-file", path) => columns_of_lines(&read(path)?).map(Self::Columns),
-            ("custom-columns", columns) => {
-                columns.split(',').map(column).collect::<Result<_, _>>().map(Self::Columns)
+            ("jsonpath-file", path) => {
+                JsonPathTemplate::parse(read_template(path)?.trim_end()).map(Self::JsonPath)
             }
-            _ => Err(format!("the supported formats are {forms}")),
+            ("custom-columns-file", path) => parse_columns_file(&read_template(path)?).map(Self::Columns),
+            ("custom-columns", columns) => {
+                columns.split(',').map(parse_column).collect::<Result<_, _>>().map(Self::Columns)
+            }
+            _ => Err(format!("the supported formats are {supported}")),
         }
     }
 }
@@ -130,16 +133,16 @@ impl FromStr for OutputFormat {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::parse(text, FORMS)
+        Self::parse(text, LIST_FORMATS)
     }
 }
 
-fn read(path: &str) -> Result<String, String> {
+fn read_template(path: &str) -> Result<String, String> {
     std::fs::read(path).and_then(text_file::decode).map_err(|error| format!("{path}: {error}"))
 }
 
 /// Parses a file with headings in the first line and paths in the second.
-fn columns_of_lines(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
+fn parse_columns_file(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
     let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let (headings, paths) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
     if headings.is_empty() || headings.len() != paths.len() {
@@ -151,7 +154,7 @@ fn columns_of_lines(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
     columns.map(|(heading, path)| Ok((heading.to_owned(), JsonPath::parse(path)?))).collect()
 }
 
-fn column(text: &str) -> Result<(String, JsonPath), String> {
+fn parse_column(text: &str) -> Result<(String, JsonPath), String> {
     let (heading, path) = text.split_once(':').ok_or_else(|| format!("{text:?}: expected HEADING:PATH"))?;
     Ok((heading.to_owned(), JsonPath::parse(path)?))
 }
@@ -164,62 +167,68 @@ mod tests {
     fn parses_output_formats() {
         assert_eq!("wide".parse(), Ok(OutputFormat::Wide));
         let columns: OutputFormat =
-            "custom-columns=NAME:.metadata.name,N:{.spec.n}".parse().expect("columns");
-        let path = |text: &str| JsonPath::parse(text).expect("a path");
+            "custom-columns=NAME:.metadata.name,N:{.spec.n}".parse().expect("valid columns");
+        let path = |text: &str| JsonPath::parse(text).expect("valid path");
         let expected = vec![("NAME".to_owned(), path(".metadata.name")), ("N".to_owned(), path(".spec.n"))];
         assert_eq!(columns, OutputFormat::Columns(expected));
         assert_eq!("jsonpath-as-json={.a}".parse(), Ok(OutputFormat::JsonPathAsJson(path(".a"))));
         let lines = "NAME  N\n.metadata.name  .spec.n\n";
         let expected = vec![("NAME".to_owned(), path(".metadata.name")), ("N".to_owned(), path(".spec.n"))];
-        assert_eq!(columns_of_lines(lines), Ok(expected));
-        assert!(columns_of_lines("NAME N\n.metadata.name\n").is_err());
-        let refusal = |text: &str| text.parse::<OutputFormat>().expect_err("refused");
-        assert_eq!(refusal("table"), format!("the supported formats are {FORMS}"));
-        let template = |text: &str| OutputFormat::GoTemplate(GoTemplate::parse(text).expect("a template"));
+        assert_eq!(parse_columns_file(lines), Ok(expected));
+        assert!(parse_columns_file("NAME N\n.metadata.name\n").is_err());
+        let parse_error = |text: &str| text.parse::<OutputFormat>().expect_err("invalid format");
+        assert_eq!(parse_error("table"), format!("the supported formats are {LIST_FORMATS}"));
+        let template =
+            |text: &str| OutputFormat::GoTemplate(GoTemplate::parse(text).expect("valid template"));
         assert_eq!("go-template={{.kind}}".parse(), Ok(template("{{.kind}}")));
-        assert!(refusal("go-template={{.kind").contains("unclosed"));
-        assert!(refusal("custom-columns").starts_with("custom-columns=…"));
-        assert_eq!(refusal("custom-columns=NAME"), "\"NAME\": expected HEADING:PATH");
+        assert!(parse_error("go-template={{.kind").contains("unclosed"));
+        assert!(parse_error("custom-columns").starts_with("custom-columns=…"));
+        assert_eq!(parse_error("custom-columns=NAME"), "\"NAME\": expected HEADING:PATH");
     }
 
     #[test]
     fn single_objects_support_every_format_except_tables() {
         let object = serde_json::json!({"kind": "Pod", "note": "\u{7f}"});
-        let print = |form: &str| {
-            OutputFormat::parse_for_object(form).map(|view| view.render(&object).expect("a string"))
+        let print = |format_name: &str| {
+            OutputFormat::parse_for_object(format_name)
+                .map(|format| format.render(&object).expect("result is a string"))
         };
-        for (form, text) in [
+        for (format_name, text) in [
             ("json", "{\n  \"kind\": \"Pod\",\n  \"note\": \"\\u007f\"\n}\n"),
             ("yaml", "kind: Pod\nnote: \"\\x7F\"\n"),
             ("jsonpath={.kind}", "Pod"),
             ("jsonpath-as-json={.kind}", "[\n  \"Pod\"\n]\n"),
             ("go-template={{.kind}}!", "Pod!"),
         ] {
-            assert_eq!(print(form), Ok(text.to_owned()), "{form}");
+            assert_eq!(print(format_name), Ok(text.to_owned()), "{format_name}");
         }
-        for form in ["table", "custom-columns", "custom-columns=A:.kind"] {
-            assert_eq!(print(form), Err(format!("the supported formats are {FORMS_FOR_ONE}")), "{form}");
+        for format_name in ["table", "custom-columns", "custom-columns=A:.kind"] {
+            assert_eq!(
+                print(format_name),
+                Err(format!("the supported formats are {OBJECT_FORMATS}")),
+                "{format_name}"
+            );
         }
         assert_eq!(print("go-template"), Err("-o go-template=… requires a value".to_owned()));
     }
 
     #[test]
     fn combines_output_and_template_options() {
-        let view = |output: Option<&str>, template: Option<&str>| {
-            let output = output.map(|output| output.parse::<OutputFormat>().expect("a form"));
+        let format = |output: Option<&str>, template: Option<&str>| {
+            let output = output.map(|output| output.parse::<OutputFormat>().expect("valid format"));
             OutputFormat::with_template(output.as_ref(), template)
         };
-        let template = GoTemplate::parse("{{.kind}}").map(OutputFormat::GoTemplate).expect("a template");
+        let template = GoTemplate::parse("{{.kind}}").map(OutputFormat::GoTemplate).expect("valid template");
         for output in [None, Some("go-template"), Some("template")] {
-            assert_eq!(view(output, Some("{{.kind}}")), Ok(Some(template.clone())), "{output:?}");
+            assert_eq!(format(output, Some("{{.kind}}")), Ok(Some(template.clone())), "{output:?}");
         }
-        let path = JsonPathTemplate::parse("{.kind}").map(OutputFormat::JsonPath).expect("a template");
-        assert_eq!(view(Some("jsonpath"), Some("{.kind}")), Ok(Some(path)));
+        let path = JsonPathTemplate::parse("{.kind}").map(OutputFormat::JsonPath).expect("valid template");
+        assert_eq!(format(Some("jsonpath"), Some("{.kind}")), Ok(Some(path)));
         assert_eq!(
-            (view(Some("json"), Some("x")), view(None, None)),
+            (format(Some("json"), Some("x")), format(None, None)),
             (Ok(Some(OutputFormat::Json)), Ok(None))
         );
-        let error = view(Some("jsonpath"), None).expect_err("no template");
+        let error = format(Some("jsonpath"), None).expect_err("no template");
         assert!(error.starts_with("-o jsonpath=… requires a value"), "{error}");
     }
 }

@@ -40,7 +40,7 @@ pub(super) fn print_objects(
             print_columns(args, columns, &objects.collect::<Vec<_>>(), out)
         }
         Some(OutputFormat::Wide) | None => print_tables(session, args, &groups, out),
-        Some(view) => Ok(out.write_bytes(view.render(&object_or_list(args, groups))?.as_bytes())?),
+        Some(format) => Ok(out.write_bytes(format.render(&object_or_list(args, groups))?.as_bytes())?),
     }
 }
 
@@ -124,14 +124,14 @@ pub(crate) fn print_value(value: &Value, format: Option<StructuredFormat>, out: 
     if format == Some(StructuredFormat::Yaml) {
         out.write_bytes(yaml::to_string(value).as_bytes())?;
     } else {
-        out.write_bytes(json_lines(value).as_bytes())?;
+        out.write_bytes(pretty_json(value).as_bytes())?;
     }
     Ok(())
 }
 
 /// Indented JSON with a final newline. Control characters that JSON allows are escaped too, because a
 /// terminal would interpret them.
-pub(super) fn json_lines(value: &Value) -> String {
+pub(super) fn pretty_json(value: &Value) -> String {
     let mut text = String::new();
     for letter in format!("{value:#}").chars() {
         match letter {
@@ -149,13 +149,13 @@ fn print_tables(
     groups: &[KindObjects<'_>],
     out: &mut Output,
 ) -> Result<()> {
-    let shown: Vec<&KindObjects<'_>> = groups.iter().filter(|(_, all)| !all.is_empty()).collect();
-    if shown.is_empty() {
+    let visible: Vec<&KindObjects<'_>> = groups.iter().filter(|(_, all)| !all.is_empty()).collect();
+    if visible.is_empty() {
         let namespaced = groups.iter().any(|(resource, _)| resource.namespaced) && !args.all_namespaces;
         let scope = if namespaced { format!(" in {} namespace", session.namespace) } else { String::new() };
         out.note(format!("No resources found{scope}."))?;
     }
-    for (index, (resource, objects)) in shown.iter().enumerate() {
+    for (index, (resource, objects)) in visible.iter().enumerate() {
         if index > 0 {
             out.line("")?;
         }
@@ -180,8 +180,8 @@ pub(super) fn headers(args: &GetArgs, resource: &Resource) -> Vec<String> {
     if args.no_headers {
         return Vec::new();
     }
-    let shown = table_view::headers(resource, args.output == Some(OutputFormat::Wide), args.all_namespaces);
-    let mut headers: Vec<String> = shown.into_iter().map(str::to_owned).collect();
+    let visible = table_view::headers(resource, args.output == Some(OutputFormat::Wide), args.all_namespaces);
+    let mut headers: Vec<String> = visible.into_iter().map(str::to_owned).collect();
     // The heading for `example.com/tier` is TIER.
     headers.extend(
         args.label_columns.iter().map(|key| key.rsplit('/').next().unwrap_or_default().to_uppercase()),
@@ -211,8 +211,8 @@ mod tests {
     #[test]
     fn json_escapes_control_characters() {
         let value = json!({"a": "x\u{7f}y\u{85}z\u{9b}5m\u{1b}[2J ü 🎉 \u{2028}"});
-        let text = json_lines(&value);
+        let text = pretty_json(&value);
         assert_eq!(text, "{\n  \"a\": \"x\\u007fy\\u0085z\\u009b5m\\u001b[2J ü 🎉 \u{2028}\"\n}\n");
-        assert_eq!(serde_json::from_str::<Value>(&text).expect("JSON"), value);
+        assert_eq!(serde_json::from_str::<Value>(&text).expect("valid JSON"), value);
     }
 }

@@ -41,7 +41,7 @@ pub(super) async fn run(
     };
     let (cache, _) = Cache::start(session.client.clone(), selection);
     cache.synced().await;
-    let (mut versions, mut printer) = (ShownVersions::default(), WatchPrinter::default());
+    let (mut versions, mut printer) = (PrintedVersions::default(), WatchPrinter::default());
     // No `await` between subscribing and listing: each change is either in the list or in the subscription.
     let mut changes = cache.changes();
     let first = versions.catch_up(&cache.list());
@@ -65,9 +65,9 @@ pub(super) async fn run(
 
 /// The printed version of each existing object, by uid.
 #[derive(Default)]
-struct ShownVersions(BTreeMap<String, Arc<Object>>);
+struct PrintedVersions(BTreeMap<String, Arc<Object>>);
 
-impl ShownVersions {
+impl PrintedVersions {
     /// Returns the object to print for a change, or `None` if this version was already printed.
     fn record(&mut self, change: Change) -> Option<Object> {
         let object = match change {
@@ -88,12 +88,12 @@ impl ShownVersions {
     }
 
     /// Returns the differences between the printed and the current objects, deletions first.
-    fn catch_up(&mut self, now: &[Arc<Object>]) -> Vec<Object> {
-        let there: BTreeSet<&str> = now.iter().map(|object| object.uid()).collect();
+    fn catch_up(&mut self, current: &[Arc<Object>]) -> Vec<Object> {
+        let current_uids: BTreeSet<&str> = current.iter().map(|object| object.uid()).collect();
         let gone: Vec<Arc<Object>> =
-            self.0.values().filter(|object| !there.contains(object.uid())).cloned().collect();
+            self.0.values().filter(|object| !current_uids.contains(object.uid())).cloned().collect();
         let gone = gone.into_iter().map(Change::Deleted);
-        let changes = gone.chain(now.iter().cloned().map(Change::Applied));
+        let changes = gone.chain(current.iter().cloned().map(Change::Applied));
         changes.filter_map(|change| self.record(change)).collect()
     }
 }
@@ -102,7 +102,7 @@ impl ShownVersions {
 #[derive(Default)]
 struct WatchPrinter {
     table: TextTable,
-    is_headed: bool,
+    has_printed_headers: bool,
 }
 
 impl WatchPrinter {
@@ -140,7 +140,9 @@ impl WatchPrinter {
             }
             Some(OutputFormat::GoTemplate(template)) => {
                 for object in objects {
-                    out.write_bytes(template.print(&value(object)).map_err(|why| anyhow!(why))?.as_bytes())?;
+                    out.write_bytes(
+                        template.print(&value(object)).map_err(|message| anyhow!(message))?.as_bytes(),
+                    )?;
                 }
             }
             Some(OutputFormat::JsonPathAsJson(_)) => {
@@ -173,8 +175,8 @@ impl WatchPrinter {
         if rows.is_empty() {
             return Ok(());
         }
-        let skipped = usize::from(self.is_headed && !headers.is_empty());
-        self.is_headed = true;
+        let skipped = usize::from(self.has_printed_headers && !headers.is_empty());
+        self.has_printed_headers = true;
         for line in self.table.format_rows(headers, &rows).into_iter().skip(skipped) {
             out.line(line)?;
         }
@@ -190,32 +192,32 @@ mod tests {
 
     fn object(name: &str, version: u64) -> Arc<Object> {
         let value = json!({"metadata": {"name": name, "uid": name, "resourceVersion": version.to_string()}});
-        Arc::new(Object::from_json(value.to_string().as_bytes()).expect("an object"))
+        Arc::new(Object::from_json(value.to_string().as_bytes()).expect("valid object"))
     }
 
-    fn labels_of(objects: impl IntoIterator<Item = Object>) -> Vec<String> {
+    fn versioned_names(objects: impl IntoIterator<Item = Object>) -> Vec<String> {
         let objects = objects.into_iter();
         objects.map(|object| format!("{}@{}", object.name(), object.resource_version())).collect()
     }
 
     #[test]
     fn prints_every_change_once() {
-        let mut versions = ShownVersions::default();
-        assert_eq!(labels_of(versions.catch_up(&[object("a", 1), object("b", 2)])), ["a@1", "b@2"]);
-        assert_eq!(labels_of(versions.record(Change::Applied(object("a", 1)))), [""; 0]);
-        assert_eq!(labels_of(versions.record(Change::Applied(object("a", 3)))), ["a@3"]);
-        assert_eq!(labels_of(versions.record(Change::Deleted(object("b", 4)))), ["b@4"]);
-        assert_eq!(labels_of(versions.record(Change::Deleted(object("b", 4)))), [""; 0]);
+        let mut versions = PrintedVersions::default();
+        assert_eq!(versioned_names(versions.catch_up(&[object("a", 1), object("b", 2)])), ["a@1", "b@2"]);
+        assert_eq!(versioned_names(versions.record(Change::Applied(object("a", 1)))), [""; 0]);
+        assert_eq!(versioned_names(versions.record(Change::Applied(object("a", 3)))), ["a@3"]);
+        assert_eq!(versioned_names(versions.record(Change::Deleted(object("b", 4)))), ["b@4"]);
+        assert_eq!(versioned_names(versions.record(Change::Deleted(object("b", 4)))), [""; 0]);
         // A deletion that a new list discovers has the printed version.
-        assert_eq!(labels_of(versions.record(Change::Deleted(object("a", 3)))), ["a@3"]);
+        assert_eq!(versioned_names(versions.record(Change::Deleted(object("a", 3)))), ["a@3"]);
     }
 
     #[test]
     fn prints_all_differences_after_a_lag() {
-        let mut versions = ShownVersions::default();
+        let mut versions = PrintedVersions::default();
         versions.catch_up(&[object("a", 1), object("b", 2), object("c", 3)]);
-        let now = [object("b", 2), object("c", 5), object("d", 6)];
-        assert_eq!(labels_of(versions.catch_up(&now)), ["a@1", "c@5", "d@6"]);
-        assert_eq!(labels_of(versions.catch_up(&now)), [""; 0]);
+        let current = [object("b", 2), object("c", 5), object("d", 6)];
+        assert_eq!(versioned_names(versions.catch_up(&current)), ["a@1", "c@5", "d@6"]);
+        assert_eq!(versioned_names(versions.catch_up(&current)), [""; 0]);
     }
 }

@@ -37,7 +37,7 @@ pub(super) async fn resolve_mappings(
 /// Parses `LOCAL:REMOTE`, `REMOTE` or `:REMOTE`.
 fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<PortMapping> {
     let (local, remote) = word.split_once(':').map_or((None, word), |(local, remote)| (Some(local), remote));
-    let (asked, remote) = match service {
+    let (requested, remote) = match service {
         Some(service) => service_port(remote, service, pod)?,
         None => {
             let port = container_port(&Value::from(remote), pod)?;
@@ -45,7 +45,7 @@ fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<P
         }
     };
     let local = match local {
-        None => asked,
+        None => requested,
         Some("") => 0,
         Some(text) => text.parse().with_context(|| format!("{word:?}: {text:?} is not a valid port"))?,
     };
@@ -71,15 +71,16 @@ fn service_port(word: &str, service: &Object, pod: &Object) -> Result<(u16, u16)
     let ports =
         service.get(&["spec", "ports"]).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let number = word.parse::<u64>().ok();
-    let means = |port: &&Value| port["name"] == word || (number.is_some() && port["port"].as_u64() == number);
-    let Some(found) = ports.iter().find(means) else {
-        let own: Vec<String> = ports.iter().map(|port| port["port"].to_string()).collect();
-        bail!("service {} has no port {word:?}: it has {}", service.name(), own.join(", "));
+    let is_requested =
+        |port: &&Value| port["name"] == word || (number.is_some() && port["port"].as_u64() == number);
+    let Some(found) = ports.iter().find(is_requested) else {
+        let exposed: Vec<String> = ports.iter().map(|port| port["port"].to_string()).collect();
+        bail!("service {} has no port {word:?}: it has {}", service.name(), exposed.join(", "));
     };
-    let own = container_port(&found["port"], pod)?;
+    let exposed = container_port(&found["port"], pod)?;
     let headless = service.text(&["spec", "clusterIP"]) == "None";
     let target = found.get("targetPort").filter(|_| !headless).unwrap_or(&found["port"]);
-    Ok((own, container_port(target, pod)?))
+    Ok((exposed, container_port(target, pod)?))
 }
 
 #[cfg(test)]
@@ -88,7 +89,7 @@ mod tests {
     use serde_json::json;
 
     fn object(value: Value) -> Object {
-        Object::from_json(value.to_string().as_bytes()).expect("an object")
+        Object::from_json(value.to_string().as_bytes()).expect("valid object")
     }
 
     fn read(word: &str, service: Option<&Object>) -> Result<(u16, u16), String> {

@@ -40,7 +40,7 @@ impl ForwardTarget {
 /// # Errors
 /// The pod is not reachable, or the connection to it breaks.
 pub(super) async fn relay(client: Client, target: ForwardTarget, port: u16, stream: TcpStream) -> Result<()> {
-    let what = || format!("forwarding to port {port} of pod {}", target.pod);
+    let context = || format!("forwarding to port {port} of pod {}", target.pod);
     let start = Start {
         namespace: target.namespace.clone(),
         pod: target.pod.clone(),
@@ -49,16 +49,16 @@ pub(super) async fn relay(client: Client, target: ForwardTarget, port: u16, stre
     };
     let (sender, requests) = container_process::request_stream(request(Outgoing::Start(start)));
     let mut pods = PodsClient::new(client.channel().await?);
-    let answers = pods.port_forward(requests).await.map_err(|status| from_status(&status));
-    let answers = answers.with_context(what)?.into_inner();
+    let responses = pods.port_forward(requests).await.map_err(|status| from_status(&status));
+    let responses = responses.with_context(context)?.into_inner();
     let (reader, writer) = stream.into_split();
     let sending = forward_to_pod(reader, sender);
-    let receiving = forward_to_client(answers, writer);
+    let receiving = forward_to_client(responses, writer);
     tokio::pin!(sending, receiving);
     tokio::select! {
         // The pod has closed the whole connection, so further local data has no receiver.
-        received = &mut receiving => received.with_context(what),
-        () = &mut sending => receiving.await.with_context(what),
+        received = &mut receiving => received.with_context(context),
+        () = &mut sending => receiving.await.with_context(context),
     }
 }
 
@@ -80,11 +80,11 @@ async fn forward_to_pod(mut reader: OwnedReadHalf, sender: mpsc::Sender<PortForw
 }
 
 async fn forward_to_client(
-    mut answers: Streaming<PortForwardResponse>,
+    mut responses: Streaming<PortForwardResponse>,
     mut writer: OwnedWriteHalf,
 ) -> Result<(), ApiError> {
-    while let Some(answer) = answers.message().await.map_err(|status| from_status(&status))? {
-        let written = match answer.message {
+    while let Some(response) = responses.message().await.map_err(|status| from_status(&status))? {
+        let written = match response.message {
             Some(Incoming::Data(data)) => writer.write_all(&data).await,
             Some(Incoming::Closed(_)) => writer.shutdown().await,
             Some(Incoming::Connected(_)) | None => Ok(()),

@@ -44,15 +44,15 @@ pub(super) async fn recreate(
     }
 }
 
-/// Validates the new object by a server-side dry run. `AlreadyExists` is no error here: the server reports it
-/// only for a valid object.
+/// Validates the new object by a server-side dry run. `AlreadyExists` is not an error here: the server
+/// reports it only for a valid object.
 async fn validate_create(
     session: &Session,
     resource: &'static Resource,
     new: &Object,
 ) -> Result<(), ApiError> {
-    let trial = DryRunArgs { dry_run: DryRunMode::Server }.writing_session(session);
-    match trial.client.create(resource, new).await {
+    let dry_run_session = DryRunArgs { dry_run: DryRunMode::Server }.writing_session(session);
+    match dry_run_session.client.create(resource, new).await {
         Err(mut error) if error.reason != Reason::AlreadyExists => {
             error.message =
                 format!("nothing was deleted because the new object was rejected: {}", error.message);
@@ -72,13 +72,13 @@ async fn restore(
 ) -> ApiError {
     let outcome = match session.client.create(resource, &without_server_fields(old)).await {
         Ok(_) => "the old object was restored".to_owned(),
-        Err(refusal) => {
-            let is_taken = refusal.reason == Reason::AlreadyExists;
-            let now =
+        Err(restore_error) => {
+            let is_taken = restore_error.reason == Reason::AlreadyExists;
+            let state =
                 if is_taken { "an object with this name still exists" } else { "the object was deleted" };
             let path = copy.keep();
             format!(
-                "{now}, and the old version is saved in {}: restore it with `xctl create -f`",
+                "{state}, and the old version is saved in {}: restore it with `xctl create -f`",
                 path.display()
             )
         }
@@ -89,26 +89,27 @@ async fn restore(
 
 /// The old object in a temporary file. Dropping the value deletes the file.
 struct SavedObject {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     name: String,
 }
 
 impl SavedObject {
     fn write(old: &Object) -> Result<Self, ApiError> {
         let write = || -> anyhow::Result<Self> {
-            let folder = private_dir::create("xctl-replace-")?;
+            let directory = private_dir::create("xctl-replace-")?;
             let name = format!("{}.yaml", old.name().replace(['/', ':'], "-"));
             let text = yaml::to_string(&without_managed_fields(old.clone()).into_value());
-            std::fs::write(folder.path().join(&name), text)?;
-            Ok(Self { folder, name })
+            std::fs::write(directory.path().join(&name), text)?;
+            Ok(Self { directory, name })
         };
         write().map_err(|error| {
-            let why = format!("nothing was deleted because the backup file could not be written: {error}");
-            ApiError::new(Reason::BadRequest, why)
+            let message =
+                format!("nothing was deleted because the backup file could not be written: {error}");
+            ApiError::new(Reason::BadRequest, message)
         })
     }
 
     fn keep(self) -> PathBuf {
-        self.folder.keep().join(self.name)
+        self.directory.keep().join(self.name)
     }
 }

@@ -74,12 +74,12 @@ pub(super) async fn revisions(
         .list(resource_arg::resolve_kind(kind)?, object.namespace(), &ListParams::default())
         .await?
         .items;
-    let own = stored.into_iter().filter(|stored| stored.controller_uid() == Some(object.uid()));
+    let owned = stored.into_iter().filter(|stored| stored.controller_uid() == Some(object.uid()));
     let number = |stored: &Object| {
-        let written = stored.annotation(REVISION).and_then(|text| text.parse().ok());
-        written.or_else(|| stored.get(&["revision"])?.as_i64()).unwrap_or_default()
+        let annotated = stored.annotation(REVISION).and_then(|text| text.parse().ok());
+        annotated.or_else(|| stored.get(&["revision"])?.as_i64()).unwrap_or_default()
     };
-    let mut revisions: Vec<(i64, Object)> = own.map(|stored| (number(&stored), stored)).collect();
+    let mut revisions: Vec<(i64, Object)> = owned.map(|stored| (number(&stored), stored)).collect();
     revisions.sort_by_key(|(number, _)| *number);
     Ok(revisions)
 }

@@ -42,8 +42,8 @@ fn noun(object: &Object) -> &'static str {
     }
 }
 
-fn waiting(object: &Object, what: &str) -> RolloutProgress {
-    Waiting(format!("Waiting for {} {:?} rollout to finish: {what}...", noun(object), object.name()))
+fn waiting(object: &Object, detail: &str) -> RolloutProgress {
+    Waiting(format!("Waiting for {} {:?} rollout to finish: {detail}...", noun(object), object.name()))
 }
 
 fn deployment(object: &Object) -> RolloutProgress {
@@ -98,50 +98,54 @@ mod tests {
     fn object(kind: &str, status: &Value) -> Object {
         let value = json!({"kind": kind, "metadata": {"name": "web", "generation": 2},
             "spec": {"replicas": 3}, "status": status});
-        Object::from_json(value.to_string().as_bytes()).expect("an object")
+        Object::from_json(value.to_string().as_bytes()).expect("valid object")
     }
 
     #[test]
     fn reports_each_step_of_a_deployment() {
-        let of = |status: Value| rollout_progress(&object("Deployment", &status));
+        let progress = |status: Value| rollout_progress(&object("Deployment", &status));
         let waiting =
-            |what: &str| Waiting(format!("Waiting for deployment \"web\" rollout to finish: {what}..."));
+            |detail: &str| Waiting(format!("Waiting for deployment \"web\" rollout to finish: {detail}..."));
         assert_eq!(
-            of(json!({"observedGeneration": 1})),
+            progress(json!({"observedGeneration": 1})),
             Waiting("Waiting for deployment spec update to be observed...".into())
         );
         assert_eq!(
-            of(json!({"observedGeneration": 2, "updatedReplicas": 1})),
+            progress(json!({"observedGeneration": 2, "updatedReplicas": 1})),
             waiting("1 out of 3 new replicas have been updated")
         );
         assert_eq!(
-            of(json!({"observedGeneration": 2, "updatedReplicas": 3, "replicas": 4})),
+            progress(json!({"observedGeneration": 2, "updatedReplicas": 3, "replicas": 4})),
             waiting("1 old replicas are pending termination")
         );
         assert_eq!(
-            of(json!({"observedGeneration": 2, "updatedReplicas": 3, "replicas": 3, "availableReplicas": 2})),
+            progress(
+                json!({"observedGeneration": 2, "updatedReplicas": 3, "replicas": 3, "availableReplicas": 2})
+            ),
             waiting("2 of 3 updated replicas are available")
         );
         assert_eq!(
-            of(json!({"observedGeneration": 2, "updatedReplicas": 3, "replicas": 3, "availableReplicas": 3})),
+            progress(
+                json!({"observedGeneration": 2, "updatedReplicas": 3, "replicas": 3, "availableReplicas": 3})
+            ),
             Done("deployment \"web\" successfully rolled out".into())
         );
         let late = json!([{"type": "Progressing", "reason": "ProgressDeadlineExceeded"}]);
         assert_eq!(
-            of(json!({"observedGeneration": 2, "conditions": late})),
+            progress(json!({"observedGeneration": 2, "conditions": late})),
             Failed("deployment \"web\" exceeded its progress deadline".into())
         );
     }
 
     #[test]
     fn a_daemon_set_is_done_when_every_node_has_its_pod() {
-        let of = |status: Value| rollout_progress(&object("DaemonSet", &status));
+        let progress = |status: Value| rollout_progress(&object("DaemonSet", &status));
         let numbers = json!({"observedGeneration": 2, "desiredNumberScheduled": 2,
             "updatedNumberScheduled": 2, "numberAvailable": 1});
         let text = "Waiting for daemon set \"web\" rollout to finish: 1 of 2 updated pods are available...";
-        assert_eq!(of(numbers), Waiting(text.into()));
+        assert_eq!(progress(numbers), Waiting(text.into()));
         assert_eq!(
-            of(json!({"observedGeneration": 2})),
+            progress(json!({"observedGeneration": 2})),
             Done("daemon set \"web\" successfully rolled out".into())
         );
     }

@@ -15,12 +15,12 @@ pub(super) async fn run(
     session: &Session,
     resource: &'static Resource,
     name: &str,
-    to: i64,
+    to_revision: i64,
 ) -> Result<&'static str> {
     retry_on_conflict(async || {
         let mut object = session.client.get(resource, &session.namespace, name).await?;
         let revisions = history::revisions(session, resource, &object).await?;
-        let stored = find_revision(&revisions, to)?;
+        let stored = find_revision(&revisions, to_revision)?;
         let template =
             history::template(stored).ok_or_else(|| anyhow!("revision {} has no template", stored.name()))?;
         if object.get(&["spec", "template"]) == Some(&template) {
@@ -39,20 +39,20 @@ pub(super) async fn run(
 }
 
 /// Finds a revision by number. 0 selects the revision before the newest. The list is sorted by number.
-fn find_revision(revisions: &[(i64, Object)], to: i64) -> Result<&Object> {
-    let found = match to {
+fn find_revision(revisions: &[(i64, Object)], to_revision: i64) -> Result<&Object> {
+    let found = match to_revision {
         0 => revisions.iter().rev().nth(1),
-        _ => revisions.iter().find(|(number, _)| *number == to),
+        _ => revisions.iter().find(|(number, _)| *number == to_revision),
     };
     found.map(|(_, stored)| stored).ok_or_else(|| {
-        let known: Vec<String> = revisions.iter().rev().map(|(number, _)| number.to_string()).collect();
-        let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
-        let what = if to == 0 {
+        let available: Vec<String> = revisions.iter().rev().map(|(number, _)| number.to_string()).collect();
+        let available = if available.is_empty() { "none".to_owned() } else { available.join(", ") };
+        let problem = if to_revision == 0 {
             "there is no earlier revision".to_owned()
         } else {
-            format!("there is no revision {to}")
+            format!("there is no revision {to_revision}")
         };
-        anyhow!("{what}; available revisions: {known}")
+        anyhow!("{problem}; available revisions: {available}")
     })
 }
 
@@ -64,7 +64,7 @@ mod tests {
     use crate::commands::rollout::history::TEMPLATE_HASH;
 
     fn object(value: &Value) -> Object {
-        Object::from_json(value.to_string().as_bytes()).expect("an object")
+        Object::from_json(value.to_string().as_bytes()).expect("valid object")
     }
 
     fn set(revision: i64) -> (i64, Object) {
@@ -76,15 +76,18 @@ mod tests {
     #[test]
     fn selects_the_previous_or_the_named_revision() {
         let sets = [set(2), set(7), set(10)];
-        let taken = |sets: &[(i64, Object)], to| {
-            find_revision(sets, to).map(history::template).map_err(|error| error.to_string())
+        let selected = |sets: &[(i64, Object)], to_revision| {
+            find_revision(sets, to_revision).map(history::template).map_err(|error| error.to_string())
         };
         let expected = |n: i64| Ok(Some(json!({"metadata": {"labels": {"app": "web"}}, "spec": {"n": n}})));
-        assert_eq!(taken(&sets, 0), expected(7));
-        assert_eq!(taken(&sets, 2), expected(2));
-        assert_eq!(taken(&sets, 9), Err("there is no revision 9; available revisions: 10, 7, 2".to_owned()));
+        assert_eq!(selected(&sets, 0), expected(7));
+        assert_eq!(selected(&sets, 2), expected(2));
         assert_eq!(
-            taken(&sets[..1], 0),
+            selected(&sets, 9),
+            Err("there is no revision 9; available revisions: 10, 7, 2".to_owned())
+        );
+        assert_eq!(
+            selected(&sets[..1], 0),
             Err("there is no earlier revision; available revisions: 2".to_owned())
         );
     }

@@ -40,28 +40,28 @@ pub(super) async fn variables_from(
     prefix: &str,
     keys: &[String],
 ) -> Result<Vec<EnvChange>> {
-    let wrong = || anyhow!("--from {source}: expected configmap/NAME or secret/NAME");
-    let (kind, name) = source.split_once('/').ok_or_else(wrong)?;
+    let syntax_error = || anyhow!("--from {source}: expected configmap/NAME or secret/NAME");
+    let (kind, name) = source.split_once('/').ok_or_else(syntax_error)?;
     let resource = resource_arg::resolve_kind(kind)?;
     let reference = match (resource.group, resource.kind) {
         ("", "ConfigMap") => "configMapKeyRef",
         ("", "Secret") => "secretKeyRef",
-        _ => bail!(wrong()),
+        _ => bail!(syntax_error()),
     };
     let object = session.client.get(resource, &session.namespace, name).await?;
     let data = object.get(&["data"]).and_then(Value::as_object).into_iter().flatten();
-    let chosen: Vec<&String> =
+    let selected: Vec<&String> =
         data.map(|(key, _)| key).filter(|key| keys.is_empty() || keys.contains(key)).collect();
-    if let Some(missing) = keys.iter().find(|key| !chosen.contains(key)) {
+    if let Some(missing) = keys.iter().find(|key| !selected.contains(key)) {
         bail!("--keys: {source} has no key {missing:?}");
     }
     let change = |key: &String| {
-        let name_of_variable = variable_name(prefix, key);
+        let variable = variable_name(prefix, key);
         let source = json!({reference: {"key": key, "name": name}});
-        let entry = json!({"name": name_of_variable, "valueFrom": source});
-        (name_of_variable, Some(entry))
+        let entry = json!({"name": variable, "valueFrom": source});
+        (variable, Some(entry))
     };
-    Ok(chosen.into_iter().map(change).collect())
+    Ok(selected.into_iter().map(change).collect())
 }
 
 /// Derives a variable's name from a key: `REDIS_URL` for `redis.url`.

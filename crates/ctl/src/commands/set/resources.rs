@@ -43,14 +43,14 @@ pub(super) fn set(object: &mut Object, pattern: &str, changes: &ResourceChanges)
         let mut resources =
             container.get("resources").and_then(Value::as_object).cloned().unwrap_or_default();
         for (field, amounts) in [("requests", &changes.requests), ("limits", &changes.limits)] {
-            put(&mut resources, field, amounts);
+            set_amounts(&mut resources, field, amounts);
         }
         container["resources"] = Value::Object(resources);
     }
     Ok(())
 }
 
-fn put(resources: &mut Map<String, Value>, field: &str, amounts: &[(String, Quantity, String)]) {
+fn set_amounts(resources: &mut Map<String, Value>, field: &str, amounts: &[(String, Quantity, String)]) {
     let mut map = resources.get(field).and_then(Value::as_object).cloned().unwrap_or_default();
     for (name, quantity, written) in amounts {
         if quantity.is_zero() {

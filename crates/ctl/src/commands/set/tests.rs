@@ -13,7 +13,7 @@ fn deployment() -> Object {
                 {"name": "web", "image": "web:1", "env": [{"name": "A", "value": "1"}, {"name": "B", "value": "2"}],
                     "resources": {"requests": {"cpu": "1"}}},
                 {"name": "log", "image": "log:1"}]}}}});
-    Object::from_json(value.to_string().as_bytes()).expect("an object")
+    Object::from_json(value.to_string().as_bytes()).expect("valid object")
 }
 
 fn words(text: &str) -> Vec<String> {
@@ -23,7 +23,7 @@ fn words(text: &str) -> Vec<String> {
 fn after(by: impl Fn(&mut Object) -> Result<()>) -> String {
     let mut object = deployment();
     match by(&mut object) {
-        Ok(()) => object.get(&["spec", "template", "spec"]).expect("a spec").to_string(),
+        Ok(()) => object.get(&["spec", "template", "spec"]).expect("spec exists").to_string(),
         Err(error) => error.to_string(),
     }
 }

@@ -92,8 +92,8 @@ mod tests {
         let value = json!({"metadata": {"name": "web", "generation": 2}, "status": {"phase": "Running",
             "observedGeneration": 2, "conditions": [{"type": "Ready", "status": "True"}, {"type": "Old", "status": "True",
             "observedGeneration": 1}]}});
-        let object = Object::from_json(value.to_string().as_bytes()).expect("an object");
-        let reached = |text: &str| WaitCondition::parse(text).expect("a goal").is_met(Some(&object));
+        let object = Object::from_json(value.to_string().as_bytes()).expect("valid object");
+        let reached = |text: &str| WaitCondition::parse(text).expect("valid condition").is_met(Some(&object));
         let yes = [
             "condition=Ready",
             "condition=ready=true",
@@ -113,6 +113,8 @@ mod tests {
         ];
         assert_eq!((yes.map(reached), no.map(reached)), ([true; 7], [false; 6]));
         assert!(WaitCondition::Delete.is_met(None) && !WaitCondition::Create.is_met(None));
-        assert!(WaitCondition::parse("ready").expect_err("no goal").starts_with("expected condition="));
+        assert!(
+            WaitCondition::parse("ready").expect_err("invalid condition").starts_with("expected condition=")
+        );
     }
 }

@@ -27,30 +27,31 @@ const KINDS: &[&str] = &[
 const MAX_SUGGESTIONS: usize = 3;
 
 /// Rejects a name without a kind, and suggests matching objects.
-pub(super) async fn check_words(session: &Session, words: &[String]) -> Result<()> {
+pub(super) async fn reject_bare_name(session: &Session, words: &[String]) -> Result<()> {
     let [name] = words else { return Ok(()) };
     if name.contains(['/', ',']) || resource_arg::resolve_kind(name).is_ok() {
         return Ok(());
     }
     let (mut exact, mut similar) = (Vec::new(), Vec::new());
     for kind in KINDS {
-        let row = resource_arg::resolve_kind(kind)?;
+        let resource = resource_arg::resolve_kind(kind)?;
         // Kinds that the user may not read are skipped.
-        let Ok(list) = session.client.list(row, session.namespace_of(row), &ListParams::default()).await
+        let Ok(list) =
+            session.client.list(resource, session.namespace_for(resource), &ListParams::default()).await
         else {
             continue;
         };
         let names = || list.items.iter().map(|object| object.name());
         if names().any(|known| known == name) {
-            exact.push(format!("{}/{name}", row.singular));
-        } else if let Some(near) = similar_name(name, names()) {
-            similar.push(format!("{}/{near}", row.singular));
+            exact.push(format!("{}/{name}", resource.singular));
+        } else if let Some(similar_match) = similar_name(name, names()) {
+            similar.push(format!("{}/{similar_match}", resource.singular));
         }
     }
-    let mut offered = if exact.is_empty() { similar } else { exact };
-    offered.truncate(MAX_SUGGESTIONS);
+    let mut suggestions = if exact.is_empty() { similar } else { exact };
+    suggestions.truncate(MAX_SUGGESTIONS);
     let flag = if session.namespace_is_forced { format!(" -n {}", session.namespace) } else { String::new() };
-    match offered.split_first() {
+    match suggestions.split_first() {
         None => Ok(()),
         Some((first, [])) => bail!("missing kind for {name:?}: try `xctl why {first}{flag}`"),
         Some((first, rest)) => {

@@ -2,19 +2,19 @@
 
 use super::*;
 
-fn told(text: &str) -> Vec<String> {
-    let tell = |parsed: ParsedDocument| match parsed {
+fn summarize(text: &str) -> Vec<String> {
+    let format_document = |parsed: ParsedDocument| match parsed {
         Ok((position, object)) => format!("{position}: {}", String::from_utf8_lossy(&object.to_json())),
         Err((position, message)) => format!("{position}: error: {message}"),
     };
-    ParsedManifest::parse("f", text).objects.into_iter().map(tell).collect()
+    ParsedManifest::parse("f", text).objects.into_iter().map(format_document).collect()
 }
 
 #[test]
 fn an_invalid_document_does_not_affect_the_others() {
     let text = "# only words\n---\na: 1\n---\n\n---\nb:\n  c: [1,\n---\nd: 'yes'\ne: 0.5\n--- \n- 1\n";
     assert_eq!(
-        told(text),
+        summarize(text),
         [
             "f: document 1 (line 3): {\"a\":1}",
             "f: document 2 (line 9): error: did not find expected node content",
@@ -28,7 +28,7 @@ fn an_invalid_document_does_not_affect_the_others() {
 fn splits_documents_at_every_form_of_separator() {
     let text = "%YAML 1.1\n--- # the first\na: 1\n--- {b: 2}\n---\t\n\u{feff}c: 3\n\u{feff}---\nd: |\n  ---\n  ----\n";
     assert_eq!(
-        told(text),
+        summarize(text),
         [
             "f: document 1 (line 3): {\"a\":1}",
             "f: document 2 (line 4): {\"b\":2}",
@@ -42,7 +42,7 @@ fn splits_documents_at_every_form_of_separator() {
 fn reads_consecutive_json_objects() {
     let text = "# made by hand\n{\"a\": 1}{\n\"b\": \"\\ud83c\\udf89\u{85}\"}\n\n{\"c\": \"yes\"}\n---\n{\"d\": 010}\n---\n{e: yes, f: [1,],}\n";
     assert_eq!(
-        told(text),
+        summarize(text),
         [
             "f: document 1 (line 2): {\"a\":1}",
             "f: document 2 (line 2): {\"b\":\"🎉\u{85}\"}",
@@ -53,13 +53,16 @@ fn reads_consecutive_json_objects() {
         ]
     );
     assert_eq!(
-        told("{\"a\": 1}\n{\"b\": 2\n\"c\": 3}\n"),
+        summarize("{\"a\": 1}\n{\"b\": 2\n\"c\": 3}\n"),
         [
             "f: document 1 (line 1): {\"a\":1}",
             "f: document 2 (line 3): error: invalid JSON: expected `,` or `}`"
         ]
     );
-    assert_eq!(told("{\"a\": \"\\q\"}"), ["f: document 1 (line 1): error: invalid JSON: invalid escape"]);
+    assert_eq!(
+        summarize("{\"a\": \"\\q\"}"),
+        ["f: document 1 (line 1): error: invalid JSON: invalid escape"]
+    );
 }
 
 #[test]
@@ -69,7 +72,7 @@ fn flattens_lists_of_every_kind() {
         apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleList\nitems: [{kind: Role}]\n---\n\
         apiVersion: example.com/v1\nkind: ShipList\nitems: [{a: 1}]\n---\nkind: List\nitems: null\n---\nkind: List\n";
     assert_eq!(
-        told(text),
+        summarize(text),
         [
             "f: document 1 (line 1): {\"a\":1}",
             "f: document 1 (line 1): error: items: expected objects, found a number",
@@ -96,9 +99,9 @@ fn warns_about_duplicate_fields() {
 }
 
 #[test]
-fn recognises_markdown_and_templates() {
+fn recognizes_markdown_and_templates() {
     assert_eq!(
-        told(
+        summarize(
             "```yaml\na: 1\n```\n---\na: {{ .Values.a }}\n---\n{{- if .Values.b }}\nb: 1\n{{- end }}\n---\nc: '{{d}}'\n"
         ),
         [
@@ -114,10 +117,10 @@ fn recognises_markdown_and_templates() {
 }
 
 #[test]
-fn recognises_web_pages() {
-    let told = told("\n<!DOCTYPE html>\n<html>…");
+fn recognizes_web_pages() {
+    let output = summarize("\n<!DOCTYPE html>\n<html>…");
     assert_eq!(
-        told,
+        output,
         ["f: document 1 (line 1): error: this is a web page, not a manifest: use the URL of the raw file"]
     );
 }

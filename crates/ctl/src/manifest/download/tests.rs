@@ -28,18 +28,18 @@ impl Drop for WebServer {
 }
 
 impl WebServer {
-    async fn start(answers: &[&str], tls: Option<TlsAcceptor>) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let port = listener.local_addr().expect("bound").port();
-        let answers: Vec<String> =
-            answers.iter().map(|answer| answer.replace("PORT", &port.to_string())).collect();
+    async fn start(responses: &[&str], tls: Option<TlsAcceptor>) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let port = listener.local_addr().expect("listener is bound").port();
+        let responses: Vec<String> =
+            responses.iter().map(|answer| answer.replace("PORT", &port.to_string())).collect();
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let seen = Arc::clone(&requests);
+        let recorded = Arc::clone(&requests);
         let task = tokio::spawn(async move {
             loop {
-                let (stream, _) = listener.accept().await.expect("a client");
-                let number = seen.lock().expect("no panic").len();
-                let answer = answers[number.min(answers.len() - 1)].clone();
+                let (stream, _) = listener.accept().await.expect("client connects");
+                let number = recorded.lock().expect("lock is not poisoned").len();
+                let answer = responses[number.min(responses.len() - 1)].clone();
                 let request = match &tls {
                     None => serve(stream, &answer).await,
                     Some(tls) => match tls.accept(stream).await {
@@ -47,7 +47,7 @@ impl WebServer {
                         Err(_) => continue,
                     },
                 };
-                seen.lock().expect("no panic").push(request);
+                recorded.lock().expect("lock is not poisoned").push(request);
             }
         });
         Self { port, requests, task }
@@ -58,7 +58,7 @@ impl WebServer {
     }
 
     fn requests(&self) -> Vec<String> {
-        self.requests.lock().expect("no panic").clone()
+        self.requests.lock().expect("lock is not poisoned").clone()
     }
 }
 
@@ -66,14 +66,14 @@ impl WebServer {
 async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, answer: &str) -> String {
     let mut request = Vec::new();
     while !request.ends_with(b"\r\n\r\n") {
-        request.push(stream.read_u8().await.expect("a request"));
+        request.push(stream.read_u8().await.expect("request arrives"));
     }
     if answer.is_empty() {
         let _ = stream.read_u8().await;
     }
     let _ = stream.write_all(answer.as_bytes()).await;
     let _ = stream.shutdown().await;
-    String::from_utf8(request).expect("text")
+    String::from_utf8(request).expect("valid UTF-8")
 }
 
 fn downloader() -> Downloader {
@@ -82,7 +82,7 @@ fn downloader() -> Downloader {
 
 async fn fetch(address: &str) -> String {
     match downloader().fetch(address).await {
-        Ok(bytes) => String::from_utf8(bytes).expect("text"),
+        Ok(bytes) => String::from_utf8(bytes).expect("valid UTF-8"),
         Err(error) => format!("{error:#}"),
     }
 }
@@ -106,13 +106,13 @@ async fn follows_a_limited_number_of_redirects() {
     let server = WebServer::start(&[moved, FILE], None).await;
     assert_eq!(fetch(&server.address("/a/b/web.yaml")).await, "a: 1\n");
     assert!(server.requests()[1].starts_with("GET /a/other/web.yaml "), "{:?}", server.requests());
-    let round = WebServer::start(&[moved], None).await;
+    let looping = WebServer::start(&[moved], None).await;
     let message = "the server redirects more than 10 times: check the URL";
-    assert_eq!(fetch(&round.address("/a")).await, message);
+    assert_eq!(fetch(&looping.address("/a")).await, message);
     let file = "HTTP/1.1 301 Moved\r\nlocation: file:///etc/passwd\r\ncontent-length: 0\r\n\r\n";
-    let away = WebServer::start(&[file], None).await;
+    let to_local_file = WebServer::start(&[file], None).await;
     let message = "the server redirects to \"file:///etc/passwd\", which is not an HTTP or HTTPS URL";
-    assert_eq!(fetch(&away.address("/")).await, message);
+    assert_eq!(fetch(&to_local_file.address("/")).await, message);
 }
 
 #[tokio::test]
@@ -130,9 +130,16 @@ async fn retries_only_server_errors() {
     let server = WebServer::start(&[missing], None).await;
     let message = "the server returned 404 Not Found: check the URL";
     assert_eq!((fetch(&server.address("/")).await.as_str(), server.requests().len()), (message, 1));
-    let gone = TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("bound");
-    let message = fetch(&format!("http://{gone}/")).await;
-    assert!(message.starts_with(&format!("cannot connect to 127.0.0.1 port {}: ", gone.port())), "{message}");
+    let closed_port = TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("a port is free")
+        .local_addr()
+        .expect("listener is bound");
+    let message = fetch(&format!("http://{closed_port}/")).await;
+    assert!(
+        message.starts_with(&format!("cannot connect to 127.0.0.1 port {}: ", closed_port.port())),
+        "{message}"
+    );
 }
 
 #[tokio::test]
@@ -140,7 +147,7 @@ async fn rejects_large_files_and_silent_servers() {
     let server = WebServer::start(&[FILE], None).await;
     let error = Downloader { max_bytes: 4, ..downloader() }.fetch(&server.address("/")).await;
     let message = "the file is larger than 4 bytes: download it and pass its path to -f";
-    assert_eq!(error.expect_err("too long").to_string(), message);
+    assert_eq!(error.expect_err("file is too large").to_string(), message);
     let server = WebServer::start(&[""], None).await;
     let error = Downloader { idle_timeout: Duration::from_millis(1), ..downloader() }
         .fetch(&server.address("/"))
@@ -153,25 +160,26 @@ async fn rejects_large_files_and_silent_servers() {
 
 #[tokio::test]
 async fn verifies_the_servers_certificate() {
-    let key = KeyPair::generate().expect("a key");
-    let certificate = CertificateParams::new(vec!["localhost".to_owned()]).expect("a name");
-    let certificate = certificate.self_signed(&key).expect("signed").der().clone();
+    let key = KeyPair::generate().expect("key is generated");
+    let certificate = CertificateParams::new(vec!["localhost".to_owned()]).expect("valid name");
+    let certificate = certificate.self_signed(&key).expect("certificate is signed").der().clone();
     let config = ServerConfig::builder_with_provider(xebec_rpc::tls::provider());
-    let config = config.with_safe_default_protocol_versions().expect("versions").with_no_client_auth();
+    let config =
+        config.with_safe_default_protocol_versions().expect("supported TLS versions").with_no_client_auth();
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let config = config.with_single_cert(vec![certificate.clone()], key).expect("a certificate");
+    let config = config.with_single_cert(vec![certificate.clone()], key).expect("valid certificate");
     let server = WebServer::start(&[FILE], Some(TlsAcceptor::from(Arc::new(config)))).await;
     let address = format!("https://localhost:{}/web.yaml", server.port);
 
     let mut roots = RootCertStore::empty();
-    roots.add(certificate).expect("a root");
+    roots.add(certificate).expect("valid root certificate");
     let mut trusting =
-        Downloader { tls: Some(client_config(roots).expect("a configuration")), ..downloader() };
-    assert_eq!(trusting.fetch(&address).await.expect("fetched"), b"a: 1\n");
+        Downloader { tls: Some(client_config(roots).expect("valid TLS configuration")), ..downloader() };
+    assert_eq!(trusting.fetch(&address).await.expect("download succeeds"), b"a: 1\n");
 
-    let nobody = client_config(RootCertStore::empty()).expect("a configuration");
+    let no_roots = client_config(RootCertStore::empty()).expect("valid TLS configuration");
     let error =
-        Downloader { tls: Some(nobody), ..downloader() }.fetch(&address).await.expect_err("not trusted");
+        Downloader { tls: Some(no_roots), ..downloader() }.fetch(&address).await.expect_err("not trusted");
     let message = "localhost did not present a certificate that this machine trusts";
     assert_eq!(error.to_string(), message);
 }

@@ -7,7 +7,7 @@ use super::*;
 fn object(value: Value) -> Object {
     match value {
         Value::Object(map) => Object::from_map(map),
-        other => panic!("no object: {other}"),
+        other => panic!("not an object: {other}"),
     }
 }
 
@@ -117,7 +117,10 @@ fn ignores_server_fields_in_manifests() {
         "generation": 1}, "status": {}, "spec": {"a": 1}}));
     let mut live = with_last_applied(&printed);
     // An earlier version stored the resource version too, and then removed the live one as a dropped field.
-    live.set(&["metadata", "annotations", LAST_APPLIED], String::from_utf8(printed.to_json()).expect("text"));
+    live.set(
+        &["metadata", "annotations", LAST_APPLIED],
+        String::from_utf8(printed.to_json()).expect("valid UTF-8"),
+    );
     live.set(&["metadata", "uid"], "new");
     live.set(&["metadata", "resourceVersion"], "9");
     for manifest in [&printed, &object(json!({"kind": "X", "metadata": {"name": "x"}, "spec": {"a": 1}}))] {

@@ -15,27 +15,31 @@ pub(super) fn parse_relaxed(text: &str) -> Result<JsonPath, String> {
     if inner.contains(['{', '}']) {
         return Err(format!("{text:?}: expected a single path, such as .metadata.name"));
     }
-    let begins = inner.starts_with(['.', '[', '$', '@']);
-    let full = if begins { inner.to_owned() } else { format!(".{inner}") };
+    let has_root = inner.starts_with(['.', '[', '$', '@']);
+    let full = if has_root { inner.to_owned() } else { format!(".{inner}") };
     path(&full)
 }
 
 /// Parses a path that starts with `.`, `[`, `$` or `@`.
 pub(super) fn path(text: &str) -> Result<JsonPath, String> {
-    let mut reader = PathParser { rest: text.trim(), whole: text };
+    let mut reader = PathParser { rest: text.trim(), source: text };
     let path = reader.path(0)?;
     if reader.rest.is_empty() { Ok(path) } else { Err(reader.unexpected()) }
 }
 
 struct PathParser<'a> {
     rest: &'a str,
-    whole: &'a str,
+    source: &'a str,
 }
 
 impl<'a> PathParser<'a> {
     fn unexpected(&self) -> String {
-        let what = self.rest.chars().next().map_or("end of input".to_owned(), |c| format!("{c:?}"));
-        format!("{:?}: unexpected {what} at character {}", self.whole, self.whole.len() - self.rest.len() + 1)
+        let token = self.rest.chars().next().map_or("end of input".to_owned(), |c| format!("{c:?}"));
+        format!(
+            "{:?}: unexpected {token} at character {}",
+            self.source,
+            self.source.len() - self.rest.len() + 1
+        )
     }
 
     fn eat(&mut self, token: &str) -> bool {
@@ -54,7 +58,7 @@ impl<'a> PathParser<'a> {
 
     fn path(&mut self, depth: usize) -> Result<JsonPath, String> {
         if depth > MAX_DEPTH {
-            return Err(format!("{:?}: brackets are nested more than {MAX_DEPTH} levels deep", self.whole));
+            return Err(format!("{:?}: brackets are nested more than {MAX_DEPTH} levels deep", self.source));
         }
         let _ = self.eat("$") || self.eat("@");
         let mut steps = Vec::new();
@@ -116,17 +120,17 @@ impl<'a> PathParser<'a> {
         if self.eat("]") {
             return Ok(PathStep::Index(0));
         }
-        let mut steps = vec![self.inside()?];
+        let mut steps = vec![self.subscript()?];
         self.skip_spaces();
         while self.eat(",") {
-            steps.push(self.inside()?);
+            steps.push(self.subscript()?);
             self.skip_spaces();
         }
         self.expect("]")?;
         Ok(if steps.len() == 1 { steps.remove(0) } else { PathStep::Union(steps) })
     }
 
-    fn inside(&mut self) -> Result<PathStep, String> {
+    fn subscript(&mut self) -> Result<PathStep, String> {
         self.skip_spaces();
         if self.eat("*") {
             return Ok(PathStep::All);
@@ -183,7 +187,7 @@ impl<'a> PathParser<'a> {
             None => {
                 let word = self.word(|c| c != ')' && c != ' ');
                 serde_json::from_str(&word).map_err(|_| {
-                    format!("{:?}: {word:?} is not a valid value: put it in quotes", self.whole)
+                    format!("{:?}: {word:?} is not a valid value: put it in quotes", self.source)
                 })?
             }
         };

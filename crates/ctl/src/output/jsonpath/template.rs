@@ -35,10 +35,10 @@ impl JsonPathTemplate {
                 open.push((parse::parse_relaxed(path)?, std::mem::take(&mut parts)));
             } else if inner == "end" {
                 let (path, outer) = open.pop().ok_or("{end} without a {range PATH} before it")?;
-                let within = std::mem::replace(&mut parts, outer);
-                parts.push(TemplatePart::Range(path, within));
+                let body = std::mem::replace(&mut parts, outer);
+                parts.push(TemplatePart::Range(path, body));
             } else {
-                parts.push(part(inner)?);
+                parts.push(parse_part(inner)?);
             }
             rest = after;
         }
@@ -48,21 +48,21 @@ impl JsonPathTemplate {
 
     /// Applies the template to a value.
     pub(crate) fn print(&self, value: &Value) -> String {
-        print(&self.0, value)
+        render_parts(&self.0, value)
     }
 }
 
-fn print(parts: &[TemplatePart], value: &Value) -> String {
+fn render_parts(parts: &[TemplatePart], value: &Value) -> String {
     let mut text = String::new();
     for part in parts {
         match part {
-            TemplatePart::Text(own) => text.push_str(own),
+            TemplatePart::Text(literal) => text.push_str(literal),
             TemplatePart::JsonPath(path) => {
                 let found: Vec<String> = path.find(value).into_iter().map(scalar).collect();
                 text.push_str(&found.join(" "));
             }
-            TemplatePart::Range(path, within) => {
-                path.find(value).into_iter().for_each(|item| text.push_str(&print(within, item)));
+            TemplatePart::Range(path, body) => {
+                path.find(value).into_iter().for_each(|item| text.push_str(&render_parts(body, item)));
             }
         }
     }
@@ -89,16 +89,16 @@ fn next_block(text: &str) -> Result<Option<(&str, &str, &str)>, String> {
 }
 
 /// Parses the content of a block: a quoted text or a path.
-fn part(inner: &str) -> Result<TemplatePart, String> {
+fn parse_part(inner: &str) -> Result<TemplatePart, String> {
     for quote in ['"', '\''] {
         if let Some(text) = inner.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)) {
-            return Ok(TemplatePart::Text(unescaped(text)));
+            return Ok(TemplatePart::Text(unescape(text)));
         }
     }
     Ok(TemplatePart::JsonPath(parse::parse_relaxed(inner)?))
 }
 
-fn unescaped(text: &str) -> String {
+fn unescape(text: &str) -> String {
     let mut plain = String::new();
     let mut characters = text.chars();
     while let Some(c) = characters.next() {

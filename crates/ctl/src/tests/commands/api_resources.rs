@@ -2,13 +2,13 @@
 
 use expect_test::expect;
 
-use crate::tests::test_cluster::cluster;
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::start_api_server;
 
 #[tokio::test]
 async fn lists_resource_kinds() {
-    let client = cluster().await;
-    let xctl = async |words: &str| typed(client.clone(), words).await;
+    let client = start_api_server().await;
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await;
     let names = xctl("api-resources --api-group=apps -o name").await;
     expect![[r"
         controllerrevisions.apps
@@ -18,7 +18,7 @@ async fn lists_resource_kinds() {
         statefulsets.apps
     "]]
     .assert_eq(&names);
-    let of_the_cluster = xctl("api-resources --namespaced=false --no-headers").await;
-    assert!(of_the_cluster.lines().any(|line| line.starts_with("nodes ")), "{of_the_cluster}");
-    assert!(!of_the_cluster.contains("pods") && !of_the_cluster.contains("NAME"), "{of_the_cluster}");
+    let cluster_scoped = xctl("api-resources --namespaced=false --no-headers").await;
+    assert!(cluster_scoped.lines().any(|line| line.starts_with("nodes ")), "{cluster_scoped}");
+    assert!(!cluster_scoped.contains("pods") && !cluster_scoped.contains("NAME"), "{cluster_scoped}");
 }

@@ -3,8 +3,8 @@
 use expect_test::expect;
 use xebec_client::fake::Fake;
 
-use crate::tests::test_cluster::cluster;
-use crate::tests::{typed, xctl};
+use crate::tests::test_cluster::start_api_server;
+use crate::tests::{run_xctl, xctl};
 
 const MANIFEST: &str = "
 apiVersion: v1
@@ -29,11 +29,11 @@ stringData: {password: three-masts}
 #[tokio::test]
 async fn apply_reports_every_document() {
     let fake = Fake::start().await;
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("all.yaml");
-    std::fs::write(&path, MANIFEST).expect("written");
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("all.yaml");
+    std::fs::write(&path, MANIFEST).expect("file is written");
     let words = format!("apply -f {}", path.display());
-    let told = |text: String| text.replace(&path.display().to_string(), "all.yaml");
+    let hide_path = |text: String| text.replace(&path.display().to_string(), "all.yaml");
     expect![[r#"
         configmap/greeting created
         error: all.yaml: document 2 (line 7): unknown kind "Ship" in "v1": `xctl api-resources` lists all kinds
@@ -41,18 +41,18 @@ async fn apply_reports_every_document() {
         secret/password created
         [failed]
     "#]]
-    .assert_eq(&told(xctl(&fake, &words).await));
+    .assert_eq(&hide_path(xctl(&fake, &words).await));
     let text =
         MANIFEST.replace("hello", "welcome").replace("Ship", "Namespace").replace("broken\n", "broken}\n");
-    std::fs::write(&path, text).expect("written");
+    std::fs::write(&path, text).expect("file is written");
     expect![[r"
         configmap/greeting configured
         namespace/x created
         configmap/broken created
         secret/password unchanged
     "]]
-    .assert_eq(&told(xctl(&fake, &words).await));
-    let greeting = fake.store.get("configmaps", "default", "greeting").expect("applied");
+    .assert_eq(&hide_path(xctl(&fake, &words).await));
+    let greeting = fake.store.get("configmaps", "default", "greeting").expect("object exists");
     assert_eq!(greeting.text(&["data", "text"]), "welcome");
     let words = format!("delete -f {} --timeout 5s", path.display());
     expect![[r"
@@ -61,13 +61,13 @@ async fn apply_reports_every_document() {
         configmap/broken deleted
         secret/password deleted
     "]]
-    .assert_eq(&told(xctl(&fake, &words).await));
+    .assert_eq(&hide_path(xctl(&fake, &words).await));
 }
 
 #[tokio::test]
 async fn validation_errors_name_the_field() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("broken.yaml");
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("broken.yaml");
     let text = "
 apiVersion: apps/v1
 kind: Deployment
@@ -88,12 +88,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: fine, namespace: nowhere}
 ";
-    std::fs::write(&path, text).expect("written");
-    let told = typed(cluster().await, &format!("apply -f {}", path.display())).await;
+    std::fs::write(&path, text).expect("file is written");
+    let output = run_xctl(start_api_server().await, &format!("apply -f {}", path.display())).await;
     expect![[r#"
         error: deployment.apps/web: Deployment.apps "web" is invalid: spec.replcas: unknown field (did you mean "replicas"?)
         error: service/Web: Service "Web" is invalid: metadata.name: Invalid value: "Web": a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?'); spec.ports[0].port: Invalid value: 99999: must be between 1 and 65535, inclusive; spec.ports[0].targetPort: Invalid value: 99999: must be between 1 and 65535, inclusive
         error: configmap/fine: namespaces "nowhere" not found; `xctl get namespaces` lists the existing ones
         [failed]
-    "#]].assert_eq(&told);
+    "#]].assert_eq(&output);
 }

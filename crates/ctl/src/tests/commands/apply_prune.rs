@@ -11,7 +11,7 @@ fn config_map(name: &str, labels: &str) -> String {
 
 #[tokio::test]
 async fn prunes_only_objects_with_the_label() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let (a, b, other) =
         (config_map("a", "app: shop"), config_map("b", "app: shop"), config_map("c", "app: other"));
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, labels: {app: shop}}\n";
@@ -73,12 +73,12 @@ async fn prunes_only_objects_with_the_label() {
         configmap/c unchanged
         configmap/paint pruned
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn prunes_nothing_after_an_error_or_in_other_namespaces() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let (a, b) = (config_map("a", "app: shop"), config_map("b", "app: shop"));
     cluster.write("both.yaml", &format!("{a}{b}"));
     cluster.write("a.yaml", &a);
@@ -91,8 +91,8 @@ async fn prunes_nothing_after_an_error_or_in_other_namespaces() {
         apply -f DIR/a.yaml --prune -l app=shop
         get configmaps -n team -o name
     ";
-    let text = cluster.session(lines).await;
-    let text = text.replace(&cluster.folder.path().display().to_string(), "DIR");
+    let text = cluster.transcript(lines).await;
+    let text = text.replace(&cluster.directory.path().display().to_string(), "DIR");
     expect![[r#"
         $ xctl create namespace team
         namespace/team created

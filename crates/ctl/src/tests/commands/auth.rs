@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn auth_shows_the_user_and_permissions() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         auth can-i delete pods
         auth can-i get pods/web --subresource log
@@ -44,12 +44,12 @@ async fn auth_shows_the_user_and_permissions() {
         Username    xebec-admin
         Groups      [system:masters system:authenticated]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn auth_can_i_lists_all_permissions() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let listed = cluster.xctl("auth can-i --list").await;
     let mut lines = listed.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
     assert_eq!(lines.next().as_deref(), Some("Resources Non-Resource URLs Resource Names Verbs"));

@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 
-use crate::tests::test_cluster::{applied, cluster};
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::{apply_manifest, start_api_server};
 
 const SYSTEM: &str = "
 apiVersion: v1
@@ -26,8 +26,8 @@ spec: {ports: [{port: 53}]}
 
 #[tokio::test]
 async fn cluster_info_prints_addresses() {
-    let client = cluster().await;
-    applied(&client, SYSTEM).await;
+    let client = start_api_server().await;
+    apply_manifest(&client, SYSTEM).await;
     let server = client.servers()[0].to_string();
     expect![[r"
         Kubernetes control plane is running at SERVER
@@ -36,5 +36,5 @@ async fn cluster_info_prints_addresses() {
 
         `xctl cluster status` shows the masters and the current leader.
     "]]
-    .assert_eq(&typed(client, "cluster-info").await.replace(&server, "SERVER"));
+    .assert_eq(&run_xctl(client, "cluster-info").await.replace(&server, "SERVER"));
 }

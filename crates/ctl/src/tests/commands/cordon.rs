@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn selects_nodes_by_label_or_name() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         label node n1 tier=front
         cordon -l tier=front --dry-run=client
@@ -35,12 +35,12 @@ async fn selects_nodes_by_label_or_name() {
         node/n1 cordoned (dry run)
         node/n1 drained (dry run)
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn cordons_and_uncordons_a_node() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         cordon n1
         cordon node/n1
@@ -67,5 +67,5 @@ async fn cordons_and_uncordons_a_node() {
         error: nodes "n2" not found; `xctl get nodes` lists the existing ones
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }

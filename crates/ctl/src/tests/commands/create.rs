@@ -8,25 +8,25 @@ use serde_json::{Value, json};
 
 use crate::tests::test_cluster::TestCluster;
 
-async fn got(cluster: &TestCluster, what: &str) -> Value {
-    let text = cluster.xctl(&format!("get {what} -o json")).await;
-    serde_json::from_str(&text).expect("JSON")
+async fn get_json(cluster: &TestCluster, target: &str) -> Value {
+    let text = cluster.xctl(&format!("get {target} -o json")).await;
+    serde_json::from_str(&text).expect("valid JSON")
 }
 
 /// A certificate and its key, in PEM format.
-fn pair() -> (String, String) {
-    let params = CertificateParams::new(vec!["shop.example.com".to_owned()]).expect("a name");
-    let key = KeyPair::generate().expect("a key");
-    (params.self_signed(&key).expect("signed").pem(), key.serialize_pem())
+fn certificate_and_key() -> (String, String) {
+    let params = CertificateParams::new(vec!["shop.example.com".to_owned()]).expect("valid name");
+    let key = KeyPair::generate().expect("key is generated");
+    (params.self_signed(&key).expect("certificate is signed").pem(), key.serialize_pem())
 }
 
 #[tokio::test]
 async fn creates_a_tls_secret() {
-    let cluster = TestCluster::open().await;
-    let (certificate, key) = pair();
+    let cluster = TestCluster::start().await;
+    let (certificate, key) = certificate_and_key();
     cluster.write("shop.crt", &certificate);
     cluster.write("shop.key", &key);
-    cluster.write("other.key", &pair().1);
+    cluster.write("other.key", &certificate_and_key().1);
     cluster.write("cut.key", &key[..key.len() / 2]);
     cluster.write("shop.der", "0\u{3}\u{2}");
     cluster.write(
@@ -45,7 +45,7 @@ async fn creates_a_tls_secret() {
         create secret tls other --cert DIR/none.crt --key DIR/shop.key
         get secrets -o name
     ";
-    let folder = cluster.folder.path().display().to_string();
+    let directory = cluster.directory.path().display().to_string();
     expect![[r#"
         $ xctl create secret tls shop --cert DIR/shop.crt --key DIR/shop.key
         secret/shop created
@@ -76,19 +76,19 @@ async fn creates_a_tls_secret() {
         $ xctl get secrets -o name
         secret/shop
     "#]]
-    .assert_eq(&cluster.session(lines).await.replace(&folder, "DIR"));
-    let secret = got(&cluster, "secret shop").await;
+    .assert_eq(&cluster.transcript(lines).await.replace(&directory, "DIR"));
+    let secret = get_json(&cluster, "secret shop").await;
     assert_eq!(secret["type"], "kubernetes.io/tls");
     let decoded = |field: &str| {
-        let packed = secret["data"][field].as_str().expect("a string");
-        STANDARD.decode(packed).expect("base64")
+        let packed = secret["data"][field].as_str().expect("result is a string");
+        STANDARD.decode(packed).expect("valid Base64")
     };
     assert_eq!((decoded("tls.crt"), decoded("tls.key")), (certificate.into_bytes(), key.into_bytes()));
 }
 
 #[tokio::test]
 async fn created_services_select_created_deployments() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         create deployment shop --image example.com/shop/app:1 --replicas 3 --port 8080 -- serve --all
         create service clusterip shop --tcp=80:8080
@@ -119,28 +119,28 @@ async fn created_services_select_created_deployments() {
         error: deployments.apps "tried" not found; `xctl get deployments` lists the existing ones
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
-    let made = got(&cluster, "deploy shop").await;
-    let container = &made["spec"]["template"]["spec"]["containers"][0];
+    .assert_eq(&cluster.transcript(lines).await);
+    let created = get_json(&cluster, "deploy shop").await;
+    let container = &created["spec"]["template"]["spec"]["containers"][0];
     assert_eq!(
-        (&made["spec"]["replicas"], &container["name"], &container["command"]),
+        (&created["spec"]["replicas"], &container["name"], &container["command"]),
         (&json!(3), &json!("app"), &json!(["serve", "--all"]))
     );
-    let service = got(&cluster, "svc shop").await;
-    assert_eq!(service["spec"]["selector"], made["spec"]["template"]["metadata"]["labels"]);
+    let service = get_json(&cluster, "svc shop").await;
+    assert_eq!(service["spec"]["selector"], created["spec"]["template"]["metadata"]["labels"]);
     let port = &service["spec"]["ports"][0];
     assert_eq!((&port["name"], &port["targetPort"]), (&json!("80-8080"), &json!(8080)));
-    let outside = got(&cluster, "svc outside").await;
+    let outside = get_json(&cluster, "svc outside").await;
     assert_eq!(outside["spec"]["type"], "NodePort");
     let targets: Vec<&Value> = (0..2).map(|index| &outside["spec"]["ports"][index]["targetPort"]).collect();
     assert_eq!(targets, [&json!(80), &json!("https")]);
-    let images = got(&cluster, "secret images").await;
+    let images = get_json(&cluster, "secret images").await;
     assert_eq!(images["type"], "kubernetes.io/dockerconfigjson");
 }
 
 #[tokio::test]
 async fn creates_config_maps_from_env_files() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster.write("good.env", "# paint\n\nCOLOR=blue\n  URL=http://a/?b=c\nEMPTY=\n");
     cluster.write("bad.env", "COLOR=blue\nSHAPE\n");
     let lines = r#"
@@ -150,7 +150,7 @@ async fn creates_config_maps_from_env_files() {
         get secret user -o jsonpath={.type}{"\n"}
         create configmap bad --from-env-file DIR/bad.env
     "#;
-    let folder = cluster.folder.path().display().to_string();
+    let directory = cluster.directory.path().display().to_string();
     expect![[r#"
         $ xctl create configmap env --from-env-file DIR/good.env
         configmap/env created
@@ -164,12 +164,12 @@ async fn creates_config_maps_from_env_files() {
         error: DIR/bad.env: line 2: expected KEY=VALUE
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await.replace(&folder, "DIR"));
+    .assert_eq(&cluster.transcript(lines).await.replace(&directory, "DIR"));
 }
 
 #[tokio::test]
 async fn creates_jobs_from_images_and_cron_jobs() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     assert_eq!(
         cluster.xctl("create job once --image tool:1 -- sh -c true").await,
         "job.batch/once created\n"
@@ -186,7 +186,7 @@ async fn creates_jobs_from_images_and_cron_jobs() {
         create job other --from=often
         create job other --from=cronjob/none
     ";
-    let folder = cluster.folder.path().display().to_string();
+    let directory = cluster.directory.path().display().to_string();
     expect![[r#"
         $ xctl apply -f DIR/cron.yaml
         cronjob.batch/often created
@@ -199,11 +199,11 @@ async fn creates_jobs_from_images_and_cron_jobs() {
         error: cronjobs.batch "none" not found; `xctl get cronjobs` lists the existing ones
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await.replace(&folder, "DIR"));
+    .assert_eq(&cluster.transcript(lines).await.replace(&directory, "DIR"));
     let (once, now, often) = (
-        got(&cluster, "job once").await,
-        got(&cluster, "job now").await,
-        got(&cluster, "cronjob often").await,
+        get_json(&cluster, "job once").await,
+        get_json(&cluster, "job now").await,
+        get_json(&cluster, "cronjob often").await,
     );
     let spec = &once["spec"]["template"]["spec"];
     assert_eq!(
@@ -218,7 +218,7 @@ async fn creates_jobs_from_images_and_cron_jobs() {
 
 #[tokio::test]
 async fn creates_an_ingress_from_rules() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         create ingress web --class=xebec --rule=a.com/*=web:80,tls=web --rule=a.com/api=api:http --rule=b.com/=web:80,tls --default-backend=web:80
         create ingress bad --rule=a.com=web:80
@@ -234,9 +234,9 @@ async fn creates_an_ingress_from_rules() {
         error: --rule a.com/=web:80,ssl: expected HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls
         [failed]
     "]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
     let to = |name: &str, port: Value| json!({"service": {"name": name, "port": port}});
-    let wanted = json!({
+    let expected = json!({
         "ingressClassName": "xebec",
         "defaultBackend": to("web", json!({"number": 80})),
         "rules": [
@@ -250,12 +250,12 @@ async fn creates_an_ingress_from_rules() {
         ],
         "tls": [{"hosts": ["a.com"], "secretName": "web"}, {"hosts": ["b.com"]}],
     });
-    assert_eq!(got(&cluster, "ingress web").await["spec"], wanted);
+    assert_eq!(get_json(&cluster, "ingress web").await["spec"], expected);
 }
 
 #[tokio::test]
 async fn creates_budgets_quotas_and_priority_classes() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         create pdb web --selector=app=web,tier==front --min-available=50%
         create pdb db --selector=app=db --max-unavailable=1
@@ -280,22 +280,22 @@ async fn creates_budgets_quotas_and_priority_classes() {
         $ xctl create priorityclass high --value=1000 --description=first
         priorityclass.scheduling.k8s.io/high created
     "]]
-    .assert_eq(&cluster.session(lines).await);
-    let spec = &got(&cluster, "pdb web").await["spec"];
+    .assert_eq(&cluster.transcript(lines).await);
+    let spec = &get_json(&cluster, "pdb web").await["spec"];
     assert_eq!(
         (&spec["minAvailable"], &spec["selector"]["matchLabels"]),
         (&json!("50%"), &json!({"app": "web", "tier": "front"}))
     );
-    assert_eq!(got(&cluster, "pdb db").await["spec"]["maxUnavailable"], 1);
-    let hard = &got(&cluster, "quota small").await["spec"]["hard"];
+    assert_eq!(get_json(&cluster, "pdb db").await["spec"]["maxUnavailable"], 1);
+    let hard = &get_json(&cluster, "quota small").await["spec"]["hard"];
     assert_eq!(hard, &json!({"cpu": "2", "memory": "4Gi", "pods": "10"}));
-    let class = got(&cluster, "priorityclass high").await;
+    let class = get_json(&cluster, "priorityclass high").await;
     assert_eq!((&class["value"], &class["description"]), (&json!(1000), &json!("first")));
 }
 
 #[tokio::test]
 async fn creates_services_of_every_type() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         create service clusterip db --clusterip=None
         create service clusterip web
@@ -329,12 +329,12 @@ async fn creates_services_of_every_type() {
         $ xctl get svc db -o jsonpath={.spec.clusterIP}{"\n"}
         None
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn creates_roles_and_bindings() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         create role reader --verb=get,list --resource=pods,deployments.apps,pods/log
         create clusterrole nodes --verb=* --resource=nodes --resource-name=n1
@@ -371,15 +371,15 @@ async fn creates_roles_and_bindings() {
         error: --serviceaccount web: expected NAMESPACE:NAME, such as default:default
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
     assert_eq!(
-        got(&cluster, "role reader").await["rules"],
+        get_json(&cluster, "role reader").await["rules"],
         json!([
             {"apiGroups": [""], "resources": ["pods", "pods/log"], "verbs": ["get", "list"]},
             {"apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["get", "list"]},
         ])
     );
-    let binding = got(&cluster, "rolebinding readers").await;
+    let binding = get_json(&cluster, "rolebinding readers").await;
     assert_eq!(binding["roleRef"]["kind"], "Role");
     assert_eq!(
         binding["subjects"],

@@ -5,10 +5,10 @@ use serde_json::json;
 use xebec_client::Patch;
 
 use crate::selection::resource_arg;
-use crate::tests::test_cluster::{applied, cluster};
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::{apply_manifest, start_api_server};
 
-const BUSY: &str = "
+const NODE_WITH_PODS: &str = "
 apiVersion: v1
 kind: Node
 metadata: {name: n1}
@@ -40,12 +40,13 @@ count: 3
 
 #[tokio::test]
 async fn describes_objects_by_name_prefix_or_manifest() {
-    let client = cluster().await;
-    applied(&client, BUSY).await;
-    let has = Patch::Merge(json!({"status": {"allocatable": {"cpu": "2", "memory": "4Gi", "pods": "110"}}}));
-    let nodes = resource_arg::resolve_kind("nodes").expect("a kind");
-    client.patch_subresource(nodes, "", "n1", "status", &has).await.expect("patched");
-    let xctl = async |words: &str| typed(client.clone(), words).await;
+    let client = start_api_server().await;
+    apply_manifest(&client, NODE_WITH_PODS).await;
+    let allocatable =
+        Patch::Merge(json!({"status": {"allocatable": {"cpu": "2", "memory": "4Gi", "pods": "110"}}}));
+    let nodes = resource_arg::resolve_kind("nodes").expect("known kind");
+    client.patch_subresource(nodes, "", "n1", "status", &allocatable).await.expect("patch succeeds");
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await;
     let names = |text: &str| {
         let named = text.lines().filter_map(|line| line.strip_prefix("Name:"));
         named.map(|name| name.trim().to_owned()).collect::<Vec<_>>()
@@ -54,15 +55,16 @@ async fn describes_objects_by_name_prefix_or_manifest() {
     assert_eq!(names(&xctl("describe pod web-2").await), ["web-2"]);
     let none = "error: pods \"shop\" not found; `xctl get pods` lists the existing ones\n[failed]\n";
     assert_eq!(xctl("describe pod shop").await, none);
-    let told = xctl("describe pod web-2").await;
-    assert!(told.contains("BackOff   5s (x3 over 2m)"), "{told}");
+    let output = xctl("describe pod web-2").await;
+    assert!(output.contains("BackOff   5s (x3 over 2m)"), "{output}");
     assert!(!xctl("describe pod web-2 --show-events=false").await.contains("Events"));
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("busy.yaml");
-    std::fs::write(&path, BUSY.split("---").take(2).collect::<Vec<_>>().join("---")).expect("written");
-    let told = xctl(&format!("describe -f {}", path.display())).await;
-    assert_eq!(names(&told), ["n1", "web-1"]);
-    let allocated = told.lines().skip_while(|line| *line != "Allocated:").take(4);
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("busy.yaml");
+    std::fs::write(&path, NODE_WITH_PODS.split("---").take(2).collect::<Vec<_>>().join("---"))
+        .expect("file is written");
+    let output = xctl(&format!("describe -f {}", path.display())).await;
+    assert_eq!(names(&output), ["n1", "web-1"]);
+    let allocated = output.lines().skip_while(|line| *line != "Allocated:").take(4);
     expect![[r"
         Allocated:
           RESOURCE   REQUESTS       LIMITS
@@ -73,9 +75,9 @@ async fn describes_objects_by_name_prefix_or_manifest() {
 
 #[tokio::test]
 async fn describes_the_endpoints_of_an_ingress() {
-    let client = cluster().await;
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("ingress.yaml");
+    let client = start_api_server().await;
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = directory.path().join("ingress.yaml");
     let text = "
 apiVersion: v1
 kind: Service
@@ -103,13 +105,13 @@ spec:
           - {path: /gone, pathType: Exact, backend: {service: {name: gone, port: {name: http}}}}
           - {path: /port, pathType: Exact, backend: {service: {name: web, port: {name: grpc}}}}
 ";
-    std::fs::write(&path, text).expect("written");
-    let applied = typed(client.clone(), &format!("apply -f {}", path.display())).await;
+    std::fs::write(&path, text).expect("file is written");
+    let applied = run_xctl(client.clone(), &format!("apply -f {}", path.display())).await;
     assert!(applied.contains("ingress.networking.k8s.io/site created"), "{applied}");
-    let page = typed(client, "describe ingress site").await;
+    let page = run_xctl(client, "describe ingress site").await;
     let lines: Vec<String> =
         page.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
-    for wanted in [
+    for expected in [
         "Ingress Class: xebec",
         "Default Backend: <default>",
         "TLS: site terminates a.com",
@@ -118,6 +120,6 @@ spec:
         "/port Exact web:grpc (<error: the service has no such port>)",
         "Events: <none>",
     ] {
-        assert!(lines.iter().any(|line| line == wanted), "{wanted} is not in\n{page}");
+        assert!(lines.iter().any(|line| line == expected), "{expected} is not in\n{page}");
     }
 }

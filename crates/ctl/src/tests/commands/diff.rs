@@ -4,7 +4,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn compares_the_string_data_of_a_secret_with_its_stored_data() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: first}}";
     cluster.write("secret.yaml", secret);
     assert_eq!(cluster.xctl("apply -f DIR/secret.yaml").await, "secret/db created\n");

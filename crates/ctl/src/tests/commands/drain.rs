@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn cordons_and_drains_a_node() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         drain n1
         uncordon n1
@@ -18,5 +18,5 @@ async fn cordons_and_drains_a_node() {
         $ xctl uncordon n1
         node/n1 uncordoned
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }

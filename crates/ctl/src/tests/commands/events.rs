@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 
-use crate::tests::test_cluster::{applied, cluster};
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::{apply_manifest, start_api_server};
 
 const EVENTS: &str = "
 apiVersion: v1
@@ -42,10 +42,10 @@ count: 1
 
 #[tokio::test]
 async fn lists_events_oldest_first() {
-    let client = cluster().await;
-    applied(&client, EVENTS).await;
-    let xctl = async |words: &str| format!("$ xctl {words}\n{}", typed(client.clone(), words).await);
-    let told = [
+    let client = start_api_server().await;
+    apply_manifest(&client, EVENTS).await;
+    let xctl = async |words: &str| format!("$ xctl {words}\n{}", run_xctl(client.clone(), words).await);
+    let output = [
         xctl("events").await,
         xctl("events -A --no-headers").await,
         xctl("events --types Warning").await,
@@ -74,5 +74,5 @@ async fn lists_events_oldest_first() {
         error: --for "web": expected TYPE/NAME
         [failed]
     "#]]
-    .assert_eq(&told.concat());
+    .assert_eq(&output.concat());
 }

@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn creates_a_service_with_the_given_options() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         expose deployment web --port 80 --target-port 8080
         get svc web -o jsonpath={.spec.selector.app}:{.spec.ports[0].targetPort}{"\n"}
@@ -34,5 +34,5 @@ async fn creates_a_service_with_the_given_options() {
         deployment.apps/web
         service/web
     "#]]
-.assert_eq(&cluster.session(lines).await);
+.assert_eq(&cluster.transcript(lines).await);
 }

@@ -10,7 +10,7 @@ use crate::tests::{check, object, xctl};
 
 #[tokio::test]
 async fn prints_every_output_format() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         get cm,deploy -o custom-columns=KIND:.kind,NAME:.metadata.name,COLOR:.data.color
         get cm --sort-by .metadata.name -L app
@@ -42,12 +42,12 @@ async fn prints_every_output_format() {
           }
         ]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn missing_named_objects_are_not_an_empty_list() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster.write("none.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: none}\n");
     let lines = "
         get cm none -o yaml
@@ -65,7 +65,7 @@ async fn missing_named_objects_are_not_an_empty_list() {
         $ xctl get -f DIR/none.yaml --ignore-not-found=true -o json
         $ xctl get secrets -o jsonpath={.items}
         []"#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 fn secret() -> Object {

@@ -9,7 +9,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn sets_replaces_and_removes_values() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         label node n1 tier=front
         label node n1 tier=front
@@ -51,7 +51,7 @@ async fn sets_replaces_and_removes_values() {
         $ xctl annotate cm paint note-
         configmap/paint annotated
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
@@ -98,6 +98,6 @@ async fn creates_labels_and_lists_objects() {
     "]],
     )
     .await;
-    let made = fake.store.get("configmaps", "default", "settings").expect("made");
-    assert_eq!(made.get(&["data"]), Some(&json!({"a": "1", "b": "x=y"})));
+    let created = fake.store.get("configmaps", "default", "settings").expect("creation succeeds");
+    assert_eq!(created.get(&["data"]), Some(&json!({"a": "1", "b": "x=y"})));
 }

@@ -2,12 +2,12 @@
 
 use expect_test::expect;
 
-use crate::tests::test_cluster::{HELD, TestCluster, applied, cluster};
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::{FINALIZER_MANIFEST, TestCluster, apply_manifest, start_api_server};
 
 #[tokio::test]
 async fn applies_every_patch_type() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         patch cm paint --type merge -p {"data":{"color":"blue"}}
         patch cm paint --type merge -p {"data":{"color":"blue"}}
@@ -31,12 +31,12 @@ async fn applies_every_patch_type() {
         error: a JSON patch must be a list of operations: [{"op": …, "path": …, "value": …}]
         [failed]
     "#]]
-.assert_eq(&cluster.session(lines).await);
+.assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn patches_the_objects_of_a_manifest() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster.write(
         "paint.yaml",
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: paint}\ndata: {shape: round}\n",
@@ -58,14 +58,14 @@ async fn patches_the_objects_of_a_manifest() {
         error: name the configmap: write configmap NAME
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn removing_the_last_finalizer_is_a_change() {
-    let client = cluster().await;
-    applied(&client, HELD).await;
-    let xctl = async |words: &str| typed(client.clone(), words).await;
+    let client = start_api_server().await;
+    apply_manifest(&client, FINALIZER_MANIFEST).await;
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await;
     assert_eq!(xctl("delete cm ledger --wait=false").await, "configmap/ledger deleted\n");
     let patch = "patch cm ledger --type merge -p {\"metadata\":{\"finalizers\":null}}";
     assert_eq!(xctl(patch).await, "configmap/ledger patched\n");

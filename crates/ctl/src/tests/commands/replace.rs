@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn replaces_the_whole_object() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     cluster.write(
         "paint.yaml",
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: paint}\ndata: {shape: round}\n",
@@ -21,5 +21,5 @@ async fn replaces_the_whole_object() {
         $ xctl get cm paint -o jsonpath={.data}{"\n"}
         {"shape":"round"}
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }

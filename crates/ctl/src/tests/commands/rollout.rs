@@ -6,12 +6,12 @@ use xebec_client::Patch;
 use xebec_client::fake::Fake;
 
 use crate::selection::resource_arg;
-use crate::tests::test_cluster::{TestCluster, applied, cluster};
-use crate::tests::{check, object, typed};
+use crate::tests::test_cluster::{TestCluster, apply_manifest, start_api_server};
+use crate::tests::{check, object, run_xctl};
 
 #[tokio::test]
 async fn pauses_and_resumes_a_deployment() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         rollout pause deploy/web
         rollout pause deploy/web
@@ -26,12 +26,12 @@ async fn pauses_and_resumes_a_deployment() {
         $ xctl rollout resume deploy/web
         deployment.apps/web resumed
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn restarts_a_deployment_and_follows_its_rollout() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         rollout restart deployment/web
         rollout status deploy/web --watch=false
@@ -46,12 +46,12 @@ async fn restarts_a_deployment_and_follows_its_rollout() {
         error: deployments.apps "none" not found; `xctl get deployments` lists the existing ones
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
     let annotations = cluster.xctl("get deploy web -o jsonpath={.spec.template.metadata.annotations}").await;
     assert!(annotations.contains("kubectl.kubernetes.io/restartedAt"), "{annotations}");
     // Reports the rollout as finished while the command watches it.
-    let deployments = resource_arg::resolve_kind("deployments").expect("a kind");
-    let web = cluster.client.get(deployments, "default", "web").await.expect("it is there");
+    let deployments = resource_arg::resolve_kind("deployments").expect("known kind");
+    let web = cluster.client.get(deployments, "default", "web").await.expect("object exists");
     let status = json!({"observedGeneration": web.generation(), "replicas": 2, "updatedReplicas": 2,
         "readyReplicas": 2, "availableReplicas": 2});
     let patch = Patch::Merge(json!({"status": status}));
@@ -59,7 +59,7 @@ async fn restarts_a_deployment_and_follows_its_rollout() {
         cluster.xctl("rollout status deploy/web --timeout 20s"),
         cluster.client.patch_subresource(deployments, "default", "web", "status", &patch),
     );
-    patched.expect("patched");
+    patched.expect("patch succeeds");
     assert!(followed.ends_with("deployment \"web\" successfully rolled out\n"), "{followed}");
 }
 
@@ -132,7 +132,7 @@ apiVersion: apps/v1
 kind: ReplicaSet
 metadata:
   name: web-2
-  annotations: {deployment.kubernetes.io/revision: '2', kubernetes.io/change-cause: a new colour}
+  annotations: {deployment.kubernetes.io/revision: '2', kubernetes.io/change-cause: a new color}
   ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: web, uid: WEB, controller: true}]
 spec:
   selector: {matchLabels: {app: web, pod-template-hash: b}}
@@ -173,14 +173,15 @@ data: {spec: {template: {metadata: {labels: {app: log}}, spec: {containers: [{na
 
 #[tokio::test]
 async fn rollout_history_lists_only_owned_revisions() {
-    let client = cluster().await;
-    applied(&client, OWNERS).await;
-    let uid =
-        async |name: &str| typed(client.clone(), &format!("get {name} -o jsonpath={{.metadata.uid}}")).await;
+    let client = start_api_server().await;
+    apply_manifest(&client, OWNERS).await;
+    let uid = async |name: &str| {
+        run_xctl(client.clone(), &format!("get {name} -o jsonpath={{.metadata.uid}}")).await
+    };
     let revisions = REVISIONS.replace("WEB", &uid("deploy/web").await).replace("LOG", &uid("ds/log").await);
-    applied(&client, &revisions).await;
-    let xctl = async |words: &str| format!("$ xctl {words}\n{}", typed(client.clone(), words).await);
-    let told = [
+    apply_manifest(&client, &revisions).await;
+    let xctl = async |words: &str| format!("$ xctl {words}\n{}", run_xctl(client.clone(), words).await);
+    let output = [
         xctl("rollout history deployment/web").await,
         xctl("rollout history deployment web --revision 2").await,
         xctl("rollout history deployment web --revision 7").await,
@@ -193,7 +194,7 @@ async fn rollout_history_lists_only_owned_revisions() {
         deployment.apps/web
         REVISION   CHANGE-CAUSE
         1          <none>
-        2          a new colour
+        2          a new color
         $ xctl rollout history deployment web --revision 2
         deployment.apps/web with revision #2
         metadata:
@@ -232,10 +233,10 @@ async fn rollout_history_lists_only_owned_revisions() {
         error: deployments.apps "none" not found; `xctl get deployments` lists the existing ones
         [failed]
     "#]]
-    .assert_eq(&told.concat());
+    .assert_eq(&output.concat());
 }
 
-const LOG: &str = "
+const DAEMON_SET: &str = "
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: log}
@@ -247,7 +248,7 @@ spec:
 ";
 
 /// Stores a changed template as a revision, as the controller does.
-async fn keep(cluster: &TestCluster, set: &Value, number: i64, change: impl Fn(&mut Value)) {
+async fn store_revision(cluster: &TestCluster, set: &Value, number: i64, change: impl Fn(&mut Value)) {
     let mut template = set["spec"]["template"].clone();
     change(&mut template);
     template["$patch"] = "replace".into();
@@ -256,21 +257,21 @@ async fn keep(cluster: &TestCluster, set: &Value, number: i64, change: impl Fn(&
     let revision = object(&json!({"apiVersion": "apps/v1", "kind": "ControllerRevision",
         "metadata": {"name": format!("log-{number}"), "namespace": "default", "ownerReferences": [owner]},
         "revision": number, "data": {"spec": {"template": template}}}));
-    let row = resource_arg::resolve_kind("controllerrevisions.apps").expect("a kind");
-    cluster.client.create(row, &revision).await.expect("created");
+    let row = resource_arg::resolve_kind("controllerrevisions.apps").expect("known kind");
+    cluster.client.create(row, &revision).await.expect("object is created");
 }
 
 #[tokio::test]
 async fn reverts_a_daemon_set_to_an_older_template() {
-    let cluster = TestCluster::open().await;
-    cluster.write("log.yaml", LOG);
+    let cluster = TestCluster::start().await;
+    cluster.write("log.yaml", DAEMON_SET);
     assert_eq!(cluster.xctl("apply -f DIR/log.yaml").await, "daemonset.apps/log created\n");
-    let alone = cluster.xctl("rollout undo ds/log").await;
-    assert_eq!(alone, "error: there is no earlier revision; available revisions: none\n[failed]\n");
-    let set: Value = serde_json::from_str(&cluster.xctl("get ds log -o json").await).expect("JSON");
-    keep(&cluster, &set, 2, |_| {}).await;
+    let without_history = cluster.xctl("rollout undo ds/log").await;
+    assert_eq!(without_history, "error: there is no earlier revision; available revisions: none\n[failed]\n");
+    let set: Value = serde_json::from_str(&cluster.xctl("get ds log -o json").await).expect("valid JSON");
+    store_revision(&cluster, &set, 2, |_| {}).await;
     // A patch without the directive would keep fields of the newer container.
-    keep(&cluster, &set, 1, |template| {
+    store_revision(&cluster, &set, 1, |template| {
         let container = &mut template["spec"]["containers"][0];
         container["name"] = "old".into();
         container["image"] = "example.com/log:1".into();
@@ -310,7 +311,7 @@ async fn reverts_a_daemon_set_to_an_older_template() {
         error: undo is only supported for deployments and daemonsets so far
         [failed]
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
     let history = cluster.xctl("rollout history ds/log --revision 1").await;
     assert!(history.contains("example.com/log:1") && !history.contains("$patch"), "{history}");
 }

@@ -3,22 +3,22 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use crate::tests::test_cluster::cluster;
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::start_api_server;
 
 #[tokio::test]
 async fn runs_a_pod_with_all_options() {
-    let client = cluster().await;
-    let xctl = async |words: &str| typed(client.clone(), words).await;
+    let client = start_api_server().await;
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await;
     assert_eq!(xctl("run web --image web:1").await, "pod/web created\n");
     let job = "run job --image job:1 --restart Never --env A=b --env C=d=e -- -v all";
     assert_eq!(xctl(job).await, "pod/job created\n");
     assert_eq!(xctl("run tool --image tool:1 --command -- sh -c true").await, "pod/tool created\n");
-    let made = async |name: &str| {
+    let created = async |name: &str| {
         let text = xctl(&format!("get pod {name} -o json")).await;
-        serde_json::from_str::<Value>(&text).expect("JSON")
+        serde_json::from_str::<Value>(&text).expect("valid JSON")
     };
-    let (web, job, tool) = (made("web").await, made("job").await, made("tool").await);
+    let (web, job, tool) = (created("web").await, created("job").await, created("tool").await);
     assert_eq!(
         (&web["metadata"]["labels"], &web["spec"]["restartPolicy"]),
         (&json!({"run": "web"}), &json!("Always"))
@@ -60,7 +60,7 @@ async fn runs_a_pod_with_all_options() {
     let selected =
         xctl("get service shop -o jsonpath={.spec.selector.run}:{.spec.ports[0].targetPort}").await;
     assert_eq!(selected, "shop:80");
-    for (words, wanted) in [
+    for (words, expected) in [
         (
             "run other --image web:1 --attach --dry-run=client",
             "error: --dry-run cannot be combined with --attach or -i",
@@ -70,7 +70,7 @@ async fn runs_a_pod_with_all_options() {
         ("run other --image web:1 --env A", "error: --env A: expected NAME=VALUE"),
         ("run Other --image web:1", "error: Pod \"Other\" is invalid: metadata.name: "),
     ] {
-        let told = xctl(words).await;
-        assert!(told.starts_with(wanted) && told.ends_with("[failed]\n"), "{words}: {told}");
+        let output = xctl(words).await;
+        assert!(output.starts_with(expected) && output.ends_with("[failed]\n"), "{words}: {output}");
     }
 }

@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn scales_unless_the_precondition_fails() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         scale deployment web --replicas 3
         scale deploy/web --replicas 1 --current-replicas 2
@@ -21,5 +21,5 @@ async fn scales_unless_the_precondition_fails() {
         $ xctl get deploy web -o jsonpath={.spec.replicas}{"\n"}
         3
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }

@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn changes_the_pod_template() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         set image deployment/web web=example.com/web:2
         set image deployment/web web=example.com/web:2
@@ -51,5 +51,5 @@ async fn changes_the_pod_template() {
         $ xctl get deploy web -o jsonpath={.spec.template.spec.containers[0].image}{"\n"}
         example.com/web:2
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }

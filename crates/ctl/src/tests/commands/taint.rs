@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn sets_replaces_and_removes_a_taint() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         taint nodes n1 role=db:NoSchedule
         taint nodes n1 role=web:NoSchedule
@@ -27,5 +27,5 @@ async fn sets_replaces_and_removes_a_taint() {
         $ xctl taint nodes n1 role-
         node/n1 untainted
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
 }

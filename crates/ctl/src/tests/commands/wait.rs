@@ -6,7 +6,7 @@ use crate::tests::test_cluster::TestCluster;
 
 #[tokio::test]
 async fn wait_ends_when_the_condition_is_met() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = r#"
         wait deploy/web --for jsonpath={.spec.replicas}=2
         wait cm/paint --for create
@@ -31,7 +31,7 @@ async fn wait_ends_when_the_condition_is_met() {
         $ xctl wait cm/paint --for create --timeout=-1s
         configmap/paint condition met
     "#]]
-    .assert_eq(&cluster.session(lines).await);
+    .assert_eq(&cluster.transcript(lines).await);
     let (waited, deleted) = tokio::join!(
         cluster.xctl("wait cm/paint --for delete --timeout 20s"),
         cluster.xctl("delete cm paint")
@@ -44,7 +44,7 @@ async fn wait_ends_when_the_condition_is_met() {
 
 #[tokio::test]
 async fn a_timeout_of_zero_checks_every_object_once() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     assert_eq!(
         cluster.xctl("wait -f DIR/web.yaml --for create --timeout 0").await,
         "deployment.apps/web condition met\nconfigmap/paint condition met\nnode/n1 condition met\n"

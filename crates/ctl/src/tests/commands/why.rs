@@ -5,12 +5,12 @@ use std::path::Path;
 use expect_test::expect;
 
 use crate::cli::help;
-use crate::tests::test_cluster::{HELD, TestCluster, applied, cluster};
-use crate::tests::typed;
+use crate::tests::run_xctl;
+use crate::tests::test_cluster::{FINALIZER_MANIFEST, TestCluster, apply_manifest, start_api_server};
 
 #[tokio::test]
 async fn explains_objects_of_the_cluster() {
-    let cluster = TestCluster::open().await;
+    let cluster = TestCluster::start().await;
     let lines = "
         why cm paint
         why deployment/web
@@ -21,14 +21,14 @@ async fn explains_objects_of_the_cluster() {
         $ xctl why deployment/web
         Deployment web was changed, and no controller has taken that up yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`.
     "#]]
-.assert_eq(&cluster.session(lines).await);
+.assert_eq(&cluster.transcript(lines).await);
 }
 
 #[tokio::test]
 async fn why_suggests_objects_for_a_plain_name() {
-    let client = cluster().await;
-    applied(&client, HELD).await;
-    let xctl = async |words: &str| typed(client.clone(), words).await;
+    let client = start_api_server().await;
+    apply_manifest(&client, FINALIZER_MANIFEST).await;
+    let xctl = async |words: &str| run_xctl(client.clone(), words).await;
     expect![[r#"
         error: write the kind of "shop", too: `xctl why deployment/shop`
         [failed]
@@ -44,8 +44,8 @@ async fn why_suggests_objects_for_a_plain_name() {
         [failed]
     "#]]
     .assert_eq(&xctl("why zebra").await);
-    let told = xctl("describe deployment shop").await;
-    assert!(told.contains("Environment From: configmap \"ledger\""), "{told}");
+    let output = xctl("describe deployment shop").await;
+    assert!(output.contains("Environment From: configmap \"ledger\""), "{output}");
 }
 
 /// The concatenated text of all files below a path.

@@ -10,7 +10,7 @@ use super::{deployed, deployment, pod, ready, replica_set, with_field};
 fn pending(spec: &Value) -> Value {
     let mut pod = pod("web-a");
     pod["status"] = json!({"phase": "Pending"});
-    pod["spec"].as_object_mut().expect("a spec").remove("nodeName");
+    pod["spec"].as_object_mut().expect("spec exists").remove("nodeName");
     for (key, value) in spec.as_object().into_iter().flatten() {
         pod["spec"][key] = value.clone();
     }
@@ -120,7 +120,7 @@ fn all_nodes_cordoned() {
 #[test]
 fn full_disk() {
     let mut full = tainted("n1", "node.kubernetes.io/disk-pressure");
-    let conditions = full["status"]["conditions"].as_array_mut().expect("a list");
+    let conditions = full["status"]["conditions"].as_array_mut().expect("conditions are a list");
     conditions.push(json!({"type": "DiskPressure", "status": "True"}));
     unschedulable(vec![full], pending(&json!({})))
         .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: node n1 is ready but short of disk, and takes no new pods; free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs. So Deployment web has 0 of 1 replicas available."])
