@@ -52,8 +52,8 @@ mod tests {
         expect![[r#"
             2026-03-31: nothing
             2027-02-28: nothing
-            2027-03-01: the client certificate of /k ends on 2027-03-31
-            2027-03-30: the client certificate of /k ends on 2027-03-31
+            2027-03-01: the client certificate of /k expires on 2027-03-31
+            2027-03-30: the client certificate of /k expires on 2027-03-31
             2027-03-31: the client certificate of /k expired on 2027-03-31
             2028-01-01: the client certificate of /k expired on 2027-03-31
         "#]]

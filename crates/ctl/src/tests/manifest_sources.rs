@@ -89,10 +89,10 @@ async fn errors_about_unreadable_files_contain_a_hint() {
         [failed]
         error: page.yaml: document 1 (line 1): this is a web page, not a manifest: use the URL of the raw file
         [failed]
-        error: capitals.yaml: document 1 (line 1): unknown kind "CONFIGMAP" in "v1": write "ConfigMap"
-        error: capitals.yaml: document 2 (line 4): unknown kind "deployment" in "v1": write "Deployment", whose apiVersion is apps/v1
+        error: capitals.yaml: document 1 (line 1): unknown kind "CONFIGMAP" in "v1": use "ConfigMap"
+        error: capitals.yaml: document 2 (line 4): unknown kind "deployment" in "v1": use "Deployment", whose apiVersion is apps/v1
         error: capitals.yaml: document 3 (line 7): unknown kind "Pod" in "V1": its apiVersion is v1
-        error: capitals.yaml: document 4 (line 10): kind: missing: write it so, not "Kind"
+        error: capitals.yaml: document 4 (line 10): kind: missing (found "Kind", but field names are case-sensitive)
         [failed]
     "#]]
     .assert_eq(&output.replace(&format!("{}/", directory.path().display()), ""));

@@ -144,7 +144,7 @@ async fn every_command_reads_manifests() {
         error: specify manifests with -f: a file, a directory, a URL, or - for standard input
         [failed]
         $ xctl replace -f DIR/none.yaml
-        error: read DIR/none.yaml: No such file or directory (os error 2)
+        error: cannot read DIR/none.yaml: No such file or directory (os error 2)
         [failed]
     "#]]
     .assert_eq(&cluster.transcript(lines).await.replace(&directory, "DIR"));
@@ -213,10 +213,10 @@ async fn errors_about_missing_objects_contain_a_hint() {
     check(
         &fake,
         "delete pods",
-        expect![[r"
-        error: name the pods, or say -l SELECTOR or --all
-        [failed]
-    "]],
+        expect![[r#"
+            error: specify the pods by name, or use -l SELECTOR or --all
+            [failed]
+        "#]],
     )
     .await;
 }

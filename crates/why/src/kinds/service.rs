@@ -244,10 +244,9 @@ fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: us
         ports => format!(" and node port {}", list(ports)),
     };
     let summary = format!(
-        "{} is healthy: it routes {address} port {}{node_port_clause} to {ready} of {}.",
+        "{} is healthy: it routes {address} port {}{node_port_clause} to its ready pods ({ready} of {all}).",
         kind_and_name(service),
         list(&ports),
-        count(all, "selected pod"),
     );
     let lacks_load_balancer = service.text(&["spec", "type"]) == "LoadBalancer"
         && items(service.get(&["status", "loadBalancer"]).unwrap_or(&Value::Null), "/ingress")

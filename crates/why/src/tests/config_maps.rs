@@ -14,7 +14,7 @@ fn map() -> serde_json::Value {
 fn users_of_a_config_map() {
     Situation::default().with(map()).with(pod("idle")).check(
         "ConfigMap/web",
-        &expect!["(well) ConfigMap web has 1 key, and nothing in namespace default uses it."],
+        &expect!["(healthy) ConfigMap web has 1 key, and nothing in namespace default uses it."],
     );
     let mut using = pod("box");
     using["spec"]["volumes"] =
@@ -23,10 +23,10 @@ fn users_of_a_config_map() {
         json!({"spec": {"containers": [{"name": "c", "envFrom": [{"configMapRef": {"name": "web"}}]}]}});
     let deployment = json!({"kind": "Deployment", "metadata": {"name": "shop", "namespace": "default"},
         "spec": {"template": template}});
-    Situation::default().with(map()).with(using.clone()).with(deployment).check("ConfigMap/web", &expect!["(well) ConfigMap web is well: it has 1 key, with all that is asked of it. It is used by Deployment shop and Pod box."]);
+    Situation::default().with(map()).with(using.clone()).with(deployment).check("ConfigMap/web", &expect!["(healthy) ConfigMap web is healthy: it has 1 key, and no required key is missing. It is used by Deployment shop and Pod box."]);
     using["spec"]["containers"][0]["env"] =
         json!([{"name": "C", "valueFrom": {"configMapKeyRef": {"name": "web", "key": "colour"}}}]);
-    Situation::default().with(map()).with(using).check("ConfigMap/web", &expect!["ConfigMap web has 1 key, but not colour, which Pod box asks for; add the key colour, or correct it in Pod box. It is used by Pod box."]);
+    Situation::default().with(map()).with(using).check("ConfigMap/web", &expect!["ConfigMap web has 1 key, but not colour, which Pod box requires; add the key colour, or correct the reference in Pod box. It is used by Pod box."]);
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn pending_claim() {
         "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "1Gi"}}}, "status": {"phase": "Pending"}});
     let mut user = pod("db");
     user["spec"]["volumes"] = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
-    Situation::default().with(claim).with(user).check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; give the pod an emptyDir if its data may go with it, or a hostPath and a nodeSelector if it is to stay. Waiting for it: db."]);
+    Situation::default().with(claim).with(user).check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. Pods waiting for it: db."]);
 }
 
 #[test]
@@ -43,14 +43,14 @@ fn terminating_namespace() {
     let terminating = json!({"kind": "Namespace", "metadata": {"name": "old", "deletionTimestamp": "2026-11-24T10:05:00Z"}});
     let held = json!({"kind": "ConfigMap", "metadata": {"name": "kept", "namespace": "old",
         "deletionTimestamp": "2026-11-24T10:05:00Z", "finalizers": ["example.com/keep"]}});
-    Situation::default().with(terminating.clone()).with(held).check("Namespace/old", &expect![[r#"ConfigMap kept was deleted 5m ago and is held by the finalizer example.com/keep, until the controller that set it takes it away; see that this controller runs. So Namespace old has been terminating for 5m, and goes when what is in it has gone (configmaps kept). If that controller is gone for good, `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` lets ConfigMap kept go."#]]);
+    Situation::default().with(terminating.clone()).with(held).check("Namespace/old", &expect![[r#"ConfigMap kept was deleted 5m ago but is blocked by the finalizer example.com/keep, which a controller must remove; check that the finalizer's controller is running. As a result, Namespace old has been terminating for 5m and is waiting for its content to be deleted (configmaps kept). If that controller no longer exists, run `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` to release ConfigMap kept."#]]);
     Situation::default().with(terminating).check(
         "Namespace/old",
-        &expect!["Namespace old has been terminating for 5m, and nothing is left in it; wait a moment, as it goes by itself."],
+        &expect!["Namespace old has been terminating for 5m and is empty; wait a moment for the deletion to finish."],
     );
     Situation::default()
         .with(json!({"kind": "Namespace", "metadata": {"name": "new"}}))
-        .check("Namespace/new", &expect!["(well) Namespace new is well: it has been there for 10m."]);
+        .check("Namespace/new", &expect!["(healthy) Namespace new is healthy: it has existed for 10m."]);
 }
 
 #[test]
@@ -60,10 +60,10 @@ fn other_kinds() {
         json!([{"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded", "message": ""}]);
     Situation::default()
         .with(job(failed))
-        .check("Job/sum", &expect!["Job sum has failed: BackoffLimitExceeded; correct its template and make it anew, as a Job that has failed does not go on."]);
+        .check("Job/sum", &expect!["Job sum has failed: BackoffLimitExceeded; correct its template and recreate it, because a failed Job is not retried."]);
     Situation::default().with(job(json!([]))).check(
         "Job/sum",
-        &expect!["Job sum has no effect in this version: no pods are made from it; make a Pod of its template: with restartPolicy Never or OnFailure it runs to its end."],
+        &expect!["Job sum has no effect in this version: no pods are made from it; create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to completion."],
     );
 }
 
@@ -79,10 +79,9 @@ fn missing_objects() {
             situation.objects.iter().filter(|object| object.kind() == kind).cloned().collect(),
         );
     }
-    expect!["There is one named web. Pod box asks for it."]
+    expect!["Did you mean web? Pod box refers to it."]
         .assert_eq(&explain_missing(&facts, "ConfigMap", "default", "webs").join(" "));
-    expect!["There is one named web-1."]
-        .assert_eq(&explain_missing(&facts, "Pod", "default", "wbe-1").join(" "));
+    expect!["Did you mean web-1?"].assert_eq(&explain_missing(&facts, "Pod", "default", "wbe-1").join(" "));
     assert!(explain_missing(&facts, "Pod", "default", "database").is_empty());
 }
 

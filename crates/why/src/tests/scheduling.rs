@@ -34,7 +34,7 @@ fn two_nodes() -> Situation {
 fn request_larger_than_any_node() {
     two_nodes()
         .with(pending(&json!({"cpu": "64", "memory": "1Ti"}), &json!({})))
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: it asks for 64 CPUs, and n2 has 2 free of 2 and n1 has 1.5 free of 2; have its containers ask for at most 2 CPUs and 4Gi of memory together, or add a larger node. It asks for 1Ti of memory, and n2 has 4Gi free of 4Gi and n1 has 3Gi free of 4Gi."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: it requests 64 CPUs, but n2 has 2 of 2 free and n1 has 1.5 of 2 free; lower its total requests to at most 2 CPUs and 4Gi of memory, or add a larger node. It requests 1Ti of memory, but n2 has 4Gi of 4Gi free and n1 has 3Gi of 4Gi free."]);
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn request_fits_only_an_empty_node() {
         .with(json!({"kind": "Pod", "metadata": {"name": "three", "namespace": "other"}, "spec": {"nodeName": "n2",
             "containers": [{"name": "c", "resources": {"requests": {"cpu": "1", "memory": "512Mi"}}}]}}))
         .with(pending(&json!({"cpu": "1200m"}), &json!({})))
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: it asks for 1.2 CPUs, and n2 has 1 free of 2 and n1 has 0 free of 2; have its containers ask for at most 1 CPU together, end or shrink other pods, or add a node."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: it requests 1.2 CPUs, but n2 has 1 of 2 free and n1 has 0 of 2 free; lower its total requests to at most 1 CPU, delete or shrink other pods, or add a node."]);
 }
 
 #[test]
@@ -61,30 +61,30 @@ fn tainted_cordoned_and_lost_nodes() {
         .with(cordoned)
         .with(lost)
         .with(pending(&json!({}), &json!({})))
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: n2 is cordoned; let pods onto it again by `xctl uncordon n2`. n1 has the taint role=db:NoSchedule, which it does not tolerate. Node n3 has not been heard of for 10m: no master has a session with its agent. Give the pod a toleration for role=db:NoSchedule, or take the taint away by `xctl taint nodes n1 role=db:NoSchedule-`. See that `xebec node` runs on n3 and reaches a master. If n3 is gone for good, `xctl delete node n3` gives it up."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: n2 is cordoned; make it schedulable again with `xctl uncordon n2`. n1 has the taint role=db:NoSchedule, which the pod does not tolerate. Node n3 has been unreachable for 10m: no master has a session with its agent. Give the pod a toleration for role=db:NoSchedule, or remove the taint with `xctl taint nodes n1 role=db:NoSchedule-`. Check that `xebec node` is running on n3 and can reach a master. If n3 is permanently lost, remove it with `xctl delete node n3`."]);
 }
 
 #[test]
 fn selectors_and_ports() {
     two_nodes()
         .with(pending(&json!({}), &json!({"nodeSelector": {"disk": "ssd"}})))
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: its nodeSelector asks for disk=ssd, which no node has; label the node that is meant, such as by `xctl label node n1 disk=ssd`, or change the nodeSelector."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: its nodeSelector requires disk=ssd, which no node has; label a suitable node, for example with `xctl label node n1 disk=ssd`, or change the nodeSelector."]);
     let mut requesting = pending(&json!({}), &json!({}));
     requesting["spec"]["containers"][0]["ports"] = json!([{"containerPort": 80, "hostPort": 80}]);
     Situation::default()
         .with(node("n1", "2", "4Gi"))
         .with(bound("one", &json!({})))
         .with(requesting)
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: its host port 80/TCP is taken by another pod on n1; leave hostPort out of its manifest and reach it through a Service, or add a node."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: its host port 80/TCP is in use by another pod on n1; remove hostPort from its manifest and reach it through a Service, or add a node."]);
 }
 
 #[test]
 fn pods_that_do_not_wait_for_the_scheduler() {
-    Situation::default().with(pending(&json!({}), &json!({}))).check("Pod/big", &expect!["Pod big has been Pending for 10m: the cluster has no node at all; add one by the command that `xctl token create` prints."]);
-    two_nodes().with(pending(&json!({}), &json!({}))).check("Pod/big", &expect!["Pod big has been Pending for 10m: node n1 would take it, and the scheduler has not put it there yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`."]);
+    Situation::default().with(pending(&json!({}), &json!({}))).check("Pod/big", &expect!["Pod big has been Pending for 10m: the cluster has no nodes; join a node with a token from `xctl token create`."]);
+    two_nodes().with(pending(&json!({}), &json!({}))).check("Pod/big", &expect!["Pod big has been Pending for 10m: it fits on node n1, but the scheduler has not bound it yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."]);
     two_nodes()
         .with(pending(&json!({}), &json!({"schedulingGates": [{"name": "example.com/quota"}]})))
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: it is held back by its scheduling gate example.com/quota; see that whoever set a gate runs, and takes it out of spec.schedulingGates."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: it is blocked by its scheduling gate example.com/quota; check that the controller that set the gate is running and removes it from spec.schedulingGates."]);
 }
 
 #[test]
@@ -94,5 +94,5 @@ fn unsatisfied_pod_affinity() {
     let affinity = json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
     two_nodes()
         .with(pending(&json!({}), &json!({"affinity": affinity})))
-        .check("Pod/big", &expect!["Pod big has been Pending for 10m: the pods that its pod affinity asks for are not near n1 and n2; start those pods first, or change its podAffinity."]);
+        .check("Pod/big", &expect!["Pod big has been Pending for 10m: the pods that its pod affinity requires are not in the topology domain of n1 and n2; start those pods first, or change its podAffinity."]);
 }

@@ -28,11 +28,11 @@ fn situation() -> Situation {
 #[test]
 fn selector_that_matches_nothing() {
     let typo = service(&json!({"app": "wbe"}), &json!("http"));
-    situation().with(typo.clone()).with(ready("web-1")).with(ready("web-2")).check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-1 and web-2 have, or label the pods that are meant with app=wbe."]);
-    situation().with(typo.clone()).check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; correct its spec.selector, or apply the workload whose pods have the labels app=wbe. No pod there has labels like these."]);
+    situation().with(typo.clone()).with(ready("web-1")).with(ready("web-2")).check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-1 and web-2 have, or label the intended pods with app=wbe."]);
+    situation().with(typo.clone()).check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; correct its spec.selector, or apply the workload whose pods have the labels app=wbe. No pod in the namespace has similar labels."]);
     let scaled = json!({"kind": "Deployment", "metadata": {"name": "wbe", "namespace": "default"},
         "spec": {"replicas": 0, "template": {"metadata": {"labels": {"app": "wbe"}}}}, "status": {}});
-    situation().with(typo).with(scaled).check("Service/web", &expect!["Deployment wbe is scaled to 0, so it has no pods; give it one by `xctl scale deployment/wbe --replicas 1`. So Service web has no endpoints: its selector app=wbe matches no pod in namespace default."]);
+    situation().with(typo).with(scaled).check("Service/web", &expect!["Deployment wbe is scaled to 0, so it has no pods; scale it up with `xctl scale deployment/wbe --replicas 1`. As a result, Service web has no endpoints: its selector app=wbe matches no pod in namespace default."]);
 }
 
 #[test]
@@ -47,35 +47,35 @@ fn pods_that_are_not_ready() {
         .with(valid_service())
         .with(failing)
         .with(event("Pod/web-1", "Unhealthy", "Readiness probe failed: Connection refused (os error 111)", 5))
-        .check("Service/web", &expect!["Pod web-1 is not ready: its container web does not listen on port 8080; have it listen there on every address, not only on localhost, or correct the probe's port (`xctl logs web-1 -c web` shows what it does). Its readiness probe (a connection to port 8080) failed 5 times, last 10s ago: Connection refused (os error 111). So Service web has no ready endpoints: 1 pod matches its selector, and it is not ready."]);
+        .check("Service/web", &expect!["Pod web-1 is not ready: its container web is not listening on port 8080; make it listen on all addresses, not only on localhost, or correct the probe's port (see `xctl logs web-1 -c web`). Its readiness probe (TCP connection to port 8080) failed 5 times, most recently 10s ago: Connection refused (os error 111). As a result, Service web has no ready endpoints: 1 pod matches its selector, and it is not ready."]);
 }
 
 #[test]
 fn wrong_target_ports() {
     let named = service(&json!({"app": "web"}), &json!("htpp"));
-    situation().with(named).with(ready("web-1")).check("Service/web", &expect!["Service web has no endpoints for its port 80: that leads to the container port named htpp, and no container of the pod that it selects has one of that name; set its targetPort to http, or name the container's port htpp. Declared are 8080 (http)."]);
+    situation().with(named).with(ready("web-1")).check("Service/web", &expect!["Service web has no endpoints for its port 80: its targetPort is htpp, and no container of the pod that it selects has a port with that name; set its targetPort to http, or name the container's port htpp. The containers declare 8080 (http)."]);
     let numbered = service(&json!({"app": "web"}), &json!(80));
-    situation().with(numbered).with(ready("web-1")).with(slice()).check("Service/web", &expect!["Service web has ready endpoints, but its port 80 leads to port 80 of its pods, which none of their containers declares: they declare 8080 (http); set its targetPort to 8080 (http), or declare port 80. Unless something listens there nevertheless, connections are refused."]);
+    situation().with(numbered).with(ready("web-1")).with(slice()).check("Service/web", &expect!["Service web has ready endpoints, but its port 80 targets port 80, and its pods only declare 8080 (http); set its targetPort to 8080 (http), or declare port 80. Connections are refused unless a container listens on the undeclared port."]);
 }
 
 #[test]
 fn healthy_services() {
     situation().with(valid_service()).with(ready("web-1")).with(slice()).check(
         "Service/web",
-        &expect!["(well) Service web is well: 10.43.0.7 on port 80 reaches 1 ready pod of 1."],
+        &expect!["(healthy) Service web is healthy: it routes 10.43.0.7 port 80 to its ready pods (1 of 1)."],
     );
     let mut outside = valid_service();
     outside["spec"]["type"] = "LoadBalancer".into();
     outside["spec"]["ports"][0]["nodePort"] = 30080.into();
-    situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(well) Service web is well: 10.43.0.7 on port 80, and port 30080 of every node, reach 1 ready pod of 1. Nobody gives load balancers in this cluster, so its external address stays pending: use the node port."]);
+    situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(healthy) Service web is healthy: it routes 10.43.0.7 port 80 and node port 30080 to its ready pods (1 of 1). This cluster has no load balancer provider, so the external address stays pending: use the node port."]);
     let mut alias = service(&json!(null), &json!(80));
     alias["spec"]["type"] = "ExternalName".into();
     alias["spec"]["externalName"] = "db.example.com".into();
     situation().with(alias).check(
         "Service/web",
-        &expect!["(well) Service web is another name for db.example.com, outside the cluster."],
+        &expect!["(healthy) Service web is an alias for the external name db.example.com."],
     );
-    situation().with(service(&json!({}), &json!(80))).check("Service/web", &expect!["Service web has no endpoints: it has no selector, and nobody has made an EndpointSlice for it; give it a selector, or make an EndpointSlice with the label kubernetes.io/service-name=web."]);
+    situation().with(service(&json!({}), &json!(80))).check("Service/web", &expect!["Service web has no endpoints: it has no selector and no EndpointSlice with a ready endpoint; give it a selector, or create an EndpointSlice with the label kubernetes.io/service-name=web."]);
 }
 
 fn ingress(class: &str, service: &str, port: &Value) -> Value {
@@ -94,19 +94,21 @@ fn served() -> Situation {
 
 #[test]
 fn ingress_without_backend() {
-    served().with(ingress("xebec", "wbe", &json!({"number": 80}))).check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service wbe is not there, though there is one named web; correct the name to web, or create the Service wbe."]);
-    served().with(ingress("xebec", "web", &json!({"number": 8080}))).check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web has no port 8080; it has 80 (http); correct the rule's port to 80 (http)."]);
-    served().with(ingress("nginx", "web", &json!({"name": "http"}))).check("Ingress/shop", &expect!["Ingress shop is served by nobody: its class nginx is not there (there is xebec); set its spec.ingressClassName to xebec."]);
+    served().with(ingress("xebec", "wbe", &json!({"number": 80}))).check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service wbe does not exist (but web does); change the name to web, or create the Service wbe."]);
+    served().with(ingress("xebec", "web", &json!({"number": 8080}))).check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web has no port 8080, only 80 (http); change the rule's port to 80 (http)."]);
+    served().with(ingress("nginx", "web", &json!({"name": "http"}))).check("Ingress/shop", &expect!["Ingress shop has no ingress controller: its class nginx does not exist (the cluster has xebec); set its spec.ingressClassName to xebec."]);
     let class = json!({"kind": "IngressClass", "metadata": {"name": "xebec"}});
     let typo = service(&json!({"app": "wbe"}), &json!("http"));
     let situation = situation().with(class).with(typo).with(ready("web-1"));
-    situation.with(ingress("xebec", "web", &json!({"number": 80}))).check("Ingress/shop", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-1 has, or label the pods that are meant with app=wbe. So Ingress shop has no backend for its rule shop.example.com/: nobody answers for it. Ingress shop has no certificate for shop.example.com: the Secret shop-tls is not there. Make it by `xctl create secret tls shop-tls --cert FILE --key FILE`."]);
+    situation.with(ingress("xebec", "web", &json!({"number": 80}))).check("Ingress/shop", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-1 has, or label the intended pods with app=wbe. As a result, Ingress shop has no backend for its rule shop.example.com/: its Service is unavailable. Ingress shop has no certificate for shop.example.com: the Secret shop-tls does not exist. Create it with `xctl create secret tls shop-tls --cert FILE --key FILE`."]);
 }
 
 #[test]
 fn healthy_ingress() {
     served().with(ingress("xebec", "web", &json!({"name": "http"}))).check(
         "Ingress/shop",
-        &expect!["(well) Ingress shop is well: its 1 rule leads to Service web, which has ready endpoints."],
+        &expect![
+            "(healthy) Ingress shop is healthy: its 1 rule routes to Service web, which has ready endpoints."
+        ],
     );
 }

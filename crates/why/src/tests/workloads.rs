@@ -40,7 +40,7 @@ fn deployment_refers_to_its_pod() {
     let situation = situation().with(set("web-2", "2")).with(owned_by(ready("web-1-a"), "ReplicaSet/web-1"));
     let situation = situation.with(broken("web-2-a")).with(broken("web-2-b"));
     let stalled = json!({"conditions": [{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]});
-    situation.with(deployment(1, &stalled)).check("Deployment/web", &expect!["Pod web-2-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Deployment web has 1 of 2 replicas available. 2 of its pods are not ready. The rollout got no further within its progressDeadlineSeconds of 600. Or go back to the revision before by `xctl rollout undo deployment/web`."]);
+    situation.with(deployment(1, &stalled)).check("Deployment/web", &expect!["Pod web-2-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Deployment web has 1 of 2 replicas available. 2 of its pods are not ready. The rollout made no progress within its progressDeadlineSeconds of 600. Alternatively, roll back to the previous revision with `xctl rollout undo deployment/web`."]);
 }
 
 #[test]
@@ -53,23 +53,23 @@ fn deployment_with_rejected_pods() {
             "pods \"web-1-\" is forbidden: exceeded quota: small",
             7,
         ))
-        .check("Deployment/web", &expect!["Deployment web cannot make its pods: exceeded quota: small; raise the ResourceQuota by `xctl edit resourcequota small`, or end or shrink other pods of the namespace. So Deployment web has 0 of 2 replicas available."]);
+        .check("Deployment/web", &expect!["Deployment web cannot create its pods: exceeded quota: small; raise the ResourceQuota with `xctl edit resourcequota small`, or delete or shrink other pods in the namespace. As a result, Deployment web has 0 of 2 replicas available."]);
     situation()
         .with(deployment(0, &json!({"replicas": 0, "updatedReplicas": 0})))
-        .check("Deployment/web", &expect!["Deployment web has 0 of 2 replicas available, as 2 of its pods are still to be made; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`."]);
+        .check("Deployment/web", &expect!["Deployment web has 0 of 2 replicas available because 2 of its pods have not been created yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."]);
 }
 
 #[test]
 fn paused_or_scaled_down_deployment() {
     let mut paused = deployment(2, &json!({"updatedReplicas": 0}));
     paused["spec"]["paused"] = true.into();
-    situation().with(paused).check("Deployment/web", &expect!["Deployment web is paused: what was changed in its template waits; let it go on by `xctl rollout resume deployment/web`."]);
+    situation().with(paused).check("Deployment/web", &expect!["Deployment web is paused, so the changes to its template are not rolled out; resume it with `xctl rollout resume deployment/web`."]);
     let mut none = deployment(0, &json!({}));
     none["spec"]["replicas"] = 0.into();
-    situation().with(none).check("Deployment/web", &expect!["(well) Deployment web is scaled to 0, so it has no pods. Give it one by `xctl scale deployment/web --replicas 1`."]);
+    situation().with(none).check("Deployment/web", &expect!["(healthy) Deployment web is scaled to 0, so it has no pods. Scale it up with `xctl scale deployment/web --replicas 1`."]);
     let mut unobserved = deployment(2, &json!({}));
     unobserved["metadata"]["generation"] = 2.into();
-    situation().with(unobserved).check("Deployment/web", &expect!["Deployment web was changed, and no controller has taken that up yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`."]);
+    situation().with(unobserved).check("Deployment/web", &expect!["Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."]);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn healthy_deployment() {
         .with(owned_by(ready("b"), "ReplicaSet/web-1"));
     situation.with(deployment(2, &json!({}))).check(
         "Deployment/web",
-        &expect!["(well) Deployment web is well: 2 of 2 replicas are available, as they have been for 10m."],
+        &expect!["(healthy) Deployment web is healthy: 2 of 2 replicas have been available for 10m."],
     );
 }
 
@@ -90,28 +90,28 @@ fn daemon_sets() {
             "status": {"observedGeneration": 1, "desiredNumberScheduled": desired, "numberAvailable": ready,
                 "updatedNumberScheduled": desired}})
     };
-    Situation::default().with(set(0, 0)).check("DaemonSet/web", &expect!["DaemonSet web runs nowhere: no node fits its nodeSelector, affinity and tolerations; change those in the template, or label a node so that it fits."]);
+    Situation::default().with(set(0, 0)).check("DaemonSet/web", &expect!["DaemonSet web has no pods: no node matches its nodeSelector, affinity and tolerations; change those in the template, or label a node so that it matches."]);
     Situation::default().with(set(2, 2)).check(
         "DaemonSet/web",
-        &expect!["(well) DaemonSet web is well: its pod is available on each of 2 nodes."],
+        &expect!["(healthy) DaemonSet web is healthy: it is available on 2 of 2 nodes."],
     );
     Situation::default()
         .with(node("n1", "2", "4Gi"))
         .with(set(1, 0))
         .with(owned_by(without_image("web-a"), "DaemonSet/web"))
-        .check("DaemonSet/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So DaemonSet web has its pod available on 0 of 1 node."]);
+        .check("DaemonSet/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, DaemonSet web is available on 0 of 1 node."]);
 }
 
 #[test]
 fn nodes() {
-    Situation::default().with(node("n1", "2", "4Gi")).with(ready("web")).check("Node/n1", &expect!["(well) Node n1 is well: it has been ready for 10m, and its 1 of 110 pods ask for 0 of 2 CPUs and 0 of 4Gi of memory."]);
+    Situation::default().with(node("n1", "2", "4Gi")).with(ready("web")).check("Node/n1", &expect!["(healthy) Node n1 is healthy: it has been ready for 10m, and runs 1 of at most 110 pods, with requests for 0 of 2 CPUs and 0 of 4Gi of memory."]);
     let mut cordoned = node("n1", "2", "4Gi");
     cordoned["spec"] = json!({"unschedulable": true});
-    Situation::default().with(cordoned).check("Node/n1", &expect!["Node n1 is ready but cordoned: its pods stay, and no new ones come; let pods onto it again with `xctl uncordon n1`."]);
+    Situation::default().with(cordoned).check("Node/n1", &expect!["Node n1 is ready but cordoned: it keeps its pods but accepts no new ones; make it schedulable again with `xctl uncordon n1`."]);
     let mut lost = node("n1", "2", "4Gi");
     lost["status"]["conditions"][0] = json!({"type": "Ready", "status": "Unknown",
         "lastTransitionTime": "2026-11-24T10:08:00Z", "lastHeartbeatTime": "2026-11-24T10:07:00Z"});
-    Situation::default().with(lost).with(ready("web")).check("Node/n1", &expect!["Node n1 has not been heard of for 2m: no master has a session with its agent, and last wrote its status 3m ago; see that `xebec node` runs on n1 and reaches a master. Nothing owns web, so nothing replaces it. If n1 is gone for good, `xctl delete node n1` gives it up."]);
+    Situation::default().with(lost).with(ready("web")).check("Node/n1", &expect!["Node n1 has been unreachable for 2m: no master has a session with its agent, which last reported its status 3m ago; check that `xebec node` is running on n1 and can reach a master. No controller owns web, so it will not be replaced. If n1 is permanently lost, remove it with `xctl delete node n1`."]);
     let mut short = node("n1", "2", "4Gi");
     short["status"]["conditions"]
         .as_array_mut()
@@ -119,7 +119,7 @@ fn nodes() {
         .push(json!({"type": "DiskPressure", "status": "True"}));
     Situation::default().with(short).check(
         "Node/n1",
-        &expect!["Node n1 is ready but short of disk, and takes no new pods; free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs."],
+        &expect!["Node n1 is ready but has disk pressure, so it accepts no new pods; free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec image rm`."],
     );
 }
 
@@ -129,30 +129,30 @@ fn job(status: &Value) -> Value {
 
 #[test]
 fn job_refers_to_its_pod_or_has_no_controller() {
-    Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup has no effect in this version: no pods are made from it; make a Pod of its template: with restartPolicy Never or OnFailure it runs to its end."]);
+    Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup has no effect in this version: no pods are made from it; create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to completion."]);
     let complete =
         json!({"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": CREATED_AT}]});
     Situation::default()
         .with(job(&complete))
-        .check("Job/backup", &expect!["(well) Job backup is well: it has been complete for 10m."]);
+        .check("Job/backup", &expect!["(healthy) Job backup is healthy: it has been complete for 10m."]);
     situation()
         .with(job(&json!({})))
         .with(owned_by(without_image("backup-x"), "Job/backup"))
-        .check("Job/backup", &expect!["Pod backup-x cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Job backup has not run to its end."]);
+        .check("Job/backup", &expect!["Pod backup-x cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Job backup has not completed."]);
     let cron_job = json!({"kind": "CronJob", "metadata": {"name": "nightly", "namespace": "default"},
         "spec": {"schedule": "0 3 * * *"}});
-    Situation::default().with(cron_job.clone()).check("CronJob/nightly", &expect!["CronJob nightly has no effect in this version: no Jobs are made from it; make a Pod of its template whenever it is due."]);
+    Situation::default().with(cron_job.clone()).check("CronJob/nightly", &expect!["CronJob nightly has no effect in this version: no Jobs are made from it; create a Pod from its template whenever a run is due."]);
     Situation::default()
         .with(cron_job)
         .with(owned_by(job(&complete), "CronJob/nightly"))
-        .check("CronJob/nightly", &expect!["(well) CronJob nightly started Job backup last. Job backup is well: it has been complete for 10m."]);
+        .check("CronJob/nightly", &expect!["(healthy) CronJob nightly most recently started Job backup. Job backup is healthy: it has been complete for 10m."]);
 }
 
 #[test]
 fn unsupported_kinds_are_not_healthy() {
     let policy =
         json!({"kind": "NetworkPolicy", "metadata": {"name": "closed", "namespace": "default"}, "spec": {}});
-    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: all traffic passes, whatever it says; do without it: docs/compatibility.md says what there is."]);
+    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: all traffic passes, whatever it says; see docs/compatibility.md for the supported features."]);
 }
 
 #[test]
@@ -164,6 +164,6 @@ fn unsupported_stateful_set() {
     Situation::default()
         .with(set)
         .with(service)
-        .check("StatefulSet/db", &expect!["StatefulSet db has no effect in this version: no pods are made from it; make a Deployment with one replica of its template."])
-        .check("Service/db", &expect!["StatefulSet db has no effect in this version: no pods are made from it; make a Deployment with one replica of its template. So Service db has no endpoints: its selector app=db matches no pod in namespace default."]);
+        .check("StatefulSet/db", &expect!["StatefulSet db has no effect in this version: no pods are made from it; use a Deployment with one replica and the same template."])
+        .check("Service/db", &expect!["StatefulSet db has no effect in this version: no pods are made from it; use a Deployment with one replica and the same template. As a result, Service db has no endpoints: its selector app=db matches no pod in namespace default."]);
 }

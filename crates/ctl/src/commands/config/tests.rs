@@ -116,7 +116,7 @@ fn shows_and_changes_contexts() {
         $ rename-context blue azure
         Context "blue" renamed to "azure".
         $ rename-context azure here
-        error: there is a context named "here" already
+        error: context "here" already exists
         $ delete-context azure
         deleted context azure from FILE
         $ delete-context azure

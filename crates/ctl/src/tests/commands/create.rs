@@ -71,7 +71,7 @@ async fn creates_a_tls_secret() {
         error: --key DIR/cut.key: a block has no end: copy the file again from its source
         [failed]
         $ xctl create secret tls other --cert DIR/none.crt --key DIR/shop.key
-        error: --cert DIR/none.crt: name a file that can be read: No such file or directory (os error 2)
+        error: --cert DIR/none.crt: cannot read the file: No such file or directory (os error 2)
         [failed]
         $ xctl get secrets -o name
         secret/shop

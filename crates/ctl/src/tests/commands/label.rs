@@ -30,7 +30,7 @@ async fn sets_replaces_and_removes_values() {
         $ xctl label node n1 tier=front
         node/n1 not labeled
         $ xctl label node n1 tier=back
-        error: node/n1 has tier already: use --overwrite to replace its value
+        error: node/n1 already has tier: use --overwrite to replace its value
         [failed]
         $ xctl label node n1 tier=back --overwrite
         node/n1 labeled
@@ -42,7 +42,7 @@ async fn sets_replaces_and_removes_values() {
         $ xctl annotate cm paint note=bright
         configmap/paint annotated
         $ xctl annotate cm/paint note=dark
-        error: configmap/paint has note already: use --overwrite to replace its value
+        error: configmap/paint already has note: use --overwrite to replace its value
         [failed]
         $ xctl annotate cm paint note=dark --overwrite
         configmap/paint annotated
@@ -76,10 +76,10 @@ async fn creates_labels_and_lists_objects() {
     check(
         &fake,
         "label cm settings tier=back",
-        expect![[r"
-        error: configmap/settings has tier already: use --overwrite to replace its value
-        [failed]
-    "]],
+        expect![[r#"
+            error: configmap/settings already has tier: use --overwrite to replace its value
+            [failed]
+        "#]],
     )
     .await;
     check(

@@ -55,7 +55,7 @@ async fn patches_the_objects_of_a_manifest() {
         $ xctl get cm paint -o jsonpath={.data.shape}{"\n"}
         round
         $ xctl patch cm -p {"data":{}}
-        error: name the configmap: write configmap NAME
+        error: missing configmap name: expected configmap NAME
         [failed]
     "#]]
     .assert_eq(&cluster.transcript(lines).await);

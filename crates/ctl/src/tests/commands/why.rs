@@ -19,7 +19,7 @@ async fn explains_objects_of_the_cluster() {
         $ xctl why cm paint
         ConfigMap paint has 1 key, and nothing in namespace default uses it.
         $ xctl why deployment/web
-        Deployment web was changed, and no controller has taken that up yet; ask again in a moment, and if that does not pass, see whether a master leads by `xctl cluster status`.
+        Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader.
     "#]]
 .assert_eq(&cluster.transcript(lines).await);
 }
@@ -30,12 +30,12 @@ async fn why_suggests_objects_for_a_plain_name() {
     apply_manifest(&client, FINALIZER_MANIFEST).await;
     let xctl = async |words: &str| run_xctl(client.clone(), words).await;
     expect![[r#"
-        error: write the kind of "shop", too: `xctl why deployment/shop`
+        error: missing kind for "shop": try `xctl why deployment/shop`
         [failed]
     "#]]
     .assert_eq(&xctl("why shop").await);
     expect![[r#"
-        error: write the kind of "ledgr", too: `xctl why configmap/ledger`
+        error: missing kind for "ledgr": try `xctl why configmap/ledger`
         [failed]
     "#]]
     .assert_eq(&xctl("why ledgr").await);

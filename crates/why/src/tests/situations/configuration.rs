@@ -19,16 +19,16 @@ fn data_object(kind: &str, name: &str, data: &Value) -> Value {
 #[test]
 fn missing_config_map() {
     deployed(pod_with_env_reference("configMapKeyRef", "settings", "password"))
-        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the ConfigMap settings, which is not there; correct the name in the pod's manifest, or create it by `xctl create configmap settings --from-literal password=VALUE`. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the ConfigMap settings, which is not there; correct the name in the pod's manifest, or create it by `xctl create configmap settings --from-literal password=VALUE`."]);
+        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its environment variable PASSWORD refers to the ConfigMap settings, which does not exist; correct the name in the pod's manifest, or create it with `xctl create configmap settings --from-literal password=VALUE`. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its environment variable PASSWORD refers to the ConfigMap settings, which does not exist; correct the name in the pod's manifest, or create it with `xctl create configmap settings --from-literal password=VALUE`."]);
 }
 
 #[test]
 fn misspelled_key() {
     deployed(pod_with_env_reference("secretKeyRef", "redis", "pasword"))
         .with(data_object("Secret", "redis", &json!({"password": "aHVzaA=="})))
-        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the key pasword of the Secret redis, which has password; correct the key to password in the pod's manifest, or add pasword to the Secret. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its variable PASSWORD is to come from the key pasword of the Secret redis, which has password; correct the key to password in the pod's manifest, or add pasword to the Secret."]);
+        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its environment variable PASSWORD refers to the key pasword of the Secret redis, which only has password; change the key to password in the pod's manifest, or add pasword to the Secret. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its environment variable PASSWORD refers to the key pasword of the Secret redis, which only has password; change the key to password in the pod's manifest, or add pasword to the Secret."]);
 }
 
 #[test]
@@ -42,8 +42,8 @@ fn missing_secret_of_a_volume() {
             "MountVolume.SetUp failed for volume \"tls\" : secret \"web-tls\" not found",
             4,
         ))
-        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its volume tls is to come from the Secret web-tls, which is not there; correct the name in the pod's manifest, or create it by `xctl create secret generic web-tls --from-literal KEY=VALUE`. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its volume tls is to come from the Secret web-tls, which is not there; correct the name in the pod's manifest, or create it by `xctl create secret generic web-tls --from-literal KEY=VALUE`."]);
+        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its volume tls refers to the Secret web-tls, which does not exist; correct the name in the pod's manifest, or create it with `xctl create secret generic web-tls --from-literal KEY=VALUE`. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its volume tls refers to the Secret web-tls, which does not exist; correct the name in the pod's manifest, or create it with `xctl create secret generic web-tls --from-literal KEY=VALUE`."]);
 }
 
 #[test]
@@ -54,9 +54,9 @@ fn unbound_claim() {
         "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "1Gi"}}}, "status": {"phase": "Pending"}});
     deployed(pod)
         .with(claim)
-        .check("Deployment/web", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; give the pod an emptyDir if its data may go with it, or a hostPath and a nodeSelector if it is to stay. So Pod web-a waits for its volume. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; give the pod an emptyDir if its data may go with it, or a hostPath and a nodeSelector if it is to stay. So Pod web-a waits for its volume."])
-        .check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; give the pod an emptyDir if its data may go with it, or a hostPath and a nodeSelector if it is to stay. Waiting for it: web-a."]);
+        .check("Deployment/web", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. As a result, Pod web-a is waiting for its volume. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. As a result, Pod web-a is waiting for its volume."])
+        .check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. Pods waiting for it: web-a."]);
 }
 
 #[test]
@@ -66,6 +66,6 @@ fn image_that_would_run_as_root() {
         "container has runAsNonRoot and image will run as root (pod: \"web-a\", container: web)",
     );
     deployed(pod_with_state("web-a", &state, &json!({})))
-        .check("Deployment/web", &expect![[r#"Pod web-a cannot start its container web: container has runAsNonRoot and image will run as root (pod: "web-a", container: web); set securityContext.runAsUser to a number other than 0, or use an image with a user of its own. So Deployment web has 0 of 1 replicas available."#]])
-        .check("Pod/web-a", &expect![[r#"Pod web-a cannot start its container web: container has runAsNonRoot and image will run as root (pod: "web-a", container: web); set securityContext.runAsUser to a number other than 0, or use an image with a user of its own."#]]);
+        .check("Deployment/web", &expect![[r#"Pod web-a cannot start its container web: container has runAsNonRoot and image will run as root (pod: "web-a", container: web); set securityContext.runAsUser to a number other than 0, or use an image with a non-root user. As a result, Deployment web has 0 of 1 replicas available."#]])
+        .check("Pod/web-a", &expect![[r#"Pod web-a cannot start its container web: container has runAsNonRoot and image will run as root (pod: "web-a", container: web); set securityContext.runAsUser to a number other than 0, or use an image with a non-root user."#]]);
 }

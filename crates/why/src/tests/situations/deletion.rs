@@ -17,8 +17,8 @@ fn namespace_blocked_by_a_finalizer() {
     Situation::default()
         .with(namespace)
         .with(deleted("ConfigMap", "kept", "old", "example.com/keep"))
-        .check("Namespace/old", &expect![[r#"ConfigMap kept was deleted 5m ago and is held by the finalizer example.com/keep, until the controller that set it takes it away; see that this controller runs. So Namespace old has been terminating for 5m, and goes when what is in it has gone (configmaps kept). If that controller is gone for good, `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` lets ConfigMap kept go."#]])
-        .check("ConfigMap/kept", &expect![[r#"ConfigMap kept was deleted 5m ago and is held by the finalizer example.com/keep, until the controller that set it takes it away; see that this controller runs. If that controller is gone for good, `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` lets ConfigMap kept go."#]]);
+        .check("Namespace/old", &expect![[r#"ConfigMap kept was deleted 5m ago but is blocked by the finalizer example.com/keep, which a controller must remove; check that the finalizer's controller is running. As a result, Namespace old has been terminating for 5m and is waiting for its content to be deleted (configmaps kept). If that controller no longer exists, run `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` to release ConfigMap kept."#]])
+        .check("ConfigMap/kept", &expect![[r#"ConfigMap kept was deleted 5m ago but is blocked by the finalizer example.com/keep, which a controller must remove; check that the finalizer's controller is running. If that controller no longer exists, run `xctl patch configmap kept --type merge -p '{"metadata":{"finalizers":null}}' -n old` to release ConfigMap kept."#]]);
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn claim_in_use() {
     pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
     deployed(pod)
         .with(deleted("PersistentVolumeClaim", "data", "default", "kubernetes.io/pvc-protection"))
-        .check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data was deleted 5m ago and stays while the pod web-a uses it; end what uses it, if the data may go."]);
+        .check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data was deleted 5m ago but is kept while the pod web-a uses it; delete the pods that use it if the data is no longer needed."]);
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn pod_within_its_grace_period() {
     pod["metadata"]["deletionTimestamp"] = "2026-11-24T10:10:20Z".into();
     pod["metadata"]["deletionGracePeriodSeconds"] = 30.into();
     deployed(pod)
-        .check("Pod/web-a", &expect!["Pod web-a was deleted 10s ago, and its containers have 20s left of the 30s that they may take to end; wait for that, or have the container end on SIGTERM if it always takes so long."]);
+        .check("Pod/web-a", &expect!["Pod web-a was deleted 10s ago, and its containers have 20s left of their 30s grace period; wait for them to stop, or make them exit on SIGTERM if they always take this long."]);
 }
 
 fn budget(healthy: i64, expected: i64) -> Value {
@@ -49,15 +49,13 @@ fn budget(healthy: i64, expected: i64) -> Value {
 #[test]
 fn disruption_budget_without_allowed_disruptions() {
     deployed(ready("web-a")).with(budget(1, 1))
-        .check("PodDisruptionBudget/web", &expect!["PodDisruptionBudget web lets no pod be evicted: it wants 1 healthy pod, and has 1 of 1; lower its minAvailable, or have more replicas, so that one of them may go. Until then a drain of their nodes waits."]);
+        .check("PodDisruptionBudget/web", &expect!["PodDisruptionBudget web allows no evictions: it requires 1 healthy pod and has 1 of 1; lower its minAvailable or add replicas, so that a pod can be evicted. Until then, it blocks draining the nodes of these pods."]);
     deployed(ready("web-a")).with(budget(2, 2)).check(
         "PodDisruptionBudget/web",
-        &expect![
-            "(well) PodDisruptionBudget web is well: 2 of its 2 pods are healthy, and 1 may be evicted now."
-        ],
+        &expect!["(healthy) PodDisruptionBudget web is healthy: 2 of its 2 pods are healthy, and 1 may be evicted now."],
     );
     Situation::default()
         .with(node("n1", "2", "4Gi"))
         .with(budget(0, 0))
-        .check("PodDisruptionBudget/web", &expect!["PodDisruptionBudget web covers no pods: its selector matches none; correct its spec.selector to labels that pods have."]);
+        .check("PodDisruptionBudget/web", &expect!["PodDisruptionBudget web covers no pods: its selector matches none; change its spec.selector to match the labels of the pods."]);
 }

@@ -35,9 +35,9 @@ fn pod_that_waits_for_a_service_without_endpoints() {
     readiness_timeout(with_field(unready(), "env", env))
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(broken_redis())
-        .check("Deployment/web", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, last 10s ago: no answer within 1s. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, last 10s ago: no answer within 1s."])
-        .check("Service/redis", &expect!["Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Service redis has no ready endpoints: 1 pod matches its selector, and it is not ready."]);
+        .check("Deployment/web", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, most recently 10s ago: no answer within 1s. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, most recently 10s ago: no answer within 1s."])
+        .check("Service/redis", &expect!["Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Service redis has no ready endpoints: 1 pod matches its selector, and it is not ready."]);
 }
 
 #[test]
@@ -48,8 +48,8 @@ fn pod_that_waits_for_a_service_with_a_wrong_selector() {
         .with(service("redis", "default", &json!({"app": "rediss"})))
         .with(redis)
         .log(&["dial tcp 10.43.0.9:6379: connect: connection refused"])
-        .check("Deployment/web", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because its selector app=rediss matches no pod in namespace default; set spec.selector of the Service to app=redis, which redis-a has, or label the pods that are meant with app=rediss. The last it printed: dial tcp 10.43.0.9:6379: connect: connection refused. Its container web was restarted 3 times and last ran for 5s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because its selector app=rediss matches no pod in namespace default; set spec.selector of the Service to app=redis, which redis-a has, or label the pods that are meant with app=rediss. The last it printed: dial tcp 10.43.0.9:6379: connect: connection refused. Its container web was restarted 3 times and last ran for 5s until 30s ago. The next try is in 10s."]);
+        .check("Deployment/web", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because its selector app=rediss matches no pod in namespace default; set spec.selector of the Service to app=redis, which redis-a has, or label the intended pods with app=rediss. Its log ends with: dial tcp 10.43.0.9:6379: connect: connection refused. Its container web was restarted 3 times and last ran for 5s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because its selector app=rediss matches no pod in namespace default; set spec.selector of the Service to app=redis, which redis-a has, or label the intended pods with app=rediss. Its log ends with: dial tcp 10.43.0.9:6379: connect: connection refused. Its container web was restarted 3 times and last ran for 5s, ending 30s ago. The next restart is in 10s."]);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn pods_that_depend_on_each_other() {
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(service("web", "default", &json!({"app": "web"})))
         .with(redis)
-        .check("Pod/web-a", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because Pod redis-a waits for Service web, which has no ready endpoints because Pod web-a is not ready: its container web does not answer its probe within 1s; look in its log for what holds it up (`xctl logs web-a -c web`), or raise the probe's timeoutSeconds. Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, last 10s ago: no answer within 1s."]);
+        .check("Pod/web-a", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because Pod redis-a is waiting for Service web, which has no ready endpoints because Pod web-a is not ready: its container web does not answer its probe within 1s; run `xctl logs web-a -c web` to see what delays it, or raise the probe's timeoutSeconds. Its readiness probe (HTTP GET /ready on port 8080) failed 12 times, most recently 10s ago: no answer within 1s."]);
 }
 
 #[test]
@@ -76,8 +76,8 @@ fn init_container_that_waits_for_a_service() {
     deployed(pod)
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(broken_redis())
-        .check("Deployment/web", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). Its init container wait has been running for 10m, and the other containers wait for its end. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a waits for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). Its init container wait has been running for 10m, and the other containers wait for its end."]);
+        .check("Deployment/web", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). Its init container wait has been running for 10m, and the other containers are waiting for it to finish. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is waiting for Service redis, which has no ready endpoints because Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). Its init container wait has been running for 10m, and the other containers are waiting for it to finish."]);
 }
 
 #[test]
@@ -85,15 +85,15 @@ fn host_name_of_a_service_in_another_namespace() {
     deployed(crashing(&ended_run(1, "Error", 5)))
         .with(service("redis", "data", &json!({"app": "redis"})))
         .log(&["connecting", "Error: getaddrinfo ENOTFOUND redis"])
-        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web finds no address for the name redis: the Service redis is in namespace data, not in default; have it use the name redis.data. The last it printed: connecting ⏎ Error: getaddrinfo ENOTFOUND redis. Its container web was restarted 3 times and last ran for 5s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web finds no address for the name redis: the Service redis is in namespace data, not in default; have it use the name redis.data. The last it printed: connecting ⏎ Error: getaddrinfo ENOTFOUND redis. Its container web was restarted 3 times and last ran for 5s until 30s ago. The next try is in 10s."]);
+        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web cannot resolve the host name redis: the Service redis is in namespace data, not in default; change the host name to redis.data. Its log ends with: connecting ⏎ Error: getaddrinfo ENOTFOUND redis. Its container web was restarted 3 times and last ran for 5s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web cannot resolve the host name redis: the Service redis is in namespace data, not in default; change the host name to redis.data. Its log ends with: connecting ⏎ Error: getaddrinfo ENOTFOUND redis. Its container web was restarted 3 times and last ran for 5s, ending 30s ago. The next restart is in 10s."]);
 }
 
 #[test]
 fn selector_that_matches_no_pod() {
     deployed(ready("web-a"))
         .with(service("web", "default", &json!({"app": "wbe"})))
-        .check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-a has, or label the pods that are meant with app=wbe."]);
+        .check("Service/web", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-a has, or label the intended pods with app=wbe."]);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn target_port_that_no_container_has() {
     let mut misconfigured = service("web", "default", &json!({"app": "web"}));
     misconfigured["spec"]["ports"] = json!([{"port": 80, "targetPort": 80}]);
     deployed(ready("web-a")).with(misconfigured)
-        .check("Service/web", &expect!["Service web has ready endpoints, but its port 80 leads to port 80 of its pods, which none of their containers declares: they declare 8080 (http); set its targetPort to 8080 (http), or declare port 80. Unless something listens there nevertheless, connections are refused."]);
+        .check("Service/web", &expect!["Service web has ready endpoints, but its port 80 targets port 80, and its pods only declare 8080 (http); set its targetPort to 8080 (http), or declare port 80. Connections are refused unless a container listens on the undeclared port."]);
 }
 
 fn ingress(service: &str, port: i64) -> Value {
@@ -120,14 +120,14 @@ fn served(service: &str, port: i64) -> Situation {
 fn ingress_to_a_service_of_another_namespace() {
     served("web", 80)
         .with(service("web", "shop", &json!({"app": "web"})))
-        .check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web is in namespace shop, and an Ingress leads only to Services of its own namespace, default; apply the Ingress in namespace shop, or make a Service web in default."]);
+        .check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web is in namespace shop, and an Ingress can only route to Services in its own namespace, default; apply the Ingress in namespace shop, or create a Service web in default."]);
 }
 
 #[test]
 fn ingress_to_a_port_that_its_service_lacks() {
     served("web", 80)
         .with(service("web", "default", &json!({"app": "web"})))
-        .check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web has no port 80; it has 6379; correct the rule's port to 6379."]);
+        .check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web has no port 80, only 6379; change the rule's port to 6379."]);
 }
 
 #[test]
@@ -136,5 +136,5 @@ fn ingress_to_a_service_without_endpoints() {
     served("redis", 6379)
         .with(service("redis", "default", &json!({"app": "redis"})))
         .with(broken)
-        .check("Ingress/shop", &expect!["Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Service redis has no ready endpoints: 1 pod matches its selector, and it is not ready. So Ingress shop has no backend for its rule shop.example.com/: nobody answers for it."]);
+        .check("Ingress/shop", &expect!["Pod redis-a cannot start its container web: the image redis:9 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Service redis has no ready endpoints: 1 pod matches its selector, and it is not ready. As a result, Ingress shop has no backend for its rule shop.example.com/: its Service is unavailable."]);
 }

@@ -37,17 +37,17 @@ fn lost(name: &str) -> Value {
 #[test]
 fn requests_larger_than_any_node() {
     deployed(requesting(json!({"memory": "64Gi"})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: it asks for 64Gi of memory, and n1 has 4Gi free of 4Gi; have its containers ask for at most 4Gi of memory together, or add a larger node. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: it asks for 64Gi of memory, and n1 has 4Gi free of 4Gi; have its containers ask for at most 4Gi of memory together, or add a larger node."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: it requests 64Gi of memory, but n1 has 4Gi of 4Gi free; lower its total requests to at most 4Gi of memory, or add a larger node. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: it requests 64Gi of memory, but n1 has 4Gi of 4Gi free; lower its total requests to at most 4Gi of memory, or add a larger node."]);
 }
 
 #[test]
 fn cpu_request_without_milli_suffix() {
     deployed(requesting(json!({"cpu": "500"})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: it asks for 500 CPUs, and n1 has 2 free of 2; write cpu: 500m if thousandths of a CPU are meant. So Deployment web has 0 of 1 replicas available. Have its containers ask for at most 2 CPUs together, or add a larger node."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: it asks for 500 CPUs, and n1 has 2 free of 2; write cpu: 500m if thousandths of a CPU are meant. Have its containers ask for at most 2 CPUs together, or add a larger node."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: it requests 500 CPUs, but n1 has 2 of 2 free; write cpu: 500m if you meant millicores. As a result, Deployment web has 0 of 1 replicas available. Lower its total requests to at most 2 CPUs, or add a larger node."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: it requests 500 CPUs, but n1 has 2 of 2 free; write cpu: 500m if you meant millicores. Lower its total requests to at most 2 CPUs, or add a larger node."]);
     deployed(requesting(json!({"cpu": "1k"})))
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: it asks for 1000 CPUs, and n1 has 2 free of 2; write cpu: 1000m if thousandths of a CPU are meant. Have its containers ask for at most 2 CPUs together, or add a larger node."]);
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: it requests 1000 CPUs, but n1 has 2 of 2 free; write cpu: 1000m if you meant millicores. Lower its total requests to at most 2 CPUs, or add a larger node."]);
 }
 
 /// These nodes, and a pod that fits none of them.
@@ -60,8 +60,8 @@ fn unschedulable(nodes: Vec<Value>, pod: Value) -> Situation {
 #[test]
 fn taint_that_is_not_tolerated() {
     unschedulable(vec![tainted("n1", "gpu")], pending(&json!({})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: n1 has the taint gpu:NoSchedule, which it does not tolerate; give the pod a toleration for gpu:NoSchedule, or take the taint away by `xctl taint nodes n1 gpu:NoSchedule-`. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: n1 has the taint gpu:NoSchedule, which it does not tolerate; give the pod a toleration for gpu:NoSchedule, or take the taint away by `xctl taint nodes n1 gpu:NoSchedule-`."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: n1 has the taint gpu:NoSchedule, which the pod does not tolerate; give the pod a toleration for gpu:NoSchedule, or remove the taint with `xctl taint nodes n1 gpu:NoSchedule-`. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: n1 has the taint gpu:NoSchedule, which the pod does not tolerate; give the pod a toleration for gpu:NoSchedule, or remove the taint with `xctl taint nodes n1 gpu:NoSchedule-`."]);
 }
 
 #[test]
@@ -69,22 +69,22 @@ fn selected_node_is_tainted() {
     // The suggestion must not be to change the hostname label of the other node.
     let selector = json!({"nodeSelector": {"kubernetes.io/hostname": "n2"}});
     unschedulable(vec![node("n1", "2", "4Gi"), tainted("n2", "gpu")], pending(&selector))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: n2 has the taint gpu:NoSchedule, which it does not tolerate; give the pod a toleration for gpu:NoSchedule, or take the taint away by `xctl taint nodes n2 gpu:NoSchedule-`. The other nodes are not what its nodeSelector or affinity asks for. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: n2 has the taint gpu:NoSchedule, which it does not tolerate; give the pod a toleration for gpu:NoSchedule, or take the taint away by `xctl taint nodes n2 gpu:NoSchedule-`. The other nodes are not what its nodeSelector or affinity asks for."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: n2 has the taint gpu:NoSchedule, which the pod does not tolerate; give the pod a toleration for gpu:NoSchedule, or remove the taint with `xctl taint nodes n2 gpu:NoSchedule-`. The other nodes do not match its nodeSelector or affinity. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: n2 has the taint gpu:NoSchedule, which the pod does not tolerate; give the pod a toleration for gpu:NoSchedule, or remove the taint with `xctl taint nodes n2 gpu:NoSchedule-`. The other nodes do not match its nodeSelector or affinity."]);
 }
 
 #[test]
 fn missing_node_by_name() {
     let selector = json!({"nodeSelector": {"kubernetes.io/hostname": "n7"}});
     unschedulable(vec![node("n1", "2", "4Gi")], pending(&selector))
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its nodeSelector asks for kubernetes.io/hostname=n7, which no node has; correct kubernetes.io/hostname to n1 in the nodeSelector."]);
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its nodeSelector requires kubernetes.io/hostname=n7, which no node has; change kubernetes.io/hostname to n1 in the nodeSelector."]);
 }
 
 #[test]
 fn label_that_no_node_has() {
     unschedulable(vec![node("n1", "2", "4Gi")], pending(&json!({"nodeSelector": {"disk": "ssd"}})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: its nodeSelector asks for disk=ssd, which no node has; label the node that is meant, such as by `xctl label node n1 disk=ssd`, or change the nodeSelector. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its nodeSelector asks for disk=ssd, which no node has; label the node that is meant, such as by `xctl label node n1 disk=ssd`, or change the nodeSelector."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: its nodeSelector requires disk=ssd, which no node has; label a suitable node, for example with `xctl label node n1 disk=ssd`, or change the nodeSelector. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its nodeSelector requires disk=ssd, which no node has; label a suitable node, for example with `xctl label node n1 disk=ssd`, or change the nodeSelector."]);
 }
 
 #[test]
@@ -92,8 +92,8 @@ fn unsatisfied_node_affinity() {
     let terms = json!([{"matchExpressions": [{"key": "disk", "operator": "In", "values": ["ssd", "nvme"]}]}]);
     let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}});
     unschedulable(vec![node("n1", "2", "4Gi")], pending(&json!({"affinity": {"nodeAffinity": required}})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: its node affinity asks for disk In ssd or nvme, which no node fulfils; change the affinity, or label a node so that it matches. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its node affinity asks for disk In ssd or nvme, which no node fulfils; change the affinity, or label a node so that it matches."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: its node affinity requires disk In ssd or nvme, which no node satisfies; change the affinity, or label a node so that it matches. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its node affinity requires disk In ssd or nvme, which no node satisfies; change the affinity, or label a node so that it matches."]);
 }
 
 #[test]
@@ -103,8 +103,8 @@ fn host_port_in_use() {
     other["metadata"]["labels"] = json!({});
     unschedulable(vec![node("n1", "2", "4Gi")], with_field(pending(&json!({})), "ports", ports))
         .with(other)
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: its host port 80/TCP is taken by another pod on n1; leave hostPort out of its manifest and reach it through a Service, or add a node. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its host port 80/TCP is taken by another pod on n1; leave hostPort out of its manifest and reach it through a Service, or add a node."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: its host port 80/TCP is in use by another pod on n1; remove hostPort from its manifest and reach it through a Service, or add a node. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: its host port 80/TCP is in use by another pod on n1; remove hostPort from its manifest and reach it through a Service, or add a node."]);
 }
 
 #[test]
@@ -112,9 +112,9 @@ fn all_nodes_cordoned() {
     let mut cordoned = node("n1", "2", "4Gi");
     cordoned["spec"] = json!({"unschedulable": true});
     unschedulable(vec![cordoned], pending(&json!({})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: n1 is cordoned; let pods onto it again by `xctl uncordon n1`. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: n1 is cordoned; let pods onto it again by `xctl uncordon n1`."])
-        .check("Node/n1", &expect!["Node n1 is ready but cordoned: its pods stay, and no new ones come; let pods onto it again with `xctl uncordon n1`."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: n1 is cordoned; make it schedulable again with `xctl uncordon n1`. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: n1 is cordoned; make it schedulable again with `xctl uncordon n1`."])
+        .check("Node/n1", &expect!["Node n1 is ready but cordoned: it keeps its pods but accepts no new ones; make it schedulable again with `xctl uncordon n1`."]);
 }
 
 #[test]
@@ -123,9 +123,9 @@ fn full_disk() {
     let conditions = full["status"]["conditions"].as_array_mut().expect("conditions are a list");
     conditions.push(json!({"type": "DiskPressure", "status": "True"}));
     unschedulable(vec![full], pending(&json!({})))
-        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: node n1 is ready but short of disk, and takes no new pods; free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: node n1 is ready but short of disk, and takes no new pods; free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs."])
-        .check("Node/n1", &expect!["Node n1 is ready but short of disk, and takes no new pods; free space on the disk of its data_dir: remove images that are not needed by `xebec image rm`, and old logs."]);
+        .check("Deployment/web", &expect!["Pod web-a has been Pending for 10m: node n1 is ready but has disk pressure, so it accepts no new pods; free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec image rm`. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a has been Pending for 10m: node n1 is ready but has disk pressure, so it accepts no new pods; free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec image rm`."])
+        .check("Node/n1", &expect!["Node n1 is ready but has disk pressure, so it accepts no new pods; free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec image rm`."]);
 }
 
 #[test]
@@ -134,10 +134,10 @@ fn lost_node() {
     daemon = owned_by(daemon, "DaemonSet/log");
     unschedulable(vec![lost("n1")], pending(&json!({})))
         .with(daemon)
-        .check("Deployment/web", &expect!["Node n1 has not been heard of for 2m: no master has a session with its agent; see that `xebec node` runs on n1 and reaches a master. So Pod web-a has no node that takes it. So Deployment web has 0 of 1 replicas available. If n1 is gone for good, `xctl delete node n1` gives it up."])
-        .check("Pod/web-a", &expect!["Node n1 has not been heard of for 2m: no master has a session with its agent; see that `xebec node` runs on n1 and reaches a master. So Pod web-a has no node that takes it. If n1 is gone for good, `xctl delete node n1` gives it up."])
-        .check("Pod/log-n1", &expect!["Node n1 has not been heard of for 2m: no master has a session with its agent; see that `xebec node` runs on n1 and reaches a master. So nobody knows how Pod log-n1 is, which runs on that node. If n1 is gone for good, `xctl delete node n1` gives it up."])
-        .check("Node/n1", &expect!["Node n1 has not been heard of for 2m: no master has a session with its agent; see that `xebec node` runs on n1 and reaches a master. If n1 is gone for good, `xctl delete node n1` gives it up."]);
+        .check("Deployment/web", &expect!["Node n1 has been unreachable for 2m: no master has a session with its agent; check that `xebec node` is running on n1 and can reach a master. As a result, Pod web-a cannot be scheduled. As a result, Deployment web has 0 of 1 replicas available. If n1 is permanently lost, remove it with `xctl delete node n1`."])
+        .check("Pod/web-a", &expect!["Node n1 has been unreachable for 2m: no master has a session with its agent; check that `xebec node` is running on n1 and can reach a master. As a result, Pod web-a cannot be scheduled. If n1 is permanently lost, remove it with `xctl delete node n1`."])
+        .check("Pod/log-n1", &expect!["Node n1 has been unreachable for 2m: no master has a session with its agent; check that `xebec node` is running on n1 and can reach a master. As a result, the state of Pod log-n1 on that node is unknown. If n1 is permanently lost, remove it with `xctl delete node n1`."])
+        .check("Node/n1", &expect!["Node n1 has been unreachable for 2m: no master has a session with its agent; check that `xebec node` is running on n1 and can reach a master. If n1 is permanently lost, remove it with `xctl delete node n1`."]);
 }
 
 #[test]
@@ -150,8 +150,8 @@ fn eviction() {
         deployed(pod)
     };
     evicted("The node was low on resource: memory. Threshold quantity: 100Mi, available: 60Mi.")
-        .check("Deployment/web", &expect!["Pod web-a was evicted: The node was low on resource: memory. Threshold quantity: 100Mi, available: 60Mi; have it use less memory or request what it needs, so that it gets a node with room for it. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a was evicted: The node was low on resource: memory. Threshold quantity: 100Mi, available: 60Mi; have it use less memory or request what it needs, so that it gets a node with room for it."]);
+        .check("Deployment/web", &expect!["Pod web-a was evicted: The node was low on resource: memory. Threshold quantity: 100Mi, available: 60Mi; reduce its memory usage, or raise its memory request so that it gets a node with enough memory. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a was evicted: The node was low on resource: memory. Threshold quantity: 100Mi, available: 60Mi; reduce its memory usage, or raise its memory request so that it gets a node with enough memory."]);
     evicted("Pod ephemeral local storage usage exceeds the total limit of containers 1Gi.")
-        .check("Pod/web-a", &expect!["Pod web-a was evicted: Pod ephemeral local storage usage exceeds the total limit of containers 1Gi; have it write less to its disk, raise its limits of ephemeral-storage, or free space on the node."]);
+        .check("Pod/web-a", &expect!["Pod web-a was evicted: Pod ephemeral local storage usage exceeds the total limit of containers 1Gi; reduce its disk usage, raise its ephemeral-storage limit, or free up space on the node."]);
 }

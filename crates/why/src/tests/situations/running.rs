@@ -18,8 +18,8 @@ fn memory_limit_that_is_too_small() {
         json!({"limits": {"memory": "64Mi"}}),
     );
     deployed(pod)
-        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 3 times and last ran for 20s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 3 times and last ran for 20s until 30s ago. The next try is in 10s."]);
+        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed for exceeding its memory limit of 64Mi (OOMKilled); raise its resources.limits.memory, or reduce its memory usage. Its container web was restarted 3 times and last ran for 20s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed for exceeding its memory limit of 64Mi (OOMKilled); raise its resources.limits.memory, or reduce its memory usage. Its container web was restarted 3 times and last ran for 20s, ending 30s ago. The next restart is in 10s."]);
 }
 
 #[test]
@@ -30,8 +30,8 @@ fn memory_limit_too_small_while_running_again() {
     pod["status"]["containerStatuses"][0]["state"] =
         json!({"running": {"startedAt": "2026-11-24T10:09:32Z"}});
     deployed(pod)
-        .check("Deployment/web", &expect!["Pod web-a was restarted: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 1 time and last ran for 20s until 30s ago. So Deployment web has 1 of 1 replicas available only while that pod is up."])
-        .check("Pod/web-a", &expect!["Pod web-a was restarted: its container web uses more memory than its limit of 64Mi and is killed for it (OOMKilled); raise its resources.limits.memory, or have it use less. Its container web was restarted 1 time and last ran for 20s until 30s ago."]);
+        .check("Deployment/web", &expect!["Pod web-a was restarted: its container web is killed for exceeding its memory limit of 64Mi (OOMKilled); raise its resources.limits.memory, or reduce its memory usage. Its container web was restarted 1 time and last ran for 20s, ending 30s ago. As a result, Deployment web has 1 of 1 replicas available only between restarts."])
+        .check("Pod/web-a", &expect!["Pod web-a was restarted: its container web is killed for exceeding its memory limit of 64Mi (OOMKilled); raise its resources.limits.memory, or reduce its memory usage. Its container web was restarted 1 time and last ran for 20s, ending 30s ago."]);
 }
 
 /// Without a readiness probe, a container counts as ready between two crashes.
@@ -53,11 +53,11 @@ fn liveness_probe_starts_too_early() {
     deployed(killed_during_startup())
         .with(event("Pod/web-a", "Unhealthy", refused, 12))
         .with(killed)
-        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 7s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). The probe failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). Its container web was restarted 4 times and last ran for 9s until 30s ago. So Deployment web has 1 of 1 replicas available only while that pod is up. If it is up by then, correct what its liveness probe asks."])
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 7s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). The probe failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). Its container web was restarted 4 times and last ran for 9s until 30s ago. If it is up by then, correct what its liveness probe asks."]);
+        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 7s after each start, before it is up; give it time to start: add a startupProbe with the same check, or raise the livenessProbe's initialDelaySeconds (currently 0) or failureThreshold (currently 3). The probe failed 12 times, most recently 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). Its container web was restarted 4 times and last ran for 9s, ending 30s ago. As a result, Deployment web has 1 of 1 replicas available only between restarts. If it does start within that time, correct its liveness probe."])
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 7s after each start, before it is up; give it time to start: add a startupProbe with the same check, or raise the livenessProbe's initialDelaySeconds (currently 0) or failureThreshold (currently 3). The probe failed 12 times, most recently 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). Its container web was restarted 4 times and last ran for 9s, ending 30s ago. If it does start within that time, correct its liveness probe."]);
     // The same after the events have expired.
     deployed(killed_during_startup())
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). Its container web was restarted 4 times and last ran for 9s until 30s ago. If it is up by then, correct what its liveness probe asks."]);
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe with the same check, or raise the livenessProbe's initialDelaySeconds (currently 0) or failureThreshold (currently 3). Its container web was restarted 4 times and last ran for 9s, ending 30s ago. If it does start within that time, correct its liveness probe."]);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn liveness_probe_beside_a_readiness_probe() {
     let mut unready =
         event("Pod/web-a", "Unhealthy", "Readiness probe failed: Connection refused (os error 111)", 9);
     unready["lastTimestamp"] = "2026-11-24T10:09:58Z".into();
-    deployed(pod).with(unready).check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). Its container web was restarted 4 times and last ran for 9s until 30s ago. If it is up by then, correct what its liveness probe asks."]);
+    deployed(pod).with(unready).check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET /healthz on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe with the same check, or raise the livenessProbe's initialDelaySeconds (currently 0) or failureThreshold (currently 3). Its container web was restarted 4 times and last ran for 9s, ending 30s ago. If it does start within that time, correct its liveness probe."]);
 }
 
 #[test]
@@ -76,9 +76,9 @@ fn liveness_probe_with_graceful_exit() {
     let pod = with_field(crashing(&ended_run(0, "Completed", 9)), "livenessProbe", http("/", 8080));
     deployed(pod.clone())
         .with(event("Pod/web-a", "Unhealthy", "Liveness probe failed: no answer within 1s", 12))
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe that asks the same, or raise the livenessProbe's initialDelaySeconds (0 now) or failureThreshold (3 now). The probe failed 12 times, last 10s ago: no answer within 1s. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s. If it is up by then, correct what its liveness probe asks."]);
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 8080) 9s after each start, before it is up; give it time to start: add a startupProbe with the same check, or raise the livenessProbe's initialDelaySeconds (currently 0) or failureThreshold (currently 3). The probe failed 12 times, most recently 10s ago: no answer within 1s. Its container web was restarted 3 times and last ran for 9s, ending 30s ago. The next restart is in 10s. If it does start within that time, correct its liveness probe."]);
     // Without any event about the probe, the program exited by itself.
-    deployed(pod).check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web ends by itself without an error, and restartPolicy Always starts it again; have it run something that goes on, or make it a Pod with restartPolicy OnFailure if it is meant to end. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s."]);
+    deployed(pod).check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web exits successfully, and restartPolicy Always starts it again; give it a long-running command, or use a Pod with restartPolicy OnFailure if it is meant to exit. Its container web was restarted 3 times and last ran for 9s, ending 30s ago. The next restart is in 10s."]);
 }
 
 #[test]
@@ -87,15 +87,15 @@ fn recovered_pod_names_the_probe_that_killed_it() {
     pod["status"]["containerStatuses"][0]["restartCount"] = 1.into();
     pod["status"]["containerStatuses"][0]["lastState"] = json!({"terminated": {"exitCode": 0, "reason": "Completed",
         "startedAt": "2026-11-24T07:00:00Z", "finishedAt": "2026-11-24T07:00:09Z"}});
-    deployed(pod).check("Pod/web-a", &expect!["(well) Pod web-a is well: it runs on node n1, and its container is ready, as it has been for 10m. Its container web was restarted 1 time, last 3h9m ago, when its liveness probe (HTTP GET / on port 8080) had it killed."]);
+    deployed(pod).check("Pod/web-a", &expect!["(healthy) Pod web-a is healthy: it runs on node n1, and its container has been ready for 10m. Its container web was restarted 1 time, most recently 3h9m ago, when it was killed by its liveness probe (HTTP GET / on port 8080)."]);
 }
 
 #[test]
 fn liveness_probe_on_the_wrong_port() {
     let pod = with_field(crashing(&ended_run(137, "Error", 9)), "livenessProbe", http("/", 9090));
     deployed(pod)
-        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 9090), which asks a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 9090. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 9090), which asks a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 9090. Its container web was restarted 3 times and last ran for 9s until 30s ago. The next try is in 10s."]);
+        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 9090), which checks a port where nothing is listening; point the probe at the declared port 8080 (http) instead of 9090. Its container web was restarted 3 times and last ran for 9s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its liveness probe (HTTP GET / on port 9090), which checks a port where nothing is listening; point the probe at the declared port 8080 (http) instead of 9090. Its container web was restarted 3 times and last ran for 9s, ending 30s ago. The next restart is in 10s."]);
 }
 
 #[test]
@@ -103,8 +103,8 @@ fn startup_probe_with_too_few_attempts() {
     let probe = json!({"exec": {"command": ["cat", "/tmp/up"]}, "periodSeconds": 2, "failureThreshold": 5});
     let pod = with_field(crashing(&ended_run(143, "Error", 11)), "startupProbe", probe);
     deployed(pod)
-        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its startup probe (the command `cat /tmp/up`) 11s after each start, before it is up; give it more time to start: raise the startupProbe's failureThreshold, which is 5. Its container web was restarted 3 times and last ran for 11s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available. If it is up by then, correct what its startup probe asks."])
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its startup probe (the command `cat /tmp/up`) 11s after each start, before it is up; give it more time to start: raise the startupProbe's failureThreshold, which is 5. Its container web was restarted 3 times and last ran for 11s until 30s ago. The next try is in 10s. If it is up by then, correct what its startup probe asks."]);
+        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web is killed by its startup probe (the command `cat /tmp/up`) 11s after each start, before it is up; give it more time to start: raise the startupProbe's failureThreshold, which is 5. Its container web was restarted 3 times and last ran for 11s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available. If it does start within that time, correct its startup probe."])
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web is killed by its startup probe (the command `cat /tmp/up`) 11s after each start, before it is up; give it more time to start: raise the startupProbe's failureThreshold, which is 5. Its container web was restarted 3 times and last ran for 11s, ending 30s ago. The next restart is in 10s. If it does start within that time, correct its startup probe."]);
 }
 
 fn probed(path: &str, port: i64, detail: &str) -> Situation {
@@ -121,29 +121,29 @@ fn application_reports_not_ready() {
     // The port answers, so it does not matter that it is not declared.
     probed("/ready", 9090, "HTTP probe failed with statuscode: 503")
         .log(&["warming up", "waiting for the price list"])
-        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web answers its probe with status 503, so the application itself is not ready; look in its log for what it waits for: `xctl logs web-a -c web`. Its readiness probe (HTTP GET /ready on port 9090) failed 12 times, last 10s ago: HTTP probe failed with statuscode: 503. The last it printed: waiting for the price list. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web answers its probe with status 503, so the application itself is not ready; look in its log for what it waits for: `xctl logs web-a -c web`. Its readiness probe (HTTP GET /ready on port 9090) failed 12 times, last 10s ago: HTTP probe failed with statuscode: 503. The last it printed: waiting for the price list."]);
+        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web answers its probe with status 503, so the application itself is not ready; run `xctl logs web-a -c web` to see what it is waiting for. Its readiness probe (HTTP GET /ready on port 9090) failed 12 times, most recently 10s ago: HTTP probe failed with statuscode: 503. Its log ends with: waiting for the price list. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web answers its probe with status 503, so the application itself is not ready; run `xctl logs web-a -c web` to see what it is waiting for. Its readiness probe (HTTP GET /ready on port 9090) failed 12 times, most recently 10s ago: HTTP probe failed with statuscode: 503. Its log ends with: waiting for the price list."]);
 }
 
 #[test]
 fn readiness_probe_with_the_wrong_path() {
     probed("/raedy", 8080, "HTTP probe failed with statuscode: 404")
-        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web answers its probe with status 404, so it has no such path; correct the probe's path. Its readiness probe (HTTP GET /raedy on port 8080) failed 12 times, last 10s ago: HTTP probe failed with statuscode: 404. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web answers its probe with status 404, so it has no such path; correct the probe's path. Its readiness probe (HTTP GET /raedy on port 8080) failed 12 times, last 10s ago: HTTP probe failed with statuscode: 404."]);
+        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web answers its probe with status 404, so the path does not exist; correct the probe's path. Its readiness probe (HTTP GET /raedy on port 8080) failed 12 times, most recently 10s ago: HTTP probe failed with statuscode: 404. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web answers its probe with status 404, so the path does not exist; correct the probe's path. Its readiness probe (HTTP GET /raedy on port 8080) failed 12 times, most recently 10s ago: HTTP probe failed with statuscode: 404."]);
 }
 
 #[test]
 fn readiness_probe_on_the_wrong_port() {
     probed("/", 80, "Get 10.42.0.5:80: Connection refused (os error 111)")
-        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web is probed on a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 80. Its readiness probe (HTTP GET / on port 80) failed 12 times, last 10s ago: Get 10.42.0.5:80: Connection refused (os error 111). So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web is probed on a port where nothing listens; have the probe ask 8080 (http), which the container declares, and not 80. Its readiness probe (HTTP GET / on port 80) failed 12 times, last 10s ago: Get 10.42.0.5:80: Connection refused (os error 111)."]);
+        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web is probed on a port where nothing is listening; point the probe at the declared port 8080 (http) instead of 80. Its readiness probe (HTTP GET / on port 80) failed 12 times, most recently 10s ago: Get 10.42.0.5:80: Connection refused (os error 111). As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web is probed on a port where nothing is listening; point the probe at the declared port 8080 (http) instead of 80. Its readiness probe (HTTP GET / on port 80) failed 12 times, most recently 10s ago: Get 10.42.0.5:80: Connection refused (os error 111)."]);
 }
 
 #[test]
 fn application_that_listens_on_localhost_only() {
     probed("/", 8080, "Get 10.42.0.5:8080: Connection refused (os error 111)")
-        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web does not listen on port 8080; have it listen there on every address, not only on localhost, or correct the probe's port (`xctl logs web-a -c web` shows what it does). Its readiness probe (HTTP GET / on port 8080) failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web does not listen on port 8080; have it listen there on every address, not only on localhost, or correct the probe's port (`xctl logs web-a -c web` shows what it does). Its readiness probe (HTTP GET / on port 8080) failed 12 times, last 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111)."]);
+        .check("Deployment/web", &expect!["Pod web-a is not ready: its container web is not listening on port 8080; make it listen on all addresses, not only on localhost, or correct the probe's port (see `xctl logs web-a -c web`). Its readiness probe (HTTP GET / on port 8080) failed 12 times, most recently 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111). As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a is not ready: its container web is not listening on port 8080; make it listen on all addresses, not only on localhost, or correct the probe's port (see `xctl logs web-a -c web`). Its readiness probe (HTTP GET / on port 8080) failed 12 times, most recently 10s ago: Get 10.42.0.5:8080: Connection refused (os error 111)."]);
 }
 
 #[test]
@@ -152,8 +152,8 @@ fn missing_permission_of_the_service_account() {
     pod["spec"]["serviceAccountName"] = "web".into();
     deployed(pod)
         .log(&["Error: pods is forbidden: User \"system:serviceaccount:default:web\" cannot list resource \"pods\" in API group \"\" in the namespace \"default\""])
-        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web may not list pods in namespace default by its ServiceAccount web; allow that by `xctl create role web-pods --verb get,list,watch --resource pods` and `xctl create rolebinding web-pods --role web-pods --serviceaccount default:web`. The last it printed: Error: pods is forbidden: User "system:serviceaccount:default:web" cannot list resource "pods" in API group "" in the namespace "default". Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."#]])
-        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web may not list pods in namespace default by its ServiceAccount web; allow that by `xctl create role web-pods --verb get,list,watch --resource pods` and `xctl create rolebinding web-pods --role web-pods --serviceaccount default:web`. The last it printed: Error: pods is forbidden: User "system:serviceaccount:default:web" cannot list resource "pods" in API group "" in the namespace "default". Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s."#]]);
+        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web is not allowed to list pods in namespace default as ServiceAccount web; grant the permission with `xctl create role web-pods --verb get,list,watch --resource pods` and `xctl create rolebinding web-pods --role web-pods --serviceaccount default:web`. Its log ends with: Error: pods is forbidden: User "system:serviceaccount:default:web" cannot list resource "pods" in API group "" in the namespace "default". Its container web was restarted 3 times and last ran for 2s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."#]])
+        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web is not allowed to list pods in namespace default as ServiceAccount web; grant the permission with `xctl create role web-pods --verb get,list,watch --resource pods` and `xctl create rolebinding web-pods --role web-pods --serviceaccount default:web`. Its log ends with: Error: pods is forbidden: User "system:serviceaccount:default:web" cannot list resource "pods" in API group "" in the namespace "default". Its container web was restarted 3 times and last ran for 2s, ending 30s ago. The next restart is in 10s."#]]);
 }
 
 #[test]
@@ -168,6 +168,6 @@ fn job_whose_pod_fails() {
         .with(json!({"kind": "Job", "metadata": {"name": "sum", "namespace": "default"}, "status": {"conditions": failed}}))
         .with(super::owned_by(pod, "Job/sum"))
         .log(&["usage: sum FILE"])
-        .check("Job/sum", &expect!["Pod sum-x has failed: its container web ends with exit code 2, and last says: usage: sum FILE; correct what it complains of (`xctl logs sum-x -c web` shows all of its log). Its container web last ran for 1s until 30s ago. So Job sum has failed: Job has reached the specified backoff limit."])
-        .check("Pod/sum-x", &expect!["Pod sum-x has failed: its container web ends with exit code 2, and last says: usage: sum FILE; correct what it complains of (`xctl logs sum-x -c web` shows all of its log). Its container web last ran for 1s until 30s ago."]);
+        .check("Job/sum", &expect!["Pod sum-x has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-x -c web` shows the full log). Its container web last ran for 1s, ending 30s ago. As a result, Job sum has failed: Job has reached the specified backoff limit."])
+        .check("Pod/sum-x", &expect!["Pod sum-x has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-x -c web` shows the full log). Its container web last ran for 1s, ending 30s ago."]);
 }

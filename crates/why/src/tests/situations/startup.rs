@@ -11,8 +11,8 @@ fn image_that_no_node_has() {
     let message = "image \"example.com/web:1\" is not on this node; import it with `xebec image import`";
     let missing = pod_with_state("web-a", &waiting("ErrImagePull", message), &json!({}));
     deployed(missing)
-        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
+        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)."]);
 }
 
 #[test]
@@ -20,8 +20,8 @@ fn invalid_image_name() {
     let message = "Failed to apply default image tag \"Web:1\": repository name must be lowercase";
     let named = pod_with_state("web-a", &waiting("InvalidImageName", message), &json!({}));
     deployed(named)
-        .check("Deployment/web", &expect![[r#"Pod web-a cannot start its container web: the image example.com/web:1 cannot be used (Failed to apply default image tag "Web:1": repository name must be lowercase); write it as NAME:TAG or REGISTRY/NAME:TAG, in lower case. So Deployment web has 0 of 1 replicas available."#]])
-        .check("Pod/web-a", &expect![[r#"Pod web-a cannot start its container web: the image example.com/web:1 cannot be used (Failed to apply default image tag "Web:1": repository name must be lowercase); write it as NAME:TAG or REGISTRY/NAME:TAG, in lower case."#]]);
+        .check("Deployment/web", &expect![[r#"Pod web-a cannot start its container web: the image example.com/web:1 cannot be used (Failed to apply default image tag "Web:1": repository name must be lowercase); write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case. As a result, Deployment web has 0 of 1 replicas available."#]])
+        .check("Pod/web-a", &expect![[r#"Pod web-a cannot start its container web: the image example.com/web:1 cannot be used (Failed to apply default image tag "Web:1": repository name must be lowercase); write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case."#]]);
 }
 
 #[test]
@@ -29,8 +29,8 @@ fn command_that_its_image_lacks() {
     let mut last = ended_run(127, "StartError", 0);
     last["terminated"]["message"] = "cannot start \"/wbe\": No such file or directory".into();
     deployed(crashing(&last))
-        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web cannot begin: cannot start "/wbe": No such file or directory; correct its command or args, which name what its image does not have or cannot run. Its container web was restarted 3 times and last ran for 0s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."#]])
-        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web cannot begin: cannot start "/wbe": No such file or directory; correct its command or args, which name what its image does not have or cannot run. Its container web was restarted 3 times and last ran for 0s until 30s ago. The next try is in 10s."#]]);
+        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web failed to start: cannot start "/wbe": No such file or directory; correct its command or args, which refer to a file that is missing from the image or not executable. Its container web was restarted 3 times and last ran for 0s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."#]])
+        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web failed to start: cannot start "/wbe": No such file or directory; correct its command or args, which refer to a file that is missing from the image or not executable. Its container web was restarted 3 times and last ran for 0s, ending 30s ago. The next restart is in 10s."#]]);
 }
 
 #[test]
@@ -38,24 +38,24 @@ fn image_for_another_architecture() {
     let mut last = ended_run(126, "StartError", 0);
     last["terminated"]["message"] = "cannot start \"/web\": Exec format error (os error 8)".into();
     deployed(crashing(&last))
-        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web cannot begin (cannot start "/web": Exec format error (os error 8)), as its image is for another kind of processor; use an image that is built for the node's architecture. Its container web was restarted 3 times and last ran for 0s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."#]])
-        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web cannot begin (cannot start "/web": Exec format error (os error 8)), as its image is for another kind of processor; use an image that is built for the node's architecture. Its container web was restarted 3 times and last ran for 0s until 30s ago. The next try is in 10s."#]]);
+        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web failed to start (cannot start "/web": Exec format error (os error 8)) because its image is for a different CPU architecture; use an image that is built for the node's architecture. Its container web was restarted 3 times and last ran for 0s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."#]])
+        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web failed to start (cannot start "/web": Exec format error (os error 8)) because its image is for a different CPU architecture; use an image that is built for the node's architecture. Its container web was restarted 3 times and last ran for 0s, ending 30s ago. The next restart is in 10s."#]]);
 }
 
 #[test]
 fn program_exits_with_restart_policy_always() {
     deployed(crashing(&ended_run(0, "Completed", 1)))
         .log(&["done"])
-        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web ends by itself without an error, and restartPolicy Always starts it again; have it run something that goes on, or make it a Pod with restartPolicy OnFailure if it is meant to end. The last it printed: done. Its container web was restarted 3 times and last ran for 1s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web ends by itself without an error, and restartPolicy Always starts it again; have it run something that goes on, or make it a Pod with restartPolicy OnFailure if it is meant to end. The last it printed: done. Its container web was restarted 3 times and last ran for 1s until 30s ago. The next try is in 10s."]);
+        .check("Deployment/web", &expect!["Pod web-a keeps restarting: its container web exits successfully, and restartPolicy Always starts it again; give it a long-running command, or use a Pod with restartPolicy OnFailure if it is meant to exit. Its log ends with: done. Its container web was restarted 3 times and last ran for 1s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a keeps restarting: its container web exits successfully, and restartPolicy Always starts it again; give it a long-running command, or use a Pod with restartPolicy OnFailure if it is meant to exit. Its log ends with: done. Its container web was restarted 3 times and last ran for 1s, ending 30s ago. The next restart is in 10s."]);
 }
 
 #[test]
 fn program_logs_an_error_before_it_exits() {
     deployed(crashing(&ended_run(1, "Error", 2)))
         .log(&["starting", "config.yaml: line 3: unknown key \"colr\""])
-        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web ends with exit code 1, and last says: config.yaml: line 3: unknown key "colr"; correct what it complains of (`xctl logs web-a -c web` shows all of its log). The last it printed: starting ⏎ config.yaml: line 3: unknown key "colr". Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s. So Deployment web has 0 of 1 replicas available."#]])
-        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web ends with exit code 1, and last says: config.yaml: line 3: unknown key "colr"; correct what it complains of (`xctl logs web-a -c web` shows all of its log). The last it printed: starting ⏎ config.yaml: line 3: unknown key "colr". Its container web was restarted 3 times and last ran for 2s until 30s ago. The next try is in 10s."#]]);
+        .check("Deployment/web", &expect![[r#"Pod web-a keeps restarting: its container web exits with code 1 after printing: config.yaml: line 3: unknown key "colr"; fix this error (`xctl logs web-a -c web` shows the full log). Its log ends with: starting ⏎ config.yaml: line 3: unknown key "colr". Its container web was restarted 3 times and last ran for 2s, ending 30s ago. The next restart is in 10s. As a result, Deployment web has 0 of 1 replicas available."#]])
+        .check("Pod/web-a", &expect![[r#"Pod web-a keeps restarting: its container web exits with code 1 after printing: config.yaml: line 3: unknown key "colr"; fix this error (`xctl logs web-a -c web` shows the full log). Its log ends with: starting ⏎ config.yaml: line 3: unknown key "colr". Its container web was restarted 3 times and last ran for 2s, ending 30s ago. The next restart is in 10s."#]]);
 }
 
 #[test]
@@ -67,8 +67,8 @@ fn memory_limit_with_milli_suffix() {
         json!({"limits": {"memory": "128m"}}),
     );
     deployed(pod)
-        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its resources.limits.memory is 128m, which is 0.128 bytes; write 128Mi if mebibytes are meant. So Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its resources.limits.memory is 128m, which is 0.128 bytes; write 128Mi if mebibytes are meant."]);
+        .check("Deployment/web", &expect!["Pod web-a cannot start its container web: its resources.limits.memory is 128m, which is 0.128 bytes; write 128Mi if you meant mebibytes. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["Pod web-a cannot start its container web: its resources.limits.memory is 128m, which is 0.128 bytes; write 128Mi if you meant mebibytes."]);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn isolation_unsupported_by_the_node() {
     let mut rejected = pod_with_state("web-a", &json!({}), &json!({}));
     rejected["status"] = json!({"phase": "Failed", "reason": "PodOSNotSupported",
         "message": "Pod was rejected: spec.os.name is \"windows\", and this node runs linux"});
-    Situation::default().with(node("n1", "2", "4Gi")).with(rejected).check("Pod/web-a", &expect![[r#"Pod web-a was refused by its node: Pod was rejected: spec.os.name is "windows", and this node runs linux; correct that in its manifest, delete it, and apply it again."#]]);
+    Situation::default().with(node("n1", "2", "4Gi")).with(rejected).check("Pod/web-a", &expect![[r#"Pod web-a was rejected by its node: Pod was rejected: spec.os.name is "windows", and this node runs linux; correct the manifest, delete the pod, and apply the manifest again."#]]);
     let without_sandbox = pod_with_state("web-a", &waiting("ContainerCreating", ""), &json!({}));
     let message = "Failed to create pod sandbox: spec.hostUsers is false, and this node has no user namespaces for pods: \
          leave the field out";
@@ -84,7 +84,7 @@ fn isolation_unsupported_by_the_node() {
         .with(node("n1", "2", "4Gi"))
         .with(without_sandbox)
         .with(event("Pod/web-a", "FailedCreatePodSandBox", message, 2))
-        .check("Pod/web-a", &expect!["Pod web-a has been starting on node n1 for 10m, and fails: Failed to create pod sandbox: spec.hostUsers is false, and this node has no user namespaces for pods: leave the field out; correct that in its manifest, delete it, and apply it again."]);
+        .check("Pod/web-a", &expect!["Pod web-a has been starting on node n1 for 10m and reports an error: Failed to create pod sandbox: spec.hostUsers is false, and this node has no user namespaces for pods: leave the field out; correct the manifest, delete the pod, and apply the manifest again."]);
 }
 
 /// The Deployment web without pods, and the error that prevents them.
@@ -100,32 +100,32 @@ fn rejected_by_admission(message: &str) -> Situation {
 #[test]
 fn exceeded_quota() {
     rejected_by_admission("exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2")
-        .check("Deployment/web", &expect!["Deployment web cannot make its pods: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2; raise the ResourceQuota by `xctl edit resourcequota small`, or end or shrink other pods of the namespace. So Deployment web has 0 of 1 replicas available."])
-        .check("ReplicaSet/web-1", &expect!["ReplicaSet web-1 cannot make its pods: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2; raise the ResourceQuota by `xctl edit resourcequota small`, or end or shrink other pods of the namespace. So ReplicaSet web-1 has 0 of 1 replicas ready."]);
+        .check("Deployment/web", &expect!["Deployment web cannot create its pods: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2; raise the ResourceQuota with `xctl edit resourcequota small`, or delete or shrink other pods in the namespace. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("ReplicaSet/web-1", &expect!["ReplicaSet web-1 cannot create its pods: exceeded quota: small, requested: pods=1, used: pods=2, limited: pods=2; raise the ResourceQuota with `xctl edit resourcequota small`, or delete or shrink other pods in the namespace. As a result, ReplicaSet web-1 has 0 of 1 replicas ready."]);
 }
 
 #[test]
 fn quota_requires_limits() {
     rejected_by_admission("failed quota: small: must specify limits.cpu,limits.memory for: web")
-        .check("Deployment/web", &expect!["Deployment web cannot make its pods: failed quota: small: must specify limits.cpu,limits.memory for: web; set limits.cpu,limits.memory in the resources of each container, as the ResourceQuota asks of every pod. So Deployment web has 0 of 1 replicas available."]);
+        .check("Deployment/web", &expect!["Deployment web cannot create its pods: failed quota: small: must specify limits.cpu,limits.memory for: web; set limits.cpu,limits.memory in the resources of each container, as the ResourceQuota requires. As a result, Deployment web has 0 of 1 replicas available."]);
 }
 
 #[test]
 fn limit_range() {
     rejected_by_admission("maximum memory usage per Container is 1Gi, but limit is 2Gi")
-        .check("Deployment/web", &expect!["Deployment web cannot make its pods: maximum memory usage per Container is 1Gi, but limit is 2Gi; change the resources of its containers to what the LimitRange of the namespace allows. So Deployment web has 0 of 1 replicas available."]);
+        .check("Deployment/web", &expect!["Deployment web cannot create its pods: maximum memory usage per Container is 1Gi, but limit is 2Gi; set the resources of its containers within the LimitRange of the namespace. As a result, Deployment web has 0 of 1 replicas available."]);
 }
 
 #[test]
 fn pod_security() {
     rejected_by_admission("violates PodSecurity \"baseline:latest\": privileged (container \"web\" must not set securityContext.privileged=true)")
-        .check("Deployment/web", &expect![[r#"Deployment web cannot make its pods: violates PodSecurity "baseline:latest": privileged (container "web" must not set securityContext.privileged=true); set the fields that are named there in the pod template, or ask who administers namespace default for a looser label pod-security.kubernetes.io/enforce. So Deployment web has 0 of 1 replicas available."#]]);
+        .check("Deployment/web", &expect![[r#"Deployment web cannot create its pods: violates PodSecurity "baseline:latest": privileged (container "web" must not set securityContext.privileged=true); correct these fields in the pod template, or ask the administrator of namespace default to relax the label pod-security.kubernetes.io/enforce. As a result, Deployment web has 0 of 1 replicas available."#]]);
 }
 
 #[test]
 fn missing_service_account() {
     rejected_by_admission("error looking up service account default/bot: serviceaccount \"bot\" not found")
-        .check("Deployment/web", &expect![[r#"Deployment web cannot make its pods: error looking up service account default/bot: serviceaccount "bot" not found; create it by `xctl create serviceaccount bot`, or correct serviceAccountName in the template. So Deployment web has 0 of 1 replicas available."#]]);
+        .check("Deployment/web", &expect![[r#"Deployment web cannot create its pods: error looking up service account default/bot: serviceaccount "bot" not found; create it with `xctl create serviceaccount bot`, or correct serviceAccountName in the template. As a result, Deployment web has 0 of 1 replicas available."#]]);
 }
 
 #[test]
@@ -150,6 +150,6 @@ fn stuck_rollout_with_available_old_pods() {
         .with(newest)
         .with(super::owned_by(super::ready("web-a"), "ReplicaSet/web-1"))
         .with(super::owned_by(broken, "ReplicaSet/web-2"))
-        .check("Deployment/web", &expect!["Pod web-b cannot start its container web: the image example.com/web:2 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`). So Deployment web goes on with its old template. The rollout got no further within its progressDeadlineSeconds of 600. Or go back to the revision before by `xctl rollout undo deployment/web`."])
-        .check("Pod/web-b", &expect!["Pod web-b cannot start its container web: the image example.com/web:2 is not on node n1, and nodes pull none from registries; correct the name if it is misspelled, or import the image on n1 by `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE from `docker save`, DIR the agent's data_dir, which is /var/lib/xebec/node under `xebec up`)."]);
+        .check("Deployment/web", &expect!["Pod web-b cannot start its container web: the image example.com/web:2 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Deployment web still runs its old template. The rollout made no progress within its progressDeadlineSeconds of 600. Alternatively, roll back to the previous revision with `xctl rollout undo deployment/web`."])
+        .check("Pod/web-b", &expect!["Pod web-b cannot start its container web: the image example.com/web:2 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)."]);
 }
