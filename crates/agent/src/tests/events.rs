@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use expect_test::expect;
 use serde_json::json;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
 #[tokio::test(start_paused = true)]
 async fn events_cover_the_life_of_a_pod() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until_running("a").await;
     cluster.update_pod("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
@@ -32,7 +32,7 @@ async fn events_cover_the_life_of_a_pod() {
 #[tokio::test(start_paused = true)]
 async fn repeated_events_are_counted() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("crash", Behaviour::Exit { code: 1, after: Duration::from_secs(1) });
+    cluster.runtime.add_image("crash", Behavior::Exit { code: 1, after: Duration::from_secs(1) });
     cluster.bind("a", single_container("crash", "Always"));
     cluster
         .until_event("4 Warning BackOff Back-off restarting failed container web in pod a_default(uid-1)")
@@ -82,7 +82,7 @@ async fn missing_inputs_have_events() {
 #[tokio::test(start_paused = true)]
 async fn long_probe_output_is_shortened() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.on_exec("check", 1, &"no ".repeat(20_000));
     let mut spec = single_container("nginx", "Always");
     spec["containers"][0]["livenessProbe"] = json!({"exec": {"command": ["check"]}, "failureThreshold": 100});

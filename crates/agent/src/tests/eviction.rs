@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 use crate::node::eviction_signal::EvictionSignal;
@@ -20,7 +20,7 @@ fn spec(memory: &str) -> Value {
 
 /// Starts pods that use this many mebibytes. Returns their UIDs.
 async fn run_pods_with_memory(cluster: &TestCluster, pods: &[(&str, Value, u64)]) -> Vec<String> {
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let mut uids = Vec::new();
     for (name, spec, mebibytes) in pods {
         let uid = cluster.bind(name, spec.clone());
@@ -118,7 +118,7 @@ async fn node_under_pressure_rejects_new_pods() {
     let mut cluster = TestCluster::start_with(eviction).await;
     cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "spec": {}}));
     let reporter = cluster.spawn_node_reporter();
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let node_condition = |cluster: &TestCluster, kind: &str| {
         let node = cluster.api.store.get("nodes", "", "n1").expect("a node");
         let conditions =

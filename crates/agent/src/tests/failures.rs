@@ -5,14 +5,14 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use xebec_runtime::MountSource;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
 #[tokio::test(start_paused = true)]
 async fn pod_fails_after_its_active_deadline() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let mut spec = single_container("nginx", "Always");
     spec["activeDeadlineSeconds"] = 60.into();
     cluster.bind("a", spec);
@@ -51,8 +51,8 @@ async fn pod_that_fails_early_has_no_waiting_containers() {
 async fn failed_pod_shows_the_exit_of_a_replaced_run() {
     for is_restarted in [false, true] {
         let mut cluster = TestCluster::start().await;
-        cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
-        cluster.runtime.add_image("two", Behaviour::Run);
+        cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
+        cluster.runtime.add_image("two", Behavior::Run);
         let set_image = |cluster: &TestCluster, image: &str| {
             let containers = json!([{"name": "web", "image": image}]);
             cluster.update_pod("a", |pod| pod.set(&["spec", "containers"], containers));
@@ -84,7 +84,7 @@ async fn failed_pod_shows_the_exit_of_a_replaced_run() {
 #[tokio::test(start_paused = true)]
 async fn volume_over_its_limit_evicts_the_pod() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let mut spec = single_container("nginx", "Always");
     spec["volumes"] = json!([{"name": "cache", "emptyDir": {"sizeLimit": "64Ki"}}]);
     spec["containers"][0]["volumeMounts"] = json!([{"name": "cache", "mountPath": "/cache"}]);
@@ -107,7 +107,7 @@ async fn volume_over_its_limit_evicts_the_pod() {
 #[tokio::test(start_paused = true)]
 async fn critical_pod_is_not_evicted_for_its_volumes() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let mut spec = single_container("nginx", "Always");
     spec["priorityClassName"] = "system-cluster-critical".into();
     spec["volumes"] = json!([{"name": "cache", "emptyDir": {"sizeLimit": "64Ki"}}]);
@@ -125,7 +125,7 @@ async fn critical_pod_is_not_evicted_for_its_volumes() {
 #[tokio::test(start_paused = true)]
 async fn readiness_gate_controls_the_ready_condition() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let mut spec = single_container("nginx", "Always");
     spec["readinessGates"] = json!([{"conditionType": "example.com/gate"}]);
     cluster.bind("a", spec);
@@ -154,7 +154,7 @@ async fn readiness_gate_controls_the_ready_condition() {
 /// Ends a container that has written these texts. Returns its termination message.
 async fn termination_message(policy: &str, file: &str, log: &str, code: i32) -> Value {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let mut spec = single_container("nginx", "Never");
     spec["containers"][0]["terminationMessagePath"] = "/dev/termination-log".into();
     spec["containers"][0]["terminationMessagePolicy"] = policy.into();
@@ -187,7 +187,7 @@ async fn termination_message_is_shown() {
 #[tokio::test(start_paused = true)]
 async fn old_runs_are_removed() {
     let cluster = TestCluster::start().await;
-    let crash = Behaviour::Exit { code: 1, after: std::time::Duration::from_secs(1) };
+    let crash = Behavior::Exit { code: 1, after: std::time::Duration::from_secs(1) };
     cluster.runtime.add_image("crash", crash);
     let uid = cluster.bind("a", single_container("crash", "Always"));
     cluster.until("restarts", |cluster| cluster.container("a")["restartCount"] == 4).await;

@@ -1,7 +1,7 @@
 //! Lifecycle hooks of containers.
 
 use serde_json::{Value, json};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
 
@@ -12,7 +12,7 @@ fn spec_with_hooks(lifecycle: Value) -> Value {
 
 async fn bind_pod(lifecycle: Value) -> TestCluster {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.on_exec("broken", 2, "no");
     cluster.bind("a", spec_with_hooks(lifecycle));
     cluster
@@ -43,7 +43,7 @@ async fn sigterm_follows_the_pre_stop_hook() {
 #[tokio::test(start_paused = true)]
 async fn services_drop_the_pod_before_sigterm() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let metadata = json!({"namespace": "default", "name": "web"});
     let spec = json!({"selector": {"app": "web"}});
     cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}));
@@ -66,8 +66,8 @@ async fn pre_stop_is_limited_by_the_grace_period() {
     let sent = |signal: i32| format!("signal_container uid-1 web.0 {signal}");
     let removed = "remove_sandbox uid-1".to_owned();
     for (behavior, expected) in [
-        (Behaviour::Run, vec![sent(15), removed.clone()]),
-        (Behaviour::IgnoreSignals, vec![sent(15), sent(9), removed]),
+        (Behavior::Run, vec![sent(15), removed.clone()]),
+        (Behavior::IgnoreSignals, vec![sent(15), sent(9), removed]),
     ] {
         let cluster = TestCluster::start().await;
         cluster.runtime.add_image("nginx", behavior);
@@ -106,7 +106,7 @@ async fn failed_hook_has_an_event_and_post_start_failure_stops_the_run() {
 #[tokio::test(start_paused = true)]
 async fn container_is_not_running_before_its_post_start_succeeds() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let hook = json!({"postStart": {"sleep": {"seconds": 20}}});
     let containers =
         json!([{"name": "proxy", "image": "nginx", "lifecycle": hook}, {"name": "web", "image": "nginx"}]);

@@ -4,7 +4,7 @@ use std::fs;
 
 use expect_test::expect;
 use serde_json::{Value, json};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
@@ -20,7 +20,7 @@ fn spec_with(mut pod: Value, container: Value) -> Value {
 #[tokio::test(start_paused = true)]
 async fn pod_with_unsupported_isolation_is_rejected_for_good() {
     let mut cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let sysctls = |name: &str| json!({"securityContext": {"sysctls": [{"name": name, "value": "1"}]}});
     let profile = json!({"securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}});
     let pods = [
@@ -67,7 +67,7 @@ async fn rejection_of_a_controllers_pod_is_delayed() {
 #[tokio::test(start_paused = true)]
 async fn pod_waits_for_its_runtime_handler_and_namespaces() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let class = |name: &str, handler: &str| json!({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": name}, "handler": handler});
     cluster.put(class("sandboxed", "runsc"));
     cluster.put(class("usual", "runc"));
@@ -102,7 +102,7 @@ async fn pod_waits_for_its_runtime_handler_and_namespaces() {
 #[tokio::test(start_paused = true)]
 async fn container_waits_for_its_seccomp_profile() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let localhost = |name: &str| json!({"seccompProfile": {"type": "Localhost", "localhostProfile": name}});
     let pod = json!({"securityContext": localhost("other.json")});
     let container = json!({"securityContext": localhost("profiles/audit.json")});
@@ -129,7 +129,7 @@ async fn container_waits_for_its_seccomp_profile() {
 #[tokio::test(start_paused = true)]
 async fn security_context_is_applied_or_refused() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let seccomp =
         |kind: &str, name: &str| json!({"seccompProfile": {"type": kind, "localhostProfile": name}});
     let refused = [
@@ -179,7 +179,7 @@ async fn security_context_is_applied_or_refused() {
 #[tokio::test(start_paused = true)]
 async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let sysctls = json!([{"name": "net/ipv4/tcp_fin_timeout", "value": "20"}]);
     let pod = json!({"securityContext": {"sysctls": sysctls}, "volumes": [{"name": "v", "hostPath": {"path": "/srv"}}]});
     let mounts: Vec<Value> = [("/a", Value::Null), ("/b", json!("Enabled")), ("/c", json!("Disabled"))]
@@ -201,7 +201,7 @@ async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
 #[tokio::test(start_paused = true)]
 async fn too_small_memory_limit_is_explained() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind("a", spec_with(json!({}), json!({"resources": {"limits": {"memory": "128m"}}})));
     cluster.until_state("a", "waiting", "CreateContainerConfigError").await;
     let message = cluster.container("a")["state"]["waiting"]["message"].as_str().expect("a text").to_owned();

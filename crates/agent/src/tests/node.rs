@@ -3,7 +3,7 @@
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::fake::Fault;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
 use crate::config::AgentConfig;
@@ -59,7 +59,7 @@ async fn refused_label_does_not_block_the_status() {
 #[tokio::test(start_paused = true)]
 async fn host_network_pods_restart_after_an_address_change() {
     let mut cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let env = json!([{"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]);
     let spec = |host_network: bool| json!({"hostNetwork": host_network, "containers": [{"name": "web", "image": "nginx", "env": env}]});
     let uid = cluster.bind("proxy", spec(true));

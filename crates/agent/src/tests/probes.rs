@@ -1,7 +1,7 @@
 //! The effects of probes on a pod.
 
 use serde_json::{Value, json};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
 
@@ -16,7 +16,7 @@ fn spec_with_probes(probes: Value) -> Value {
 #[tokio::test(start_paused = true)]
 async fn readiness_probe_changes_ready_both_ways() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.on_exec("check", 1, "not yet");
     cluster.bind(
         "a",
@@ -38,7 +38,7 @@ async fn readiness_probe_changes_ready_both_ways() {
 #[tokio::test(start_paused = true)]
 async fn liveness_failure_restarts_after_the_grace_period_of_the_probe() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("nginx", Behavior::IgnoreSignals);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 2,
         "terminationGracePeriodSeconds": 5});
     cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe})));
@@ -74,7 +74,7 @@ fn stop_calls(cluster: &TestCluster) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn failed_run_gets_sigterm_once_and_is_killed_on_deletion() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("nginx", Behavior::IgnoreSignals);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
     let hook = json!({"preStop": {"exec": {"command": ["drain"]}}});
     cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe, "lifecycle": hook})));
@@ -95,7 +95,7 @@ async fn failed_run_gets_sigterm_once_and_is_killed_on_deletion() {
 #[tokio::test(start_paused = true)]
 async fn probe_failures_are_ignored_while_the_pod_ends() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("nginx", Behavior::IgnoreSignals);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
     cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe})));
     cluster.until_running("a").await;
@@ -112,7 +112,7 @@ async fn probe_failures_are_ignored_while_the_pod_ends() {
 #[tokio::test(start_paused = true)]
 async fn event_mentions_a_restart_only_if_there_is_one() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.on_exec("alive", 1, "dead");
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
     let mut spec = spec_with_probes(json!({"livenessProbe": probe}));
@@ -126,8 +126,8 @@ async fn event_mentions_a_restart_only_if_there_is_one() {
 #[tokio::test(start_paused = true)]
 async fn probe_failures_are_ignored_for_a_replaced_run() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::IgnoreSignals);
-    cluster.runtime.add_image("two", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::IgnoreSignals);
+    cluster.runtime.add_image("two", Behavior::Run);
     let probe = json!({"exec": {"command": ["alive"]}, "periodSeconds": 1, "failureThreshold": 1});
     cluster.bind("a", spec_with_probes(json!({"livenessProbe": probe})));
     cluster.until_running("a").await;
@@ -150,7 +150,7 @@ async fn probe_failures_are_ignored_for_a_replaced_run() {
 #[tokio::test(start_paused = true)]
 async fn startup_probe_delays_the_other_probes() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.on_exec("started", 1, "");
     cluster.runtime.on_exec("alive", 1, "");
     let every_second = |command: &str| json!({"exec": {"command": [command]}, "periodSeconds": 1});
@@ -175,7 +175,7 @@ async fn startup_probe_delays_the_other_probes() {
 #[tokio::test(start_paused = true)]
 async fn restarted_agent_continues_from_the_reported_status() {
     let mut cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let check =
         |command: &str| json!({"exec": {"command": [command]}, "periodSeconds": 1, "failureThreshold": 5});
     cluster
@@ -211,7 +211,7 @@ async fn restarted_agent_continues_from_the_reported_status() {
 #[tokio::test(start_paused = true)]
 async fn started_container_without_readiness_probe_is_ready() {
     let mut cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind(
         "a",
         spec_with_probes(json!({"startupProbe": {"exec": {"command": ["up"]}, "periodSeconds": 1}})),
@@ -232,7 +232,7 @@ async fn started_container_without_readiness_probe_is_ready() {
 #[tokio::test(start_paused = true)]
 async fn exec_probe_runs_once_per_period_while_successes_are_counted() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.on_exec("check", 1, "not yet");
     let probe = json!({"exec": {"command": ["check"]}, "periodSeconds": 10, "successThreshold": 3});
     cluster.bind("a", spec_with_probes(json!({"readinessProbe": probe})));

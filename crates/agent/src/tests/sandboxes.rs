@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 use xebec_runtime::SandboxSpec;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
 
@@ -13,7 +13,7 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
     cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "kube-dns", "namespace": "kube-system"},
         "spec": {"clusterIP": "10.43.0.10"}}));
     cluster.until("the service", |cluster| !cluster.services.list().is_empty()).await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let uid = cluster.bind(
         "a",
         json!({

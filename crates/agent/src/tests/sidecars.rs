@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
 
@@ -18,8 +18,8 @@ fn spec(policy: &str, main: &str) -> Value {
 
 async fn cluster() -> TestCluster {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("run", Behaviour::Run);
-    cluster.runtime.add_image("once", Behaviour::Exit { code: 0, after: Duration::from_secs(1) });
+    cluster.runtime.add_image("run", Behavior::Run);
+    cluster.runtime.add_image("once", Behavior::Exit { code: 0, after: Duration::from_secs(1) });
     cluster
 }
 
@@ -93,7 +93,7 @@ async fn sidecars_stop_last_in_reverse_order() {
 #[tokio::test(start_paused = true)]
 async fn sidecars_get_sigterm_even_after_the_grace_period() {
     let cluster = cluster().await;
-    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
     cluster.bind("a", spec("Always", "stubborn"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();

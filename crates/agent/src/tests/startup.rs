@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use expect_test::expect;
 use serde_json::json;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
@@ -15,7 +15,7 @@ fn pretty(value: &serde_json::Value) -> String {
 #[tokio::test(start_paused = true)]
 async fn running_pod_has_a_complete_status() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     expect![[r#"
@@ -95,8 +95,8 @@ async fn running_pod_has_a_complete_status() {
 #[tokio::test(start_paused = true)]
 async fn init_containers_run_first_one_by_one() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("once", Behaviour::Exit { code: 0, after: Duration::from_secs(2) });
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("once", Behavior::Exit { code: 0, after: Duration::from_secs(2) });
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let init = json!([{"name": "first", "image": "once"}, {"name": "second", "image": "once"}]);
     cluster.bind("a", json!({"initContainers": init, "containers": [{"name": "web", "image": "nginx"}]}));
     cluster
@@ -151,7 +151,7 @@ async fn missing_image_is_shown_until_it_appears() {
     let waiting = &cluster.container("a")["state"]["waiting"];
     let expected = "Back-off pulling image \"absent\": ErrImagePull: image \"absent\" is not on this node; import it with `xebec image import`";
     assert_eq!(waiting["message"], expected);
-    cluster.runtime.add_image("absent", Behaviour::Run);
+    cluster.runtime.add_image("absent", Behavior::Run);
     cluster.until_running("a").await;
     assert_eq!(cluster.container("a")["restartCount"], 0, "it never ran before");
     cluster.stop().await;
@@ -161,14 +161,14 @@ async fn missing_image_is_shown_until_it_appears() {
 #[tokio::test(start_paused = true)]
 async fn pod_is_pending_until_all_containers_have_started() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let containers = json!([{"name": "web", "image": "nginx"}, {"name": "log", "image": "absent"}]);
     let uid = cluster.bind("a", json!({"containers": containers}));
     let log = |cluster: &TestCluster| cluster.status("a")["containerStatuses"][1]["state"].clone();
     cluster.until("the other waits", |cluster| log(cluster)["waiting"]["reason"] == "ImagePullBackOff").await;
     assert!(cluster.container("a")["state"]["running"].is_object());
     assert_eq!(cluster.status("a")["phase"], "Pending");
-    cluster.runtime.add_image("absent", Behaviour::Run);
+    cluster.runtime.add_image("absent", Behavior::Run);
     cluster.until("both containers", |cluster| log(cluster)["running"].is_object()).await;
     assert_eq!(cluster.status("a")["phase"], "Running");
     cluster.runtime.exit(&uid, "log.0", 1, false);
@@ -195,7 +195,7 @@ async fn pull_policy_never_is_shown_for_a_missing_image() {
 #[tokio::test(start_paused = true)]
 async fn missing_command_counts_as_a_run() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("broken", Behaviour::FailStart { message: "no such file or directory".into() });
+    cluster.runtime.add_image("broken", Behavior::FailStart { message: "no such file or directory".into() });
     let spec = |policy| json!({"restartPolicy": policy, "containers": [{"name": "web", "image": "broken", "command": ["/nope"]}]});
     cluster.bind("again", spec("Always"));
     cluster.bind("once", spec("Never"));
@@ -253,7 +253,7 @@ async fn missing_command_counts_as_a_run() {
 #[tokio::test(start_paused = true)]
 async fn container_waits_for_a_missing_config_map() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let env = json!([{"name": "COLOR", "valueFrom": {"configMapKeyRef": {"name": "paint", "key": "color"}}}]);
     let uid = cluster.bind("a", json!({"containers": [{"name": "web", "image": "nginx", "env": env}]}));
     cluster.until_state("a", "waiting", "CreateContainerConfigError").await;
@@ -274,7 +274,7 @@ async fn container_waits_for_a_missing_config_map() {
 #[tokio::test(start_paused = true)]
 async fn container_waits_for_a_missing_volume() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind("a", json!({
         "containers": [{"name": "web", "image": "nginx", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}],
         "volumes": [{"name": "v", "secret": {"secretName": "keys"}}],
@@ -292,7 +292,7 @@ async fn container_waits_for_a_missing_volume() {
 #[tokio::test(start_paused = true)]
 async fn failed_sandbox_creation_is_retried() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.fail_sandboxes(Some("no address is left"));
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until_state("a", "waiting", "ContainerCreating").await;
@@ -305,7 +305,7 @@ async fn failed_sandbox_creation_is_retried() {
 #[tokio::test(start_paused = true)]
 async fn slow_start_is_not_repeated() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("slow", Behaviour::StartLate { after: Duration::from_secs(30) });
+    cluster.runtime.add_image("slow", Behavior::StartLate { after: Duration::from_secs(30) });
     let mut spec = single_container("slow", "Always");
     spec["containers"][0]["lifecycle"] = json!({"postStart": {"exec": {"command": ["greet"]}}});
     let uid = cluster.bind("a", spec);

@@ -3,14 +3,14 @@
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::fake::Fault;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
 #[tokio::test(start_paused = true)]
 async fn status_changed_by_others_is_restored() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     // The leader does this while a node is unreachable.
@@ -33,7 +33,7 @@ async fn status_changed_by_others_is_restored() {
 #[tokio::test(start_paused = true)]
 async fn status_write_is_retried_after_conflicts_and_errors() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.advance_seconds(1).await;
     cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Conflict, "concurrent write")));
     cluster.api.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not now")));
@@ -45,7 +45,7 @@ async fn status_write_is_retried_after_conflicts_and_errors() {
 #[tokio::test(start_paused = true)]
 async fn unchanged_status_is_not_written() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.bind("a", single_container("nginx", "Always"));
     cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
     cluster.until_event("1 Normal Started Started container web").await;
@@ -64,7 +64,7 @@ async fn unchanged_status_is_not_written() {
 #[tokio::test(start_paused = true)]
 async fn containers_restart_while_no_master_is_reachable() {
     let mut cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let uid = cluster.bind("a", single_container("nginx", "Always"));
     cluster.until_running("a").await;
     cluster.api.stop().await;

@@ -13,7 +13,7 @@ use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::v1::exec_response::Message as Output;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request, port_forward_response};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
@@ -43,7 +43,7 @@ async fn outputs(mut node: NodeClient<Channel>, request: v1::ExecRequest) -> Res
 #[tokio::test(start_paused = true)]
 async fn exec_runs_in_the_requested_container() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("web", Behaviour::Run);
+    cluster.runtime.add_image("web", Behavior::Run);
     cluster.runtime.on_exec("ls /", 2, "bin\n");
     cluster.bind("a", single_container("web", "Always"));
     let node = node(&cluster).await;
@@ -61,7 +61,7 @@ async fn exec_runs_in_the_requested_container() {
 #[tokio::test(start_paused = true)]
 async fn pods_of_the_same_name_are_distinguished() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("web", Behaviour::Run);
+    cluster.runtime.add_image("web", Behavior::Run);
     cluster.runtime.on_exec("ls /", 0, "bin\n");
     let uid = cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
@@ -98,7 +98,7 @@ async fn pods_of_the_same_name_are_distinguished() {
 #[tokio::test(start_paused = true)]
 async fn attach_connects_to_the_container_process() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("web", Behaviour::Run);
+    cluster.runtime.add_image("web", Behavior::Run);
     let uid = cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
@@ -121,7 +121,7 @@ async fn attach_connects_to_the_container_process() {
 #[tokio::test(start_paused = true)]
 async fn followed_log_ends_with_its_run() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("web", Behaviour::Exit { code: 0, after: Duration::from_secs(60) });
+    cluster.runtime.add_image("web", Behavior::Exit { code: 0, after: Duration::from_secs(60) });
     let uid = cluster.bind("a", single_container("web", "Never"));
     cluster.until_running("a").await;
     let folder = cluster.config.data_dir.join("logs").join(&uid).join("web");
@@ -139,7 +139,7 @@ async fn followed_log_ends_with_its_run() {
 #[tokio::test]
 async fn forwarded_connection_closes_each_direction_separately() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("web", Behaviour::Run);
+    cluster.runtime.add_image("web", Behavior::Run);
     cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");

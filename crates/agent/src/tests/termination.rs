@@ -5,12 +5,12 @@ use std::time::Duration;
 use expect_test::expect;
 use serde_json::json;
 use xebec_runtime::Runtime;
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
-fn exits(code: i32, seconds: u64) -> Behaviour {
-    Behaviour::Exit { code, after: Duration::from_secs(seconds) }
+fn exits(code: i32, seconds: u64) -> Behavior {
+    Behavior::Exit { code, after: Duration::from_secs(seconds) }
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,7 +91,7 @@ async fn restart_policy_decides_the_final_phase() {
 #[tokio::test(start_paused = true)]
 async fn out_of_memory_kill_is_shown() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let uid = cluster.bind("a", single_container("nginx", "Never"));
     cluster.until_running("a").await;
     cluster.runtime.exit(&uid, "web.0", 137, true);
@@ -108,8 +108,8 @@ async fn out_of_memory_kill_is_shown() {
 #[tokio::test(start_paused = true)]
 async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
-    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("nginx", Behavior::Run);
+    cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
     let (graceful, ignoring) = (
         cluster.bind("nginx", single_container("nginx", "Always")),
         cluster.bind("stubborn", single_container("stubborn", "Always")),
@@ -137,7 +137,7 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
 #[tokio::test(start_paused = true)]
 async fn force_deleted_pod_is_killed_at_once() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
+    cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
     let uid = cluster.bind("a", single_container("stubborn", "Always"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
@@ -152,7 +152,7 @@ async fn force_deleted_pod_is_killed_at_once() {
 async fn changed_image_replaces_the_run_with_any_policy() {
     for policy in ["Always", "Never"] {
         let cluster = TestCluster::start().await;
-        cluster.runtime.add_image("one", Behaviour::Run);
+        cluster.runtime.add_image("one", Behavior::Run);
         cluster.bind("a", single_container("one", policy));
         cluster.until_running("a").await;
         cluster.runtime.take_calls();
@@ -167,7 +167,7 @@ async fn changed_image_replaces_the_run_with_any_policy() {
         cluster.until_event("1 Normal Killing Container web definition changed, will be restarted").await;
         cluster.until_state("a", "waiting", "ErrImagePull").await;
         assert_eq!(cluster.container("a")["image"], "two", "the status shows the pending image");
-        cluster.runtime.add_image("two", Behaviour::Run);
+        cluster.runtime.add_image("two", Behavior::Run);
         cluster.until_running("a").await;
         let container = cluster.container("a");
         assert_eq!((&container["image"], &container["restartCount"]), (&json!("two"), &json!(1)), "{policy}");
@@ -183,8 +183,8 @@ async fn changed_image_replaces_the_run_with_any_policy() {
 #[tokio::test(start_paused = true)]
 async fn status_shows_the_running_image() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("stubborn", Behaviour::IgnoreSignals);
-    cluster.runtime.add_image("two", Behaviour::Run);
+    cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
+    cluster.runtime.add_image("two", Behavior::Run);
     cluster.bind("a", single_container("stubborn", "Always"));
     cluster.until_running("a").await;
     cluster.update_pod("a", |pod| pod.set(&["spec", "containers"], json!([{"name": "web", "image": "two"}])));
@@ -232,7 +232,7 @@ async fn finished_pod_keeps_only_its_record_and_logs() {
 #[tokio::test(start_paused = true)]
 async fn lost_sandbox_is_replaced_unless_the_pod_has_finished() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.add_image("good", exits(0, 1));
     let (web, done) = (
         cluster.bind("web", single_container("nginx", "Always")),
@@ -260,7 +260,7 @@ async fn lost_sandbox_is_replaced_unless_the_pod_has_finished() {
 #[tokio::test(start_paused = true)]
 async fn pod_with_policy_never_fails_when_its_sandbox_is_lost() {
     let cluster = TestCluster::start().await;
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let uid = cluster.bind("a", single_container("nginx", "Never"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
@@ -282,7 +282,7 @@ async fn pod_with_policy_never_fails_when_its_sandbox_is_lost() {
 async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("once", exits(0, 1));
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let containers = json!([{"name": "once", "image": "once"}, {"name": "web", "image": "nginx"}]);
     let uid = cluster.bind("a", json!({"restartPolicy": "OnFailure", "containers": containers}));
     let container_at =

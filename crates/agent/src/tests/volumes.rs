@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use xebec_runtime::fake::Behaviour;
+use xebec_runtime::fake::Behavior;
 use xebec_runtime::{Mount, MountSource};
 use xebec_tests::skips::root_or_skip;
 
@@ -56,7 +56,7 @@ fn listing(folder: &Path) -> Vec<String> {
 }
 
 async fn run_pod(cluster: &TestCluster, spec: Value) -> String {
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
     uid
@@ -234,7 +234,7 @@ async fn service_account_can_disable_the_token_mount() {
             "metadata": {"name": name, "namespace": "default"}})
     };
     cluster.put(account("quiet", false));
-    cluster.runtime.add_image("nginx", Behaviour::Run);
+    cluster.runtime.add_image("nginx", Behavior::Run);
     let spec = json!({"nodeName": "n1", "serviceAccountName": "quiet", "containers": [{"name": "web", "image": "nginx"}]});
     let uid = cluster
         .put(json!({"apiVersion": "v1", "kind": "Pod", "spec": spec, "status": {"phase": "Pending"},

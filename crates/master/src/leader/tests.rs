@@ -14,7 +14,7 @@ use xebec_api::error::Reason;
 use xebec_api::object::Object;
 use xebec_api::resource_table;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
-use xebec_apiserver::testing::{MemoryStore, ProposalFault};
+use xebec_apiserver::fake::{MemoryStore, ProposalFault};
 use xebec_apiserver::{ApiServer, DeleteOptions, RequestContext, Settings, Target, system_objects};
 use xebec_controllers::{Action, ClusterSettings, ClusterView, Controller, ObjectKey, Plan};
 use xebec_raft::Leadership;

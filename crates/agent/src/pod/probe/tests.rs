@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-use xebec_runtime::fake::{Behaviour, FakeRuntime};
+use xebec_runtime::fake::{Behavior, FakeRuntime};
 use xebec_runtime::{ContainerSpec, Runtime, SandboxSpec};
 
 use super::ProbeTarget;
@@ -121,7 +121,7 @@ async fn tcp_probe_checks_for_a_listener() {
 #[tokio::test]
 async fn exec_probe_checks_the_exit_code() {
     let runtime = Arc::new(FakeRuntime::new());
-    runtime.add_image("x", Behaviour::Run);
+    runtime.add_image("x", Behavior::Run);
     runtime.on_exec("check", 0, "");
     runtime.on_exec("cat /ready", 1, "cat: /ready: not there\n");
     let sandbox = SandboxSpec { pod_uid: "u1".into(), ..SandboxSpec::default() };
