@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use xebec_api::resource_table;
 use xebec_client::Settings;
+use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
 use crate::masters::MasterGroup;

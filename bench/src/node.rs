@@ -9,8 +9,8 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 use tempfile::TempDir;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::{Client, ListParams};
+use xebec_kinds::resource_table;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
 use crate::masters::{MasterGroup, POLL_INTERVAL, client_address};

@@ -4,8 +4,8 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::Client;
+use xebec_kinds::resource_table;
 
 /// The number of concurrent creates.
 const WRITERS: usize = 32;

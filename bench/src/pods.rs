@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::{Client, DeleteParams, Event, WatchParams};
+use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
 use crate::masters::MasterGroup;

@@ -9,8 +9,8 @@ use anyhow::{Context, Result};
 use serde_json::json;
 use tempfile::TempDir;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::Client;
+use xebec_kinds::resource_table;
 
 use crate::masters::POLL_INTERVAL;
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
-use xebec_api::resource_table;
 use xebec_client::{Client, Settings};
+use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
 use crate::masters::{MasterGroup, POLL_INTERVAL};

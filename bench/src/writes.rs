@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde_json::json;
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
 use crate::etcd::{EtcdClient, EtcdCluster};

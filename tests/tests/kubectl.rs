@@ -203,8 +203,8 @@ fn discovery_lists_every_group_and_resource() {
     "#]],
     );
     let resources = kubectl.run(&["api-resources", "-o", "name", "--verbs=list"]).expect("the get succeeds");
-    let rows = xebec_api::resource_table::all();
-    let measured = xebec_api::resource_table::measured();
+    let rows = xebec_kinds::resource_table::all();
+    let measured = xebec_kinds::resource_table::metrics();
     assert_eq!(resources.lines().count(), rows.len() + measured.len(), "{resources}");
     assert_prints(
         &kubectl,

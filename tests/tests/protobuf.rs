@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Map, Value};
-use xebec_api::{facts, protobuf};
+use xebec_schema::{protobuf, schema_table};
 
 const MODULE: &str = "k8s.io/api@v0.35.4";
 
@@ -43,7 +43,7 @@ fn protobuf_and_json_are_the_same_object() {
         let mut expected: Value = read_json(&path.with_extension("json"));
         let (version, kind) = (text(&expected, "apiVersion"), text(&expected, "kind"));
         let name = format!("{version} {kind}");
-        if facts::of_kind(&version, &kind).is_none() && kind != "DeleteOptions" {
+        if schema_table::for_kind(&version, &kind).is_none() && kind != "DeleteOptions" {
             let unstable = version.is_empty() || version.contains("alpha") || version.contains("beta");
             assert!(unstable || NOT_SENT.contains(&name.as_str()), "{name} is not known");
             continue;

@@ -1,9 +1,9 @@
-//! `cargo xtask facts`: writes the table of facts, `crates/api/src/facts/table.txt`, anew
+//! `cargo xtask facts`: writes the table of facts, `crates/schema/src/schema_table/table.txt`, anew
 //! from what Kubernetes publishes as Go modules: the API description (fields, types,
 //! defaults, merge keys) and the Go structs (protobuf numbers, enumerations).
 //!
 //! Data only: no descriptions are taken over. The grammar stands at the table's head and
-//! in `crates/api/src/facts/parse.rs`, which reads it.
+//! in `crates/schema/src/schema_table/parse.rs`, which reads it.
 
 mod go_modules;
 mod go_types;
@@ -21,7 +21,7 @@ use self::openapi::Schema;
 
 /// Of Kubernetes; its libraries have the same number with a 0 in front.
 const RELEASE: &str = "35.4";
-const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/api/src/facts/table.txt");
+const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/schema/src/schema_table/table.txt");
 
 /// The libraries whose structs become objects.
 const LIBRARIES: &[&str] =

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::well_known::SERVICE_NAME;
 use xebec_client::{Cache, Client, Patch, Selection};
+use xebec_kinds::resource_table;
 
 use super::TIMEOUT;
 use super::probe::{DNS_ADDRESS, HOST, INGRESS_ADDRESS, PROBES, SERVICE_ADDRESS};

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use xebec_api::resource_table;
 use xebec_client::{Cache, Client, Selection};
+use xebec_kinds::resource_table;
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;

@@ -200,3 +200,8 @@ impl Object {
         map.into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
     }
 }
+
+/// The items of the list at a path; none if there is no list.
+pub fn list<'a>(object: &'a Object, path: &[&str]) -> impl Iterator<Item = &'a Value> + use<'a> {
+    object.get(path).and_then(Value::as_array).into_iter().flatten()
+}

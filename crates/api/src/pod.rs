@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::object::Object;
+use crate::object::{Object, list};
 use crate::quantity::Quantity;
 
 /// The built-in PriorityClasses and their values, for components that the cluster or a node depends on.
@@ -62,7 +62,7 @@ impl Resources {
 /// Combines the values of a pod's containers. The result is the maximum of two sums: all containers
 /// that run concurrently including sidecars, and each init container with the sidecars that started
 /// before it. All resource totals of pods use this function.
-pub(crate) fn sum_containers<T: Clone + Default>(
+pub fn sum_containers<T: Clone + Default>(
     pod: &Object,
     amounts: impl Fn(&Value) -> T,
     add: impl Fn(&mut T, &T),
@@ -250,14 +250,11 @@ pub fn is_sidecar(container: &Value) -> bool {
     container.get("restartPolicy").and_then(Value::as_str) == Some("Always")
 }
 
-pub(crate) fn list<'a>(object: &'a Object, path: &[&str]) -> impl Iterator<Item = &'a Value> + use<'a> {
-    object.get(path).and_then(Value::as_array).into_iter().flatten()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     fn pod(spec: Value) -> Object {
         let mut pod = Object::default();

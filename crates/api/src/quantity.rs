@@ -234,8 +234,9 @@ fn reduce(mut value: i128, base: i128, max_power: usize) -> (i128, usize) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     #[test]
     fn values_round_up() {

@@ -197,9 +197,10 @@ fn parse_values(values: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
     use serde_json::json;
+
+    use super::*;
 
     fn matches(selector: &str, labels: &[(&str, &str)]) -> bool {
         LabelSelector::parse(selector).expect("a selector").matches_labels(labels.iter().copied())

@@ -13,7 +13,7 @@ mod rbac;
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use xebec_api::field_selector::FieldSelector;
+use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
 pub(crate) use rbac::PolicyRule;

@@ -23,9 +23,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
-use xebec_api::warnings::deprecated_version;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
+use xebec_kinds::warnings::deprecated_version;
 use xebec_state::State;
 
 pub(crate) use authorization::{Selectors, refused};

@@ -25,7 +25,7 @@ mod warnings;
 use serde_json::Value;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use std::sync::Arc;
 use std::time::Duration;

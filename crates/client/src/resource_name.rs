@@ -3,8 +3,8 @@
 
 use std::borrow::Cow;
 
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 use xebec_rpc::v1;
 
 /// A resource, such as `deployments` in the group `apps`.

@@ -9,8 +9,8 @@ mod tls;
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 fn config_maps() -> &'static Resource {
     resource_table::find("", "configmaps").expect("ConfigMaps are in the resource table")

@@ -2,8 +2,8 @@
 //! is informational: the API server counts again for each eviction.
 
 use jiff::Timestamp;
-use xebec_api::disruption;
 use xebec_api::object::Object;
+use xebec_kinds::admission::disruption;
 
 use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};

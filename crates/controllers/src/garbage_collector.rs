@@ -16,7 +16,7 @@ mod owners;
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, owner_reference};
@@ -70,7 +70,7 @@ impl Controller for GarbageCollector {
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
-        for resource in resource_table::all().iter().map(xebec_api::resource::Resource::storage_name) {
+        for resource in resource_table::all().iter().map(xebec_kinds::resource::Resource::storage_name) {
             let mut objects = view.list(&resource, None);
             objects.retain(|object| object.is_terminating() || !owner_references(object).is_empty());
             keys.extend(objects.iter().map(|object| ObjectKey::from_object(&resource, object)));

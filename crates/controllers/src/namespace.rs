@@ -5,8 +5,8 @@ mod remaining_content;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{namespace, object};

@@ -3,7 +3,8 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::{quota, resource_table};
+use xebec_kinds::admission::quota;
+use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;

@@ -14,8 +14,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::{resource_table, text_file};
+use xebec_api::text_file;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 pub(crate) use self::documents::parse_value;
 use self::documents::{ParsedDocument, ParsedManifest};

@@ -7,8 +7,8 @@ mod server_warnings;
 pub(crate) mod update;
 
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::Client;
+use xebec_kinds::resource::Resource;
 
 /// A connection to a cluster, for one run of the program.
 #[derive(Clone)]

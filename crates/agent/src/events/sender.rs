@@ -4,9 +4,9 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Client, Patch, Reason};
+use xebec_kinds::resource_table;
 
 use super::PodEvent;
 use super::correlator::{EventCorrelator, SendAction, SentEvent};

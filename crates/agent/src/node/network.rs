@@ -8,8 +8,8 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::{Cache, Client, Selection};
+use xebec_kinds::resource_table;
 use xebec_runtime::{NodeNetwork, Runtime};
 
 /// Keeps the runtime's pod network up to date.

@@ -10,9 +10,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use xebec_api::node_labels::is_set_by_agents;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
 use xebec_client::{Client, Patch, Reason};
+use xebec_kinds::resource_table;
 
 use super::RUNTIME_HANDLER;
 use super::capacity::CapacityReader;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 use xebec_rpc::object;
 use xebec_rpc::v1;
 

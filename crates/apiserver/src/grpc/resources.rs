@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::{Stream, StreamExt};
 use tonic::{Request, Response, Status};
 use xebec_api::error::ApiError;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 use xebec_rpc::error::to_status;
 use xebec_rpc::object;
 use xebec_rpc::v1;

@@ -1,10 +1,10 @@
 //! Stage 4: checks that the body is an object of the requested kind, name and namespace, that it is
 //! not nested too deeply, and that the kind has all of its fields.
 
-use xebec_api::check;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::decoding;
+use xebec_kinds::resource::Resource;
 
 use crate::object_rules::depth;
 use crate::{FieldValidation, RequestContext, Target};
@@ -97,7 +97,8 @@ fn check_fields(
     }
     let row = target.row;
     let explained = ctx.field_validation == FieldValidation::Explained;
-    let decoded = if explained { check::decode(row, object) } else { check::decode_known(row, object) };
+    let decoded =
+        if explained { decoding::decode(row, object) } else { decoding::decode_and_prune(row, object) };
     match decoded {
         Ok(unknown) if unknown.is_empty() => Ok(()),
         Ok(unknown) if explained => Err(ApiError::invalid(row.group, row.kind, object.name(), unknown)),

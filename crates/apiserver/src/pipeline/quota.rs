@@ -6,7 +6,7 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::quota::{self, ResourceList};
+use xebec_kinds::admission::quota::{self, ResourceList};
 use xebec_state::{Key, Precondition};
 
 use super::{AdmissionContext, forbidden};

@@ -4,8 +4,8 @@
 //! already has.
 
 use xebec_api::error::ApiError;
-use xebec_api::metadata;
 use xebec_api::object::Object;
+use xebec_kinds::metadata;
 
 use super::AdmissionContext;
 use crate::RequestContext;

@@ -2,7 +2,7 @@
 //! leader's controllers and node agents get none, as nobody reads them.
 
 use xebec_api::object::Object;
-use xebec_api::{effect, warnings};
+use xebec_kinds::{unsupported, warnings};
 
 use super::AdmissionContext;
 
@@ -12,7 +12,11 @@ pub(super) fn find_without_effect(
     new: &Object,
     old: Option<&Object>,
 ) -> Vec<String> {
-    if admission.ctx.wants_warnings() { effect::warnings(admission.target.row, new, old) } else { Vec::new() }
+    if admission.ctx.wants_warnings() {
+        unsupported::warnings(admission.target.row, new, old)
+    } else {
+        Vec::new()
+    }
 }
 
 /// Adds the warnings once the object has passed all checks.

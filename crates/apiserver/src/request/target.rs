@@ -4,8 +4,8 @@ use std::fmt;
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 use xebec_state::Key;
 
 /// A resource, with the namespace, name and subresource of a request.

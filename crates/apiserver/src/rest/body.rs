@@ -11,13 +11,13 @@ use http::header::CONTENT_TYPE;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::facts;
 use xebec_api::object::Object;
-use xebec_api::protobuf;
-use xebec_api::resource::Resource;
 use xebec_api::text_file;
-use xebec_api::text_format::yaml::YamlError;
-use xebec_api::text_format::{ParsedValue, json, yaml};
+use xebec_kinds::resource::Resource;
+use xebec_schema::protobuf;
+use xebec_schema::schema_table;
+use xebec_schema::text_format::yaml::YamlError;
+use xebec_schema::text_format::{ParsedValue, json, yaml};
 
 /// The maximum size of a body, also after decompression, as in Kubernetes.
 const MAX_BYTES: usize = 3 * 1024 * 1024;
@@ -104,7 +104,7 @@ impl RawBody {
             Encoding::Yaml => {
                 let text = text_file::decode(self.bytes.to_vec())
                     .map_err(|error| bad_request(format!("the request body is not valid YAML: {error}")))?;
-                let object_type = row.and_then(|row| facts::of_kind(&row.api_version(), row.kind));
+                let object_type = row.and_then(|row| schema_table::for_kind(&row.api_version(), row.kind));
                 yaml::parse(&text, object_type, MAX_BYTES).map_err(|error| yaml_error(&error))
             }
             Encoding::Protobuf => protobuf::decode(&self.bytes)

@@ -13,8 +13,8 @@ use axum::response::Response;
 use axum::routing::get;
 use http::StatusCode;
 use serde_json::{Value, json};
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 use super::{Reply, RestApi, negotiate, no_such_resource};
 
@@ -91,7 +91,7 @@ fn negotiate_form(
 /// All kinds: stored kinds, then reviews, then metrics. Metrics come last because they share names with
 /// stored kinds.
 fn served() -> impl Iterator<Item = &'static Resource> {
-    resource_table::all_versions().chain(resource_table::reviews()).chain(resource_table::measured())
+    resource_table::all_versions().chain(resource_table::reviews()).chain(resource_table::metrics())
 }
 
 /// The resources of a group and version.

@@ -9,7 +9,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::text_format::yaml;
+use xebec_schema::text_format::yaml;
 
 use super::compression;
 use super::negotiate::{self, MediaType};

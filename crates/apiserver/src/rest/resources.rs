@@ -10,7 +10,7 @@ use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::body::{self, RawBody, unsupported};
 use super::path::{self, ResourcePath};

@@ -4,8 +4,8 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::table_view;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::table_view;
 
 use super::query::Query;
 use super::represent::metadata_only;
@@ -107,7 +107,7 @@ fn capital(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use xebec_api::resource_table;
+    use xebec_kinds::resource_table;
 
     #[test]
     fn upper_case_column_titles_equal_the_headers() {

@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 use xebec_api::object::Object;
-use xebec_api::pod_security::{Level, label};
+use xebec_kinds::admission::pod_security::{Level, label};
 
 /// The level and version of each mode, and the exempt namespaces.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

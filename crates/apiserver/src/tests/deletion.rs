@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::error::{FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::{TestServer, admin, api, config_map, object, pod, target};
 use crate::{Binding, DeleteOptions, Patch, Propagation, RequestContext, Target};

@@ -153,7 +153,7 @@ async fn everything_served_can_be_discovered() {
     let service = ResourcesService::new(api.0.clone());
     let found =
         service.discover(admin_request(v1::DiscoverRequest {})).await.expect("discovered").into_inner();
-    assert_eq!(found.resources.len(), xebec_api::resource_table::all().len());
+    assert_eq!(found.resources.len(), xebec_kinds::resource_table::all().len());
     let pods = found.resources.iter().find(|row| row.resource == "pods").expect("pods");
     assert_eq!((pods.kind.as_str(), pods.short_names.as_slice()), ("Pod", &["po".to_owned()][..]));
 }

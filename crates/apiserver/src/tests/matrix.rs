@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 use super::samples::{sample, status};
 use super::{TestServer, admin, api, events};

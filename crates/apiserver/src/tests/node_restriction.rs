@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::{TestServer, admin, api, certificate, object, target, user};
 use crate::authentication::Credentials;

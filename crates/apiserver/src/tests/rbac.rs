@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::{TestServer, admin, api, object, pod, target, user};
 use crate::{

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 
 use super::object;
 
@@ -113,7 +113,7 @@ pub(super) fn status(row: &Resource, name: &str) -> Value {
     let fits = |status: &Value| {
         let mut object = sample(row, name);
         object.set(&["status"], status.clone());
-        (row.check)(&object).is_ok_and(|unknown| unknown.is_empty())
+        row.unknown_fields(&object).is_ok_and(|unknown| unknown.is_empty())
     };
     candidates.into_iter().find(fits).unwrap_or_else(|| panic!("no status fits {}", row.kind))
 }

@@ -8,7 +8,7 @@ use futures::stream::{self, BoxStream};
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 use xebec_rpc::v1::{self, attach_request, exec_request};
 
 use super::rbac::{binding, person, put, role};

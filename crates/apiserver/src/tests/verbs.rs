@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use serde_json::json;
 use xebec_api::error::Reason;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::{admin, api, config_map, object, pod, target, user};
 use crate::{Binding, DeleteOptions, ListOptions, Patch, Target, WatchKind, WatchOptions};

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::{admin, api, events, object, target};
 use crate::pipeline::WriteDecision;

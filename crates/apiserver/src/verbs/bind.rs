@@ -10,8 +10,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
+use xebec_kinds::resource_table;
 use xebec_state::{Key, Precondition, State, Transaction};
 
 use super::{read, record_fields, revision};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 use xebec_state::{Precondition, State};
 
 use super::{
@@ -76,7 +76,7 @@ impl ApiServer {
 
 /// Stage 4 for objects that are created through a subresource.
 fn check_subresource_body(ctx: &RequestContext, target: &Target, body: &mut Object) -> Result<(), ApiError> {
-    let Some(row) = resource_table::body_of(&target.subresource) else { return Ok(()) };
+    let Some(row) = resource_table::subresource_kind(&target.subresource) else { return Ok(()) };
     // Both versions are the same kind. Kubernetes accepts the old one permanently.
     if body.api_version() == "policy/v1beta1" && row.kind == "Eviction" {
         body.set(&["apiVersion"], row.api_version());

@@ -5,10 +5,10 @@
 //! concurrent evictions is decided again.
 
 use serde_json::{Value, json};
-use xebec_api::disruption::{self, DisruptionBudgetStatus};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::pod::{is_ready, is_terminal, phase};
+use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read, revision};

@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch::error::RecvError;
 use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::field_selector::FieldSelector;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
 use super::{method_not_allowed, stored_form};

@@ -11,7 +11,7 @@ use std::future::ready;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::{facts, strategic_merge};
+use xebec_schema::{schema_table, strategic_merge};
 
 use super::{read, scale, stored_form, update};
 use crate::pipeline::decode::BodyKind;
@@ -66,7 +66,7 @@ impl ApiServer {
 /// Applies the patch to `base`. The result has a `resourceVersion` only if the patch sets one: the
 /// version of `base` is not a precondition.
 fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError> {
-    let facts = facts::of_kind(base.api_version(), base.kind());
+    let facts = schema_table::for_kind(base.api_version(), base.kind());
     let mut value = base.into_value();
     match patch {
         Patch::Merge(patch) if patch.is_object() => json_patch::merge(&mut value, patch),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use xebec_api::error::ApiError;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
 use super::require_active_namespace;

@@ -5,7 +5,7 @@
 
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
-use xebec_api::{check, resource_table};
+use xebec_kinds::{decoding, resource_table};
 
 use crate::Target;
 
@@ -41,7 +41,7 @@ pub(super) fn encode(target: &Target, mut object: Object, old: Option<&Object>) 
     }
     (form.encode)(&mut object);
     // The contents of the annotations are validated here for the first time.
-    match check::decode_known(target.stored().row, &mut object) {
+    match decoding::decode_and_prune(target.stored().row, &mut object) {
         Ok(_) => Ok(object),
         Err(cause) => refuse(object.name(), vec![cause]),
     }

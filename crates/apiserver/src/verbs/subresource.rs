@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 
 use crate::object_rules::metadata;
 
@@ -62,7 +62,7 @@ fn is_empty(value: Option<&Value>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::resource_table;
+    use xebec_kinds::resource_table;
 
     use super::*;
 

@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 use xebec_rpc::v1::watch_event::Type;
 
 /// Storage name, namespace, name.

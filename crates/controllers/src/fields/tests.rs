@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::json;
-use xebec_api::facts::{self, Scalar, Shape};
+use xebec_schema::schema_table::{self, Scalar, Shape};
 
 use super::typed::{Boolean, IntOrText, List, Struct, Text, TextList, TextMap, Time};
 use super::*;
@@ -34,19 +34,19 @@ impl FieldType for Boolean {
 
 impl FieldType for Time {
     fn matches(shape: &Shape) -> bool {
-        *shape == Shape::Type(facts::TIME)
+        *shape == Shape::Type(schema_table::TIME)
     }
 }
 
 impl FieldType for IntOrText {
     fn matches(shape: &Shape) -> bool {
-        *shape == Shape::Type(facts::INT_OR_STRING)
+        *shape == Shape::Type(schema_table::INT_OR_STRING)
     }
 }
 
 impl FieldType for Struct {
     fn matches(shape: &Shape) -> bool {
-        *shape == Shape::Type(facts::RAW_EXTENSION) || struct_type(shape).is_some()
+        *shape == Shape::Type(schema_table::RAW_EXTENSION) || struct_type(shape).is_some()
     }
 }
 
@@ -68,16 +68,17 @@ impl FieldType for TextMap {
     }
 }
 
-fn struct_type(shape: &Shape) -> Option<&'static facts::Type> {
+fn struct_type(shape: &Shape) -> Option<&'static schema_table::TypeSchema> {
     let Shape::Type(name) = shape else { return None };
-    facts::get(name).filter(|schema_type| schema_type.scalar.is_none())
+    schema_table::get(name).filter(|schema_type| schema_type.scalar.is_none())
 }
 
 /// Checks that each of the schema types, such as `core.v1.Pod`, has the field with the type `T`.
 pub(super) fn check_schema<P, T: FieldType>(type_names: &[&str], field: &Field<P, T>) -> Result<(), String> {
     let path = field.path.join(".");
     for name in type_names {
-        let root = facts::all().iter().find(|schema_type| schema_type.name.ends_with(&format!(".{name}")));
+        let root =
+            schema_table::all().iter().find(|schema_type| schema_type.name.ends_with(&format!(".{name}")));
         let root = Shape::Type(root.ok_or(format!("unknown type {name}"))?.name);
         let shape =
             field.path.iter().try_fold(&root, |shape, key| Some(&struct_type(shape)?.field(key)?.shape));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::waits_for_dependents;
 use crate::fields::owner_reference;

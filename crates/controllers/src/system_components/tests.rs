@@ -50,10 +50,10 @@ fn created_objects_are_valid() {
     let mut cluster = TestCluster::new();
     cluster.run_controllers(&[&SystemComponents]);
     for object in cluster.objects.values() {
-        let row = xebec_api::resource_table::by_kind(object.api_version(), object.kind())
+        let row = xebec_kinds::resource_table::by_kind(object.api_version(), object.kind())
             .expect("the kind is known");
         assert_eq!(row.strategy.validate(object), [], "{}", object.name());
-        assert_eq!((row.check)(object), Ok(Vec::new()), "{}", object.name());
+        assert_eq!(row.unknown_fields(object), Ok(Vec::new()), "{}", object.name());
     }
 }
 

@@ -11,10 +11,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::selector::LabelSelector;
 use xebec_api::time::rfc3339;
 use xebec_api::well_known::SERVICE_NAME;
+use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;

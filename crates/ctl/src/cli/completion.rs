@@ -4,7 +4,7 @@
 mod shells;
 
 use clap::{Arg, Command, CommandFactory as _};
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use crate::cli::Cli;
 

@@ -3,8 +3,8 @@
 
 use clap::{Args, ValueEnum};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::Settings;
+use xebec_kinds::resource::Resource;
 
 use crate::session::Session;
 

@@ -4,7 +4,7 @@
 use anyhow::Result;
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::commands::get::{OutputFormat, full_value};

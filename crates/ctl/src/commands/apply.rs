@@ -9,11 +9,11 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use clap::Args;
 use prune::{PruneArgs, Pruner};
-use xebec_api::metadata::MAX_ANNOTATIONS_BYTES;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_api::selector::LabelSelector;
 use xebec_client::ApiError;
+use xebec_kinds::metadata::MAX_ANNOTATIONS_BYTES;
+use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};

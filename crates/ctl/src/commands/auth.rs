@@ -6,7 +6,7 @@ use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::resource_table::find_review;
+use xebec_kinds::resource_table::find_review;
 
 use crate::output::{Output, text_table};
 use crate::selection::resource_arg;

@@ -20,7 +20,7 @@ use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::apply::describe_error;

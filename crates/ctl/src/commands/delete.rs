@@ -7,8 +7,8 @@ use anyhow::{Result, anyhow};
 use clap::{ArgAction, Args, ValueEnum};
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::{ApiError, Cache, DeleteParams, Propagation, Reason, Selection};
+use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::durations;

@@ -16,8 +16,8 @@ mod workload;
 use anyhow::{Result, anyhow, bail};
 use clap::{ArgAction, Args};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::{ListParams, Reason};
+use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;

@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::text_format::yaml;
+use xebec_kinds::resource::Resource;
+use xebec_schema::text_format::yaml;
 
 use crate::commands::apply::encode_string_data;
 use crate::manifest::{self, ManifestArgs, merge, private_dir};

@@ -7,10 +7,10 @@ use std::process::Command;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_api::text_file;
-use xebec_api::text_format::yaml;
 use xebec_client::ApiError;
+use xebec_kinds::resource::Resource;
+use xebec_schema::text_format::yaml;
 
 use crate::manifest::{self, private_dir};
 use crate::output::{Output, warning};

@@ -4,8 +4,8 @@ use anyhow::{Result, anyhow};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
-use xebec_api::table_view;
 use xebec_client::{Cache, Change, ListParams, Selection};
+use xebec_kinds::table_view;
 use xebec_why::event_time;
 
 use crate::output::{Output, text_table};

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::Value;
-use xebec_api::openapi;
+use xebec_kinds::openapi;
 use xebec_why::similar_name;
 
 use crate::output::{Output, wrap};

@@ -4,7 +4,7 @@ use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::commands::get::{StructuredFormat, print_value};

@@ -7,8 +7,8 @@ mod watch;
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::ListParams;
+use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
 use crate::output::jsonpath::JsonPath;

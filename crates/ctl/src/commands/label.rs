@@ -4,8 +4,8 @@ use anyhow::{Result, bail};
 use clap::Args;
 use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::Patch;
+use xebec_kinds::resource::Resource;
 
 use crate::output::Output;
 use crate::output::printable::printable;

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use xebec_api::resource::Resource;
 use xebec_api::text_file;
-use xebec_api::text_format::ParsedValue;
 use xebec_client::Patch;
+use xebec_kinds::resource::Resource;
+use xebec_schema::text_format::ParsedValue;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::manifest::{self, ManifestArgs};

@@ -7,8 +7,8 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::ApiError;
+use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::commands::apply::describe_error;

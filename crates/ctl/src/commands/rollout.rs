@@ -11,8 +11,8 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
-use xebec_api::resource::Resource;
 use xebec_client::{Cache, ListParams, Patch, Selection};
+use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
 use crate::output::Output;

@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_api::pod::phase;
-use xebec_api::resource::Resource;
 use xebec_client::DeleteParams;
+use xebec_kinds::resource::Resource;
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
 

@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::output::Output;
@@ -151,7 +151,7 @@ fn template_path(resource: &Resource) -> Result<&'static [&'static str]> {
 
 /// The matching containers and init containers of an object.
 fn containers_mut<'a>(object: &'a mut Object, pattern: &str) -> Result<Vec<&'a mut Value>> {
-    let resource = xebec_api::resource_table::by_kind(object.api_version(), object.kind());
+    let resource = xebec_kinds::resource_table::by_kind(object.api_version(), object.kind());
     let path = template_path(resource.ok_or_else(|| anyhow::anyhow!("unknown kind {}", object.kind()))?)?;
     let name = object.name().to_owned();
     let spec = path.iter().try_fold(object.as_map_mut(), |map, key| map.get_mut(*key)?.as_object_mut());

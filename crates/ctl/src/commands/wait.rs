@@ -8,8 +8,8 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, timeout_at};
-use xebec_api::resource::Resource;
 use xebec_client::{Cache, Selection};
+use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
 use crate::output::Output;

@@ -9,8 +9,8 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
-use xebec_api::resource::Resource;
 use xebec_client::{ApiError, Reason};
+use xebec_kinds::resource::Resource;
 use xebec_why::{ClusterFacts, Explanation};
 
 use crate::commands::get::{StructuredFormat, print_value};

@@ -3,9 +3,10 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::text_format::{ParsedValue, json, yaml};
-use xebec_api::{facts, resource_table};
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
+use xebec_schema::schema_table;
+use xebec_schema::text_format::{ParsedValue, json, yaml};
 
 use super::DocumentPosition;
 
@@ -24,7 +25,8 @@ pub(crate) fn parse_value(text: &str, resource: Option<&Resource>) -> Result<Par
     if let Some(parsed) = is_json.then(|| json::parse(text.as_bytes()).ok()).flatten() {
         return Ok(parsed);
     }
-    let object_type = resource.and_then(|resource| facts::of_kind(&resource.api_version(), resource.kind));
+    let object_type =
+        resource.and_then(|resource| schema_table::for_kind(&resource.api_version(), resource.kind));
     yaml::parse(text, object_type, max_json_bytes(text)).map_err(|error| error.to_string())
 }
 

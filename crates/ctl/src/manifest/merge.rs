@@ -5,8 +5,8 @@
 //! merge item by item if their schema has a merge key; other lists are replaced.
 
 use serde_json::{Map, Value};
-use xebec_api::facts::{self, Field, List, Shape, Type};
 use xebec_api::object::Object;
+use xebec_schema::schema_table::{self, FieldSchema, ListType, Shape, TypeSchema};
 
 use crate::manifest::server_fields::without_server_fields;
 
@@ -43,7 +43,7 @@ pub(crate) fn three_way_merge(manifest: &Object, live: &Object) -> Object {
     let original = live.annotation(LAST_APPLIED).and_then(|text| Object::from_json(text.as_bytes()).ok());
     let original = original.map(|manifest| without_server_state(&manifest));
     let modified = with_last_applied(manifest);
-    let facts = facts::of_kind(manifest.api_version(), manifest.kind());
+    let facts = schema_table::for_kind(manifest.api_version(), manifest.kind());
     let (original, modified) = (original.as_ref().map(Object::as_map), modified.as_map());
     Object::from_map(merge_maps(original, modified, live.as_map().clone(), facts))
 }
@@ -55,7 +55,7 @@ fn merge_value(
     original: Option<&Value>,
     modified: &Value,
     live: Option<Value>,
-    field: Option<&'static Field>,
+    field: Option<&'static FieldSchema>,
 ) -> Value {
     let has_strategy =
         |strategy: &str| field.is_some_and(|field| field.patch_strategy.split(',').any(|it| it == strategy));
@@ -84,19 +84,19 @@ fn switches_variant(modified: &JsonMap, live: &JsonMap) -> bool {
 }
 
 /// The type of a field, or of the items of a list.
-fn element_type(field: &'static Field) -> Option<&'static Type> {
+fn element_type(field: &'static FieldSchema) -> Option<&'static TypeSchema> {
     let shape: &Shape = match &field.shape {
         Shape::List(item) => item,
         shape => shape,
     };
-    if let Shape::Type(name) = shape { facts::get(name) } else { None }
+    if let Shape::Type(name) = shape { schema_table::get(name) } else { None }
 }
 
 fn merge_maps(
     original: Option<&JsonMap>,
     modified: &JsonMap,
     mut merged: JsonMap,
-    facts: Option<&'static Type>,
+    facts: Option<&'static TypeSchema>,
 ) -> JsonMap {
     for key in original.into_iter().flat_map(Map::keys) {
         if !modified.contains_key(key) {
@@ -118,7 +118,7 @@ fn merge_lists(
     original: &[Value],
     modified: &[Value],
     live: Vec<Value>,
-    field: Option<&'static Field>,
+    field: Option<&'static FieldSchema>,
 ) -> Vec<Value> {
     let keys = field.map(merge_keys).unwrap_or_default();
     let find = |list: &[Value], item_to_find: &Value| {
@@ -151,8 +151,8 @@ struct MergeKey {
 }
 
 /// The merge keys of a list, from its schema. Lists of plain values have none.
-fn merge_keys(field: &'static Field) -> Vec<MergeKey> {
-    let mut names: Vec<&str> = field.list.into_iter().flat_map(List::keys).collect();
+fn merge_keys(field: &'static FieldSchema) -> Vec<MergeKey> {
+    let mut names: Vec<&str> = field.list.into_iter().flat_map(ListType::keys).collect();
     if !field.merge_key.is_empty() && !names.contains(&field.merge_key) {
         names = vec![field.merge_key];
     }

@@ -3,8 +3,8 @@
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::ListParams;
+use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
 use crate::selection::resource_arg;

@@ -1,8 +1,8 @@
 //! Parses the resource arguments of a command: `TYPE`, `TYPE NAME…`, `TYPE/NAME…`, `TYPE,TYPE` or `all`.
 
 use anyhow::{Result, anyhow, bail};
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 /// The kinds that `all` selects, as in kubectl.
 const ALL_KINDS: &[&str] = &[

@@ -3,8 +3,8 @@
 
 use anyhow::Result;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::{ApiError, Reason};
+use xebec_kinds::resource::Resource;
 
 use crate::session::Session;
 

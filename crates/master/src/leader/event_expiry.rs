@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::parse;
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
+use xebec_kinds::resource_table;
 
 use crate::leader::LeaderTerm;
 use crate::leader::state_changes;

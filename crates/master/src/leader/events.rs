@@ -8,10 +8,10 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::{parse, rfc3339};
 use xebec_apiserver::{RequestContext, Target};
 use xebec_controllers::EventRecord;
+use xebec_kinds::resource_table;
 use xebec_state::Key;
 
 use crate::leader::event_aggregator::{COMBINED_PREFIX, EventAggregator, digest};

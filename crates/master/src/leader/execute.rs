@@ -3,9 +3,9 @@
 use futures::future::join_all;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_apiserver::{ApiServer, DeleteOptions, Propagation, RequestContext, Target};
 use xebec_controllers::Action;
+use xebec_kinds::resource_table;
 
 use crate::leader::{LeaderTerm, events};
 

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{Binding, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
+use xebec_kinds::resource_table;
 use xebec_scheduler::{
     NamespaceLabels, PodInfo, SchedulingDecision, SchedulingOutcome, is_pending, schedule,
 };

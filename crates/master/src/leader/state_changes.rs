@@ -46,7 +46,7 @@ pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
 fn storage_names() -> impl Iterator<Item = &'static str> {
     static NAMES: std::sync::OnceLock<Vec<String>> = std::sync::OnceLock::new();
     let names = NAMES.get_or_init(|| {
-        xebec_api::resource_table::all().iter().map(xebec_api::resource::Resource::storage_name).collect()
+        xebec_kinds::resource_table::all().iter().map(xebec_kinds::resource::Resource::storage_name).collect()
     });
     names.iter().map(String::as_str)
 }

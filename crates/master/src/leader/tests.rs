@@ -12,11 +12,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::fake::{MemoryStore, ProposalFault};
 use xebec_apiserver::{ApiServer, DeleteOptions, RequestContext, Settings, Target, system_objects};
 use xebec_controllers::{Action, ClusterSettings, ClusterView, Controller, ObjectKey, Plan};
+use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
 
 use super::execute::execute;

@@ -1,8 +1,8 @@
 //! Explains objects of all other kinds: by their conditions, by their last warning event, and by
 //! whether the cluster supports the kind.
 
-use xebec_api::effect;
 use xebec_api::object::Object;
+use xebec_kinds::unsupported;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::{object_items, text};
@@ -19,7 +19,7 @@ fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
 /// Explains an object of a kind that this version ignores, and suggests an alternative. `None` for
 /// other kinds.
 pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
-    let meaning = effect::ignored_kind(object.kind())?;
+    let meaning = unsupported::reason_for_kind(object.kind())?;
     let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
     Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
         "StatefulSet" => "Use a Deployment with one replica and the same template.",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;

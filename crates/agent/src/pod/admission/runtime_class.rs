@@ -2,8 +2,8 @@
 //! other nodes.
 
 use k8s_openapi::api::core::v1::Pod;
-use xebec_api::resource_table;
 use xebec_client::Client;
+use xebec_kinds::resource_table;
 
 use crate::node::RUNTIME_HANDLER;
 

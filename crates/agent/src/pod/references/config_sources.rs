@@ -8,8 +8,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use tokio::time::Instant;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::Client;
+use xebec_kinds::resource_table;
 
 /// The entries of a ConfigMap or a Secret.
 pub(crate) type SourceEntries = BTreeMap<String, Vec<u8>>;

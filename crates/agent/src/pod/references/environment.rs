@@ -7,8 +7,8 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Container, EnvFromSource, EnvVarSource};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::Cache;
+use xebec_kinds::resource_table;
 
 use super::config_sources::{SourceCache, SourceFreshness, SourceRef};
 use super::downward_api;

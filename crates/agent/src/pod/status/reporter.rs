@@ -8,8 +8,8 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::{ApiError, Client, Reason};
+use xebec_kinds::resource_table;
 
 use crate::clock::Clock;
 use crate::pod::status;

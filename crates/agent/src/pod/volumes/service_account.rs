@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use k8s_openapi::api::core::v1::Container;
-use xebec_api::resource_table;
 use xebec_client::Client;
+use xebec_kinds::resource_table;
 
 use super::atomic_writer::{VolumeFile, VolumeFiles};
 use super::sandbox_writer::SandboxWriter;

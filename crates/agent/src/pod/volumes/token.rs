@@ -7,9 +7,9 @@ use std::sync::{Mutex, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::parse;
 use xebec_client::Client;
+use xebec_kinds::resource_table;
 
 use crate::clock::Clock;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::LifecycleHandler;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_client::{DeleteParams, Reason};
+use xebec_kinds::resource_table;
 use xebec_runtime::{Runtime, RuntimeError};
 
 use super::hooks::HookTarget;

@@ -1,9 +1,9 @@
 //! Applies LimitRanges: sets the defaults before validation and checks the limits after it.
 
 use xebec_api::error::ApiError;
-use xebec_api::limit_range;
 use xebec_api::object::Object;
 use xebec_api::pod::qos_class;
+use xebec_kinds::admission::limit_range;
 
 use super::memory_toleration;
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -20,7 +20,7 @@ pub(crate) fn give_defaults(
     if old.is_some() || admission.target.row.storage_name() != "pods" {
         return Ok(());
     }
-    if limit_range::give_defaults(&ranges(admission)?, new) {
+    if limit_range::apply_defaults(&ranges(admission)?, new) {
         new.set(&["status", "qosClass"], qos_class(new));
         // With the default requests the pod is no longer `BestEffort`.
         memory_toleration::add(new, None);

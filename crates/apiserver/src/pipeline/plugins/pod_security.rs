@@ -6,7 +6,7 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::pod_security::violation;
+use xebec_kinds::admission::pod_security::violation;
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};

@@ -1,7 +1,7 @@
 //! Aggregated discovery: all groups, versions and resources in one document.
 
 use serde_json::{Value, json};
-use xebec_api::resource::Resource;
+use xebec_kinds::resource::Resource;
 
 use super::super::negotiate::MediaRange;
 use super::{rows, verbs, versions};

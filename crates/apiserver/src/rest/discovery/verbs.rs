@@ -1,8 +1,8 @@
 //! The verbs, subresources and categories that discovery lists for each resource. Only what this
 //! server implements is listed.
 
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 const STORED: &[&str] = &["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 const STORED_WITHOUT_DELETECOLLECTION: &[&str] =
@@ -48,7 +48,7 @@ pub(super) struct SubresourceVerbs {
 pub(super) fn for_resource(row: &Resource) -> &'static [&'static str] {
     match row {
         row if resource_table::is_review(row) => CREATE_ONLY,
-        row if resource_table::is_measured(row) => READ,
+        row if resource_table::is_metrics(row) => READ,
         row if row.has_deletecollection() => STORED,
         _ => STORED_WITHOUT_DELETECOLLECTION,
     }

@@ -12,7 +12,7 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
-use xebec_api::openapi;
+use xebec_kinds::openapi;
 
 /// The Kubernetes release that the tables are generated from.
 const RELEASE: &str = "v1.35";

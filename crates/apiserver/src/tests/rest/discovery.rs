@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use xebec_api::resource_table;
+use xebec_kinds::resource_table;
 
 use super::{RestFixture, TestRequest};
 
@@ -73,7 +73,7 @@ async fn all_discovery_forms_agree() {
     let plain = plain(&rest).await;
     assert_eq!(aggregated(&rest, V2, "apidiscovery.k8s.io/v2").await, plain);
     assert_eq!(aggregated(&rest, BETA, "apidiscovery.k8s.io/v2beta1").await, plain);
-    for row in resource_table::all().iter().chain(resource_table::reviews()).chain(resource_table::measured())
+    for row in resource_table::all().iter().chain(resource_table::reviews()).chain(resource_table::metrics())
     {
         let name = json!(row.api_version());
         let expected = format!("{name} \"{}\" ", row.plural);

@@ -1,8 +1,8 @@
 //! The REST verbs of every kind in the resource table.
 
 use serde_json::{Value, json};
-use xebec_api::resource::Resource;
-use xebec_api::resource_table;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::resource_table;
 
 use super::super::samples::{sample, status};
 use super::{METADATA, RestFixture, TABLE, TestRequest};

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_api::time::rfc3339;
+use xebec_kinds::resource_table;
 
 use super::{ObjectId, TestCluster, generate_name_or_name, storage_name};
 use crate::plan::{Action, Plan};

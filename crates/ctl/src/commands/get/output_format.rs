@@ -5,7 +5,7 @@ use std::str::FromStr;
 use anyhow::{Result, anyhow, bail};
 use serde_json::Value;
 use xebec_api::text_file;
-use xebec_api::text_format::yaml;
+use xebec_schema::text_format::yaml;
 
 use super::print::pretty_json;
 use crate::output::go_template::GoTemplate;

@@ -6,9 +6,9 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_api::resource::Resource;
-use xebec_api::table_view;
-use xebec_api::text_format::yaml;
+use xebec_kinds::resource::Resource;
+use xebec_kinds::table_view;
+use xebec_schema::text_format::yaml;
 
 use super::{GetArgs, OutputFormat, StructuredFormat};
 use crate::output::jsonpath::{JsonPath, scalar};

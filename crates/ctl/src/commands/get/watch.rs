@@ -7,8 +7,8 @@ use std::sync::Arc;
 use anyhow::{Result, anyhow, bail};
 use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::{Cache, Change, ListParams, Selection};
+use xebec_kinds::resource::Resource;
 
 use super::print::{cells, column_cells, full_value, headers, headings};
 use super::{GetArgs, OutputFormat, StructuredFormat, print_value};

@@ -6,9 +6,9 @@
 use std::path::PathBuf;
 
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::text_format::yaml;
 use xebec_client::{ApiError, DeleteParams, Reason};
+use xebec_kinds::resource::Resource;
+use xebec_schema::text_format::yaml;
 
 use crate::cli::dry_run::{DryRunArgs, DryRunMode};
 use crate::commands::delete::{delete_found, wait_until_gone};

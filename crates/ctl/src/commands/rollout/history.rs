@@ -3,10 +3,10 @@
 use anyhow::{Result, bail};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
-use xebec_api::text_format::yaml;
 use xebec_api::well_known::{CHANGE_CAUSE, REVISION};
 use xebec_client::ListParams;
+use xebec_kinds::resource::Resource;
+use xebec_schema::text_format::yaml;
 
 use crate::output::{Output, text_table};
 use crate::selection::resource_arg;

@@ -3,8 +3,8 @@
 
 use anyhow::{Result, anyhow};
 use xebec_api::object::Object;
-use xebec_api::resource::Resource;
 use xebec_client::Patch;
+use xebec_kinds::resource::Resource;
 
 use super::history;
 use crate::session::Session;

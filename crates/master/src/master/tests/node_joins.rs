@@ -3,9 +3,9 @@
 use rcgen::PublicKeyData as _;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::resource_table;
 use xebec_apiserver::node_key::{NODE_KEY, bound_to, describe};
 use xebec_apiserver::{DeleteOptions, Target};
+use xebec_kinds::resource_table;
 use xebec_rpc::v1::cluster_server::Cluster as _;
 
 use super::*;

@@ -1,0 +1,7 @@
+//! The calculations behind admission policies. The API server enforces their results, and controllers
+//! report them in statuses, so both always agree.
+
+pub mod disruption;
+pub mod limit_range;
+pub mod pod_security;
+pub mod quota;

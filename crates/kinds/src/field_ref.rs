@@ -1,0 +1,201 @@
+//! A reference to a field of an object, for validation: the field's value and its path.
+//!
+//! A missing field has the value `null`. Errors name the path, as in `spec.containers[0].image`.
+
+use serde_json::{Map, Value};
+use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+
+static MISSING: Value = Value::Null;
+
+/// A field's value and its path.
+#[derive(Clone)]
+pub(crate) struct FieldRef<'a> {
+    pub(crate) path: String,
+    pub(crate) value: &'a Value,
+}
+
+impl<'a> FieldRef<'a> {
+    /// A top-level field.
+    pub(crate) fn field(object: &'a Object, name: &str) -> Self {
+        Self { path: name.to_owned(), value: object.get(&[name]).unwrap_or(&MISSING) }
+    }
+
+    /// A field that does not exist.
+    pub(crate) fn missing() -> Self {
+        Self { path: String::new(), value: &MISSING }
+    }
+
+    /// The field `name` of this object.
+    pub(crate) fn key(&self, name: &str) -> Self {
+        Self { path: format!("{}.{name}", self.path), value: self.value.get(name).unwrap_or(&MISSING) }
+    }
+
+    /// The items of the list in the field `name`.
+    pub(crate) fn items(&self, name: &str) -> Vec<Self> {
+        self.key(name).elements()
+    }
+
+    /// The items of this list.
+    pub(crate) fn elements(&self) -> Vec<Self> {
+        let items = self.value.as_array().into_iter().flatten().enumerate();
+        items.map(|(index, value)| Self { path: format!("{}[{index}]", self.path), value }).collect()
+    }
+
+    /// The quantity in this field, if it is a string with a valid one.
+    pub(crate) fn quantity(&self) -> Option<Quantity> {
+        Quantity::parse(self.value.as_str()?).ok()
+    }
+
+    /// The entries of this map. Their paths have the key in brackets.
+    pub(crate) fn entries(&self) -> Vec<(&'a str, Self)> {
+        let entries = self.value.as_object().into_iter().flatten();
+        entries
+            .map(|(key, value)| (key.as_str(), Self { path: format!("{}[{key}]", self.path), value }))
+            .collect()
+    }
+
+    pub(crate) fn map(&self) -> Option<&'a Map<String, Value>> {
+        self.value.as_object()
+    }
+
+    pub(crate) fn is_set(&self) -> bool {
+        !self.value.is_null()
+    }
+
+    /// The string value, or `""` if this is not a string.
+    pub(crate) fn text(&self) -> &'a str {
+        self.value.as_str().unwrap_or_default()
+    }
+
+    /// The string in the field `name`, or `""` if there is none.
+    pub(crate) fn text_of(&self, name: &str) -> &'a str {
+        self.value.get(name).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    pub(crate) fn int(&self) -> Option<i64> {
+        self.value.as_i64()
+    }
+
+    pub(crate) fn is_true(&self) -> bool {
+        self.value == &Value::Bool(true)
+    }
+
+    /// Null, `""`, `[]` or `{}`.
+    pub(crate) fn is_empty(&self) -> bool {
+        match self.value {
+            Value::Null => true,
+            Value::String(text) => text.is_empty(),
+            Value::Array(items) => items.is_empty(),
+            Value::Object(map) => map.is_empty(),
+            _ => false,
+        }
+    }
+
+    // ---- errors ----
+
+    pub(crate) fn required(&self, detail: &str) -> FieldError {
+        let colon = if detail.is_empty() { "" } else { ": " };
+        FieldError::required(self.path.clone(), format!("Required value{colon}{detail}"))
+    }
+
+    pub(crate) fn invalid(&self, detail: &str) -> FieldError {
+        // Kubernetes shows a missing string as an empty one.
+        let value = if self.is_set() { self.value.to_string() } else { "\"\"".to_owned() };
+        FieldError::invalid(self.path.clone(), format!("Invalid value: {value}: {detail}"))
+    }
+
+    pub(crate) fn forbidden(&self, detail: &str) -> FieldError {
+        FieldError::forbidden(self.path.clone(), format!("Forbidden: {detail}"))
+    }
+
+    pub(crate) fn duplicate(&self) -> FieldError {
+        let message = format!("Duplicate value: {}", self.value);
+        FieldError::new("FieldValueDuplicate", self.path.clone(), message)
+    }
+
+    pub(crate) fn not_supported(&self, supported: &[&str]) -> FieldError {
+        FieldError::not_supported(self.path.clone(), self.text(), supported)
+    }
+
+    pub(crate) fn too_long(&self, max_bytes: usize) -> FieldError {
+        let message = format!("Too long: may not be more than {max_bytes} bytes");
+        FieldError::new("FieldValueTooLong", self.path.clone(), message)
+    }
+
+    // ---- rules that several kinds share ----
+
+    /// Applies `rule` to a string. Skips any other value.
+    pub(crate) fn validate(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
+        if let Some(text) = self.value.as_str() {
+            errors.extend(rule(text).err().map(|detail| self.invalid(&detail)));
+        }
+    }
+
+    /// Applies `rule` to a string that is not empty: `""` means that the field is not set.
+    pub(crate) fn validate_unless_empty(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
+        if !self.is_empty() {
+            self.validate(rule, errors);
+        }
+    }
+
+    /// Requires a string that is not empty and applies `rule` to it.
+    pub(crate) fn require(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
+        if self.text().is_empty() { errors.push(self.required("")) } else { self.validate(rule, errors) }
+    }
+
+    /// Requires one of the `supported` strings, unless the field is empty.
+    pub(crate) fn validate_one_of(&self, supported: &[&str], errors: &mut Vec<FieldError>) {
+        if !self.text().is_empty() && !supported.contains(&self.text()) {
+            errors.push(self.not_supported(supported));
+        }
+    }
+
+    /// Requires one of the `supported` strings.
+    pub(crate) fn require_one_of(&self, supported: &[&str], errors: &mut Vec<FieldError>) {
+        if self.text().is_empty() {
+            errors.push(self.required(""))
+        } else {
+            self.validate_one_of(supported, errors)
+        }
+    }
+
+    /// Rejects a negative number.
+    pub(crate) fn validate_not_negative(&self, errors: &mut Vec<FieldError>) {
+        self.validate_at_least(0, errors);
+    }
+
+    /// Rejects a number less than `min`.
+    pub(crate) fn validate_at_least(&self, min: i64, errors: &mut Vec<FieldError>) {
+        if self.int().is_some_and(|n| n < min) {
+            errors.push(self.invalid(&format!("must be greater than or equal to {min}")));
+        }
+    }
+
+    /// Rejects a number that is not a valid port.
+    pub(crate) fn validate_port(&self, errors: &mut Vec<FieldError>) {
+        if let Some(number) = self.int() {
+            errors.extend(xebec_api::name::port_number(number).err().map(|detail| self.invalid(&detail)));
+        }
+    }
+
+    /// Requires a valid port number or port name.
+    pub(crate) fn validate_port_or_name(&self, errors: &mut Vec<FieldError>) {
+        if self.is_empty() {
+            errors.push(self.required(""));
+        }
+        self.validate_port(errors);
+        if !self.text().is_empty() {
+            self.validate(xebec_api::name::port_name, errors);
+        }
+    }
+
+    /// Requires the same value as in the `old` version of the object.
+    pub(crate) fn validate_immutable(&self, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+        if self.value != old.value {
+            errors.push(self.invalid("field is immutable"));
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! The kinds that the API serves, and their rules: defaults, validation, printer columns, warnings and
+//! admission.
+//!
+//! Start at [`resource_table`]. It has one row per kind, and each row refers to the kind's
+//! [`Strategy`](resource::Strategy).
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+
+mod address;
+pub mod admission;
+pub mod decoding;
+mod field_ref;
+pub mod field_selector;
+pub mod metadata;
+pub mod openapi;
+pub mod resource;
+pub mod resource_table;
+mod strategy;
+pub mod table_view;
+pub mod unsupported;
+pub mod warnings;

@@ -1,0 +1,315 @@
+//! Validates the `metadata` of all kinds.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use xebec_api::error::FieldError;
+use xebec_api::name;
+use xebec_api::object::Object;
+
+use crate::field_ref::FieldRef;
+use crate::resource::Resource;
+
+/// The maximum size of all annotation keys and values together, in bytes.
+pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
+
+const STANDARD_FINALIZERS: [&str; 3] = ["orphan", "foregroundDeletion", "kubernetes"];
+
+/// All violations of a new object. `metadata.name` is already set, even if it is generated.
+#[must_use]
+pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let metadata = FieldRef::field(object, "metadata");
+    validate_name(row, &metadata, &mut errors);
+    validate_namespace(row, &metadata, &mut errors);
+    validate_mutable_fields(&metadata, &FieldRef::missing(), &mut errors);
+    errors
+}
+
+/// All violations of an update. Violations that the stored object already has are allowed, because
+/// otherwise objects from earlier versions could not be updated.
+#[must_use]
+pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let (new_meta, old_meta) = (FieldRef::field(new, "metadata"), FieldRef::field(old, "metadata"));
+    for field in ["name", "namespace", "uid", "creationTimestamp"] {
+        let (new, old) = (new_meta.key(field), old_meta.key(field));
+        // The server restores missing fields.
+        if new.is_set() {
+            new.validate_immutable(&old, &mut errors);
+        }
+    }
+    if old.is_terminating() {
+        reject_new_finalizers(&new_meta, &old_meta, &mut errors);
+    }
+    validate_mutable_fields(&new_meta, &old_meta, &mut errors);
+    errors
+}
+
+/// Validates fields that can always be changed, except for values that `stored` also has.
+fn validate_mutable_fields(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_changed_labels(&metadata.key("labels"), &stored.key("labels"), errors);
+    validate_changed_annotations(&metadata.key("annotations"), &stored.key("annotations"), errors);
+    validate_owner_references(metadata, stored, errors);
+    validate_finalizers(metadata, stored, errors);
+}
+
+/// Validates a map of labels, in any part of an object.
+pub(crate) fn validate_labels(labels: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_changed_labels(labels, &FieldRef::missing(), errors);
+}
+
+fn validate_changed_labels(labels: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    for (key, value) in labels.entries() {
+        let before = stored.key(key);
+        if !before.is_set() {
+            errors.extend(name::qualified(key).err().map(|why| invalid_entry(labels, key, &why)));
+        }
+        if let Err(why) = name::label_value(value.text())
+            && before.value != value.value
+        {
+            errors.push(invalid_entry(labels, value.text(), &why));
+        }
+    }
+}
+
+pub(crate) fn validate_annotations(annotations: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_changed_annotations(annotations, &FieldRef::missing(), errors);
+}
+
+fn validate_changed_annotations(
+    annotations: &FieldRef<'_>,
+    stored: &FieldRef<'_>,
+    errors: &mut Vec<FieldError>,
+) {
+    for (key, _) in annotations.entries().into_iter().filter(|(key, _)| !stored.key(key).is_set()) {
+        // Unlike label keys, annotation keys may have upper-case prefixes.
+        let rule = name::qualified(&key.to_lowercase());
+        errors.extend(rule.err().map(|why| invalid_entry(annotations, key, &why)));
+    }
+    let bytes = |map: &FieldRef<'_>| -> usize {
+        map.entries().iter().map(|(key, value)| key.len() + value.text().len()).sum()
+    };
+    if bytes(annotations) > MAX_ANNOTATIONS_BYTES.max(bytes(stored)) {
+        errors.push(annotations.too_long(MAX_ANNOTATIONS_BYTES));
+    }
+}
+
+fn invalid_entry(map: &FieldRef<'_>, key: &str, why: &str) -> FieldError {
+    FieldRef { path: map.path.clone(), value: &json!(key) }.invalid(why)
+}
+
+fn validate_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let (name, base) = (metadata.key("name"), metadata.key("generateName"));
+    if !base.text().is_empty() {
+        let example = name::generated(base.text(), "aaaaa");
+        errors.extend(row.strategy.validate_name(&example).err().map(|why| base.invalid(&why)));
+    }
+    if name.text().is_empty() {
+        errors.push(name.required("name or generateName is required"));
+    } else {
+        errors.extend(row.strategy.validate_name(name.text()).err().map(|why| name.invalid(&why)));
+    }
+}
+
+fn validate_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let namespace = metadata.key("namespace");
+    if row.namespaced {
+        namespace.require(name::dns_label, errors);
+    } else if !namespace.is_empty() {
+        errors.push(namespace.forbidden("not allowed on this type"));
+    }
+}
+
+fn validate_owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let stored = stored.items("ownerReferences");
+    let is_stored = |owner: &FieldRef<'_>| stored.iter().any(|other| other.value == owner.value);
+    let owners = metadata.items("ownerReferences");
+    for owner in owners.iter().filter(|owner| !is_stored(owner)) {
+        for field in ["apiVersion", "kind", "name", "uid"] {
+            if owner.text_of(field).is_empty() {
+                let noun = if field == "apiVersion" { "version" } else { field };
+                errors.push(owner.key(field).invalid(&format!("{noun} must not be empty")));
+            }
+        }
+        if (owner.text_of("apiVersion"), owner.text_of("kind")) == ("v1", "Event") {
+            errors.push(owner.invalid("/v1, Kind=Event is disallowed from being an owner"));
+        }
+    }
+    let controllers: Vec<&FieldRef<'_>> =
+        owners.iter().filter(|owner| owner.key("controller").is_true()).collect();
+    if let [first, second, ..] = controllers.as_slice()
+        && !controllers.iter().all(|owner| is_stored(owner))
+    {
+        let why = format!(
+            "Only one reference can have Controller set to true. Found \"true\" in references for {} and {}",
+            first.text_of("name"),
+            second.text_of("name")
+        );
+        let list = metadata.key("ownerReferences");
+        errors.push(FieldError::invalid(list.path, why));
+    }
+}
+
+fn validate_finalizers(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let stored = stored.items("finalizers");
+    let is_stored = |text: &str| stored.iter().any(|other| other.text() == text);
+    let finalizers = metadata.items("finalizers");
+    for finalizer in finalizers.iter().filter(|finalizer| !is_stored(finalizer.text())) {
+        let text = finalizer.text();
+        if let Err(why) = name::qualified(text) {
+            errors.push(finalizer.invalid(&why));
+        } else if !text.contains('/') && !STANDARD_FINALIZERS.contains(&text) {
+            let why = "name is neither a standard finalizer name nor is it fully qualified";
+            errors.push(finalizer.invalid(why));
+        }
+    }
+    let exclusive = ["orphan", "foregroundDeletion"];
+    let has = |name: &&str| finalizers.iter().any(|finalizer| finalizer.text() == *name);
+    if exclusive.iter().all(has) && !exclusive.into_iter().all(is_stored) {
+        let why = "finalizer orphan and foregroundDeletion cannot be both set";
+        errors.push(metadata.key("finalizers").invalid(why));
+    }
+}
+
+fn reject_new_finalizers(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let known: BTreeSet<&str> = old.items("finalizers").iter().map(FieldRef::text).collect();
+    let added: Vec<Value> = new
+        .items("finalizers")
+        .iter()
+        .filter(|finalizer| !known.contains(finalizer.text()))
+        .map(|finalizer| finalizer.value.clone())
+        .collect();
+    if !added.is_empty() {
+        let added = Value::Array(added);
+        errors.push(new.key("finalizers").forbidden(&format!(
+            "no new finalizers can be added if the object is being deleted, found new finalizers {added}"
+        )));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::{Expect, expect};
+
+    use super::*;
+    use crate::resource_table;
+
+    fn object(metadata: Value) -> Object {
+        let mut object = Object::default();
+        object.set(&["metadata"], metadata);
+        object
+    }
+
+    fn format_errors(errors: &[FieldError]) -> String {
+        errors.iter().map(|e| format!("{}: {}\n", e.field, e.message)).collect()
+    }
+
+    fn check(plural: &str, metadata: Value, expected: Expect) {
+        let row = resource_table::find("", plural).expect("a row");
+        expected.assert_eq(&format_errors(&validate(row, &object(metadata))));
+    }
+
+    #[test]
+    fn all_violations_are_reported_at_once() {
+        check(
+            "pods",
+            json!({"name": "Web_1", "labels": {"-a": "b", "ok": "no/slash"}, "annotations": {"a b": ""},
+                "finalizers": ["mine", "x.io/f"], "ownerReferences": [
+                    {"apiVersion": "v1", "kind": "Pod", "name": "a", "uid": "1", "controller": true},
+                    {"apiVersion": "v1", "kind": "Pod", "name": "b", "uid": "", "controller": true}]}),
+            expect![[r#"
+                metadata.name: Invalid value: "Web_1": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')
+                metadata.namespace: Required value
+                metadata.labels: Invalid value: "-a": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')
+                metadata.labels: Invalid value: "no/slash": a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')
+                metadata.annotations: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')
+                metadata.ownerReferences[1].uid: Invalid value: "": uid must not be empty
+                metadata.ownerReferences: Only one reference can have Controller set to true. Found "true" in references for a and b
+                metadata.finalizers[0]: Invalid value: "mine": name is neither a standard finalizer name nor is it fully qualified
+            "#]],
+        );
+        check(
+            "nodes",
+            json!({"namespace": "a"}),
+            expect![[r#"
+            metadata.name: Required value: name or generateName is required
+            metadata.namespace: Forbidden: not allowed on this type
+        "#]],
+        );
+    }
+
+    #[test]
+    fn annotations_have_a_size_limit() {
+        let large = "x".repeat(MAX_ANNOTATIONS_BYTES);
+        check(
+            "nodes",
+            json!({"name": "a", "annotations": {"a": large}}),
+            expect![[r#"
+                metadata.annotations: Too long: may not be more than 262144 bytes
+            "#]],
+        );
+    }
+
+    /// Checks the result of an update from `old` to `new`.
+    fn check_update(old: &Value, new: &Value, expected: Expect) {
+        expected.assert_eq(&format_errors(&validate_update(&object(new.clone()), &object(old.clone()))));
+    }
+
+    #[test]
+    fn updates_preserve_identity_and_finalizers() {
+        check_update(
+            &json!({"name": "a", "uid": "1", "deletionTimestamp": "2026-11-24T10:00:00Z"}),
+            &json!({"name": "a", "uid": "2", "finalizers": ["x.io/late"]}),
+            expect![[r#"
+                metadata.uid: Invalid value: "2": field is immutable
+                metadata.finalizers: Forbidden: no new finalizers can be added if the object is being deleted, found new finalizers ["x.io/late"]
+            "#]],
+        );
+    }
+
+    #[test]
+    fn updates_follow_the_rules_for_new_objects() {
+        check_update(
+            &json!({"name": "a", "uid": "1"}),
+            &json!({"name": "a", "labels": {"a b": "c d"}, "annotations": {"/": ""},
+                "finalizers": ["mine", "orphan", "foregroundDeletion"], "ownerReferences": [
+                    {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"},
+                    {"apiVersion": "v1", "kind": "Event", "name": "a", "uid": "1"}]}),
+            expect![[r#"
+                metadata.labels: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')
+                metadata.labels: Invalid value: "c d": a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')
+                metadata.annotations: Invalid value: "/": prefix part must be non-empty
+                metadata.ownerReferences[0].uid: Invalid value: "": uid must not be empty
+                metadata.ownerReferences[1]: Invalid value: {"apiVersion":"v1","kind":"Event","name":"a","uid":"1"}: /v1, Kind=Event is disallowed from being an owner
+                metadata.finalizers[0]: Invalid value: "mine": name is neither a standard finalizer name nor is it fully qualified
+                metadata.finalizers: Invalid value: ["mine","orphan","foregroundDeletion"]: finalizer orphan and foregroundDeletion cannot be both set
+            "#]],
+        );
+    }
+
+    #[test]
+    fn stored_violations_may_stay() {
+        let bad = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a", "controller": true});
+        let large = "x".repeat(MAX_ANNOTATIONS_BYTES);
+        let stored = json!({"name": "a", "labels": {"a b": "c d"}, "annotations": {"a b": large},
+            "finalizers": ["mine"], "ownerReferences": [bad, bad]});
+        let mut changed = stored.clone();
+        changed["labels"]["new"] = "fine".into();
+        changed["annotations"]["a b"] = "shorter".into();
+        changed["ownerReferences"] = json!([
+            {"apiVersion": "v1", "kind": "ConfigMap", "name": "b", "uid": "2"}, bad, bad]);
+        check_update(&stored, &changed, expect![""]);
+        changed["labels"]["a b"] = "e f".into();
+        changed["ownerReferences"][1]["name"] = "c".into();
+        check_update(
+            &stored,
+            &changed,
+            expect![[r#"
+            metadata.labels: Invalid value: "e f": a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')
+            metadata.ownerReferences[1].uid: Invalid value: "": uid must not be empty
+            metadata.ownerReferences: Only one reference can have Controller set to true. Found "true" in references for c and a
+        "#]],
+        );
+    }
+}

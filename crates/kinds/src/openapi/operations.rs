@@ -1,0 +1,106 @@
+//! Describes one operation on a path. Clients read the kind, `fieldValidation` and the patch types.
+
+use serde_json::{Map, Value, json};
+use xebec_schema::openapi_schemas::{PREFIX, kind, reference};
+use xebec_schema::schema_table::GroupVersionKind;
+
+use super::components::{self, PATCH};
+
+/// The object in a request or response body.
+#[derive(Clone, Copy)]
+pub(super) struct BodyType {
+    /// The name of its type in the schema table.
+    pub(super) name: &'static str,
+    /// Its kind.
+    pub(super) kind: GroupVersionKind,
+}
+
+/// An operation on a path.
+#[derive(Clone, Copy)]
+pub(super) struct Operation {
+    /// The action: `get`, `list`, `post`, `put`, `patch`, `delete` or `deletecollection`.
+    pub(super) action: &'static str,
+    pub(super) body: BodyType,
+}
+
+/// The media types of responses and of complete objects in requests.
+const OBJECT_TYPES: &[&str] = &["application/json", "application/yaml"];
+/// The media types of patches.
+const PATCH_TYPES: &[&str] = &[
+    "application/json-patch+json",
+    "application/merge-patch+json",
+    "application/strategic-merge-patch+json",
+];
+
+const LIST_PARAMETERS: &[(&str, &str)] = &[
+    ("allowWatchBookmarks", "boolean"),
+    ("continue", "string"),
+    ("fieldSelector", "string"),
+    ("labelSelector", "string"),
+    ("limit", "integer"),
+    ("resourceVersion", "string"),
+    ("resourceVersionMatch", "string"),
+    ("sendInitialEvents", "boolean"),
+    ("timeoutSeconds", "integer"),
+    ("watch", "boolean"),
+];
+const WRITE_PARAMETERS: &[(&str, &str)] =
+    &[("dryRun", "string"), ("fieldManager", "string"), ("fieldValidation", "string")];
+const DELETE_PARAMETERS: &[(&str, &str)] =
+    &[("dryRun", "string"), ("gracePeriodSeconds", "integer"), ("propagationPolicy", "string")];
+
+impl Operation {
+    pub(super) fn describe(self) -> Value {
+        let queries = match self.action {
+            "list" => LIST_PARAMETERS,
+            "post" | "put" | "patch" => WRITE_PARAMETERS,
+            "delete" | "deletecollection" => DELETE_PARAMETERS,
+            _ => &[],
+        };
+        let parameters: Vec<Value> = queries
+            .iter()
+            .map(|(name, value_type)| json!({"name": name, "in": "query", "schema": {"type": value_type, "uniqueItems": true}}))
+            .collect();
+        let mut operation = json!({
+            "responses": self.responses(),
+            "x-kubernetes-action": self.action,
+            "x-kubernetes-group-version-kind": kind(self.body.kind),
+        });
+        if !parameters.is_empty() {
+            operation["parameters"] = parameters.into();
+        }
+        let object_schema = reference(self.body.name);
+        let body = match self.action {
+            "post" | "put" => Some(content(OBJECT_TYPES, &object_schema)),
+            "patch" => Some(content(PATCH_TYPES, &reference(PATCH))),
+            "delete" | "deletecollection" => {
+                Some(content(OBJECT_TYPES, &reference(components::DELETE_OPTIONS)))
+            }
+            _ => None,
+        };
+        if let Some(content) = body {
+            operation["requestBody"] = json!({"content": content});
+        }
+        operation
+    }
+
+    fn responses(self) -> Value {
+        let schema = match self.action {
+            "list" => {
+                json!({"$ref": format!("#/components/schemas/{PREFIX}{}List", self.body.name)})
+            }
+            "deletecollection" | "delete" => reference(components::STATUS),
+            _ => reference(self.body.name),
+        };
+        let code = if self.action == "post" { "201" } else { "200" };
+        json!({
+            code: {"description": "OK", "content": content(OBJECT_TYPES, &schema)},
+            "401": {"description": "Unauthorized"},
+        })
+    }
+}
+
+fn content(types: &[&str], schema: &Value) -> Value {
+    let entries = types.iter().map(|media_type| ((*media_type).to_owned(), json!({"schema": schema})));
+    Value::Object(entries.collect::<Map<String, Value>>())
+}

@@ -1,0 +1,194 @@
+//! [`Resource`]: a row of the resource table, one for each kind.
+//!
+//! All generic code (discovery, both APIs, defaults, validation, printer columns) reads these rows
+//! only.
+
+use serde_json::Value;
+use xebec_api::error::FieldError;
+use xebec_api::name;
+use xebec_api::object::Object;
+use xebec_schema::strict_decoding::DecodeFindings;
+
+/// A kind: its names, and how it is stored, validated and printed.
+pub struct Resource {
+    /// The group, `""` for the core group.
+    pub group: &'static str,
+    /// Served versions; the first is the storage version.
+    pub versions: &'static [&'static str],
+    /// The kind, such as `Deployment`.
+    pub kind: &'static str,
+    /// The plural, such as `deployments`.
+    pub plural: &'static str,
+    /// The singular, such as `deployment`.
+    pub singular: &'static str,
+    /// The short names, such as `["deploy"]`.
+    pub short_names: &'static [&'static str],
+    /// Whether the objects are in a namespace.
+    pub namespaced: bool,
+    /// The subresources, such as `["status", "scale"]`. With `"status"`, writes to the object do not
+    /// change the status, and status writes change nothing else.
+    pub subresources: &'static [&'static str],
+    /// The behavior that is specific to this kind.
+    pub strategy: &'static dyn Strategy,
+    /// The resource that the objects are stored as, if it is another one.
+    pub stored_as: Option<StoredForm>,
+    /// Decodes an object as its `k8s-openapi` type. Use it through [`crate::decoding::decode`].
+    pub inspect: fn(&Value) -> Result<DecodeFindings, FieldError>,
+}
+
+/// How objects of one resource are stored as those of another, so that two versions or groups of a kind
+/// share their objects.
+///
+/// Objects are converted when they enter and leave the server. All code in between sees the stored
+/// form.
+#[derive(Clone, Copy)]
+pub struct StoredForm {
+    /// The group of the stored resource.
+    pub group: &'static str,
+    /// The plural of the stored resource.
+    pub plural: &'static str,
+    /// Converts an object to its stored form.
+    pub encode: fn(&mut Object),
+    /// Converts an object from its stored form.
+    pub decode: fn(&mut Object),
+}
+
+impl Resource {
+    /// The `apiVersion` of the storage version, such as `apps/v1` or `v1`.
+    #[must_use]
+    pub fn api_version(&self) -> String {
+        let version = self.versions[0];
+        if self.group.is_empty() { version.to_owned() } else { format!("{}/{version}", self.group) }
+    }
+
+    /// The name in the store, such as `pods` or `apps/deployments`.
+    #[must_use]
+    pub fn storage_name(&self) -> String {
+        if self.group.is_empty() { self.plural.to_owned() } else { format!("{}/{}", self.group, self.plural) }
+    }
+
+    /// Whether one request can delete all objects. As in Kubernetes, this is not possible for
+    /// namespaces, since it would delete everything.
+    #[must_use]
+    pub fn has_deletecollection(&self) -> bool {
+        !(self.group.is_empty() && self.plural == "namespaces")
+    }
+
+    /// Whether two versions of an object differ in fields that controllers react to.
+    #[must_use]
+    pub fn has_new_content(&self, new: &Object, old: &Object) -> bool {
+        let (before, after) = (old.as_map(), new.as_map());
+        let fields = before.keys().chain(after.keys());
+        fields
+            .filter(|field| self.strategy.counts_for_generation(field))
+            .any(|field| before.get(field) != after.get(field))
+    }
+
+    /// The paths of an object's unknown fields, such as `spec.containers[0].imag`.
+    ///
+    /// # Errors
+    /// The first field of a wrong type.
+    pub fn unknown_fields(&self, object: &Object) -> Result<Vec<String>, FieldError> {
+        let findings = (self.inspect)(&object.clone().into_value())?;
+        Ok(findings.unknown.into_iter().map(|error| error.field).collect())
+    }
+
+    /// Whether the resource has this subresource.
+    #[must_use]
+    pub fn has_subresource(&self, name: &str) -> bool {
+        self.subresources.contains(&name)
+    }
+}
+
+/// The behavior that is specific to a kind. All methods are pure and do nothing by default, so that a
+/// simple kind needs no file.
+pub trait Strategy: Send + Sync {
+    /// Sets the defaults of the Kubernetes API reference. Must be idempotent.
+    fn default_fields(&self, _object: &mut Object) {}
+
+    /// Removes fields that a client may not set on create. Called before defaulting.
+    fn prepare_create(&self, _object: &mut Object) {}
+
+    /// Restores fields that an update may omit but not remove, such as a Service's clusterIP. Called
+    /// before defaulting.
+    fn prepare_update(&self, _new: &mut Object, _old: &Object) {}
+
+    /// Validates `metadata.name`.
+    ///
+    /// # Errors
+    /// What is valid, as Kubernetes words it.
+    fn validate_name(&self, name: &str) -> Result<(), String> {
+        name::dns_subdomain(name)
+    }
+
+    /// All violations of a defaulted object, except in `metadata`.
+    fn validate(&self, _object: &Object) -> Vec<FieldError> {
+        Vec::new()
+    }
+
+    /// Additional violations that only apply to new objects.
+    fn validate_create(&self, _object: &Object) -> Vec<FieldError> {
+        Vec::new()
+    }
+
+    /// Additional violations that only apply to updates, such as changes of immutable fields.
+    fn validate_update(&self, _new: &Object, _old: &Object) -> Vec<FieldError> {
+        Vec::new()
+    }
+
+    /// Whether a change of this top-level field increments `metadata.generation`. By default all fields
+    /// except metadata and status do.
+    fn counts_for_generation(&self, field: &str) -> bool {
+        !matches!(field, "metadata" | "status" | "apiVersion" | "kind")
+    }
+
+    /// The grace period of a delete that does not specify one, in seconds.
+    fn default_grace_seconds(&self, _object: &Object) -> Option<u32> {
+        None
+    }
+
+    /// The value of a field for field selectors, or `None` if the kind does not support the field.
+    /// `metadata.name` and `metadata.namespace` always work.
+    fn selectable_field(&self, _object: &Object, _field: &str) -> Option<String> {
+        None
+    }
+
+    /// The printer columns between NAME and AGE; the wide ones follow after AGE. A kind with another
+    /// layout lists all of its columns, including NAME and AGE.
+    fn columns(&self) -> &'static [Column] {
+        &[]
+    }
+
+    /// The cells of [`Strategy::columns`]. `now` is Unix seconds.
+    fn cells(&self, _object: &Object, _now: i64) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+/// A printer column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Column {
+    /// The title in upper case, as kubectl prints it.
+    pub name: &'static str,
+    /// Whether the column is only shown with `-o wide`.
+    pub wide: bool,
+}
+
+impl Column {
+    /// A column that is always shown.
+    #[must_use]
+    pub const fn new(name: &'static str) -> Self {
+        Self { name, wide: false }
+    }
+
+    /// A column of `-o wide`.
+    #[must_use]
+    pub const fn wide(name: &'static str) -> Self {
+        Self { name, wide: true }
+    }
+}
+
+/// The strategy of kinds without specific behavior.
+pub struct DefaultStrategy;
+
+impl Strategy for DefaultStrategy {}

@@ -1,0 +1,211 @@
+//! Events of `events.k8s.io`, which are stored as core Events. Some fields have other names.
+
+use serde_json::Value;
+use xebec_api::error::FieldError;
+use xebec_api::object::Object;
+
+use super::event::Event;
+use crate::field_ref::FieldRef;
+use crate::resource::{Column, StoredForm, Strategy};
+
+/// Fields with another name in core Events.
+const RENAMED_FIELDS: [(&str, &str); 7] = [
+    ("regarding", "involvedObject"),
+    ("note", "message"),
+    ("reportingController", "reportingComponent"),
+    ("deprecatedSource", "source"),
+    ("deprecatedFirstTimestamp", "firstTimestamp"),
+    ("deprecatedLastTimestamp", "lastTimestamp"),
+    ("deprecatedCount", "count"),
+];
+
+/// Immutable fields. Only `series` counts repetitions.
+const IMMUTABLE_FIELDS: [&str; 13] = [
+    "regarding",
+    "related",
+    "reason",
+    "note",
+    "type",
+    "action",
+    "eventTime",
+    "reportingController",
+    "reportingInstance",
+    "deprecatedSource",
+    "deprecatedFirstTimestamp",
+    "deprecatedLastTimestamp",
+    "deprecatedCount",
+];
+
+/// How these Events are stored.
+pub(crate) const STORED: StoredForm = StoredForm { group: "", plural: "events", encode, decode };
+
+/// The strategy of Events of `events.k8s.io`. The rules of core Events apply too.
+pub(crate) struct EventV1;
+
+impl Strategy for EventV1 {
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        let time = FieldRef::field(object, "eventTime");
+        if time.is_empty() {
+            errors.push(time.required(""));
+        }
+        FieldRef::field(object, "type").require_one_of(&["Normal", "Warning"], &mut errors);
+        for (name, _) in RENAMED_FIELDS.iter().filter(|(name, _)| name.starts_with("deprecated")) {
+            let field = FieldRef::field(object, name);
+            if !field.is_empty() && field.int() != Some(0) {
+                errors.push(field.invalid("needs to be unset"));
+            }
+        }
+        validate_series(object, &mut errors);
+        errors
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        if new.get(&["series"]) != old.get(&["series"]) {
+            validate_series(new, &mut errors);
+        }
+        for field in IMMUTABLE_FIELDS {
+            let (new, old) = (FieldRef::field(new, field), FieldRef::field(old, field));
+            if !(new.is_empty() && old.is_empty()) {
+                new.validate_immutable(&old, &mut errors);
+            }
+        }
+        errors
+    }
+
+    fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
+        match field {
+            "reason" | "type" | "reportingController" => Some(object.text(&[field]).to_owned()),
+            _ => {
+                let name = field.strip_prefix("regarding.")?;
+                let known =
+                    ["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"];
+                known.contains(&name).then(|| object.text(&["regarding", name]).to_owned())
+            }
+        }
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        Event.columns()
+    }
+
+    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+        let mut stored = object.clone();
+        encode(&mut stored);
+        Event.cells(&stored, now)
+    }
+}
+
+fn validate_series(object: &Object, errors: &mut Vec<FieldError>) {
+    let series = FieldRef::field(object, "series");
+    if !series.is_set() {
+        return;
+    }
+    let (count, time) = (series.key("count"), series.key("lastObservedTime"));
+    if count.int().unwrap_or_default() < 2 {
+        errors.push(count.invalid("should be at least 2"));
+    }
+    if time.is_empty() {
+        errors.push(time.required(""));
+    }
+}
+
+/// Converts an Event of `events.k8s.io` to a core Event.
+fn encode(object: &mut Object) {
+    object.set(&["apiVersion"], "v1");
+    for (name, core) in RENAMED_FIELDS {
+        rename(object, name, core);
+    }
+}
+
+/// Converts a core Event to one of `events.k8s.io`.
+fn decode(object: &mut Object) {
+    object.set(&["apiVersion"], "events.k8s.io/v1");
+    for (name, core) in RENAMED_FIELDS {
+        rename(object, core, name);
+    }
+}
+
+fn rename(object: &mut Object, from: &str, to: &str) {
+    if let Some(value) = object.remove(&[from]).filter(|value| *value != Value::Null) {
+        object.set(&[to], value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::json;
+
+    use super::*;
+    use crate::resource_table;
+
+    fn object(value: Value) -> Object {
+        Object::from_json(value.to_string().as_bytes()).expect("an object")
+    }
+
+    fn event() -> Object {
+        object(
+            json!({"apiVersion": "events.k8s.io/v1", "kind": "Event", "metadata": {"name": "a", "namespace": "default"},
+            "regarding": {"kind": "Pod", "namespace": "default", "name": "web"}, "reason": "Started", "note": "It runs",
+            "type": "Normal", "action": "Starting", "eventTime": "2026-11-24T09:59:00.000000Z",
+            "reportingController": "example.com/runner", "reportingInstance": "runner-1"}),
+        )
+    }
+
+    fn format_errors(errors: &[FieldError]) -> String {
+        errors.iter().map(|e| format!("{}: {}\n", e.field, e.message)).collect()
+    }
+
+    #[test]
+    fn events_convert_between_both_versions() {
+        let mut core = event();
+        encode(&mut core);
+        let expected = json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": "a", "namespace": "default"},
+            "involvedObject": {"kind": "Pod", "namespace": "default", "name": "web"}, "reason": "Started",
+            "message": "It runs", "type": "Normal", "action": "Starting", "eventTime": "2026-11-24T09:59:00.000000Z",
+            "reportingComponent": "example.com/runner", "reportingInstance": "runner-1"});
+        assert_eq!(core.clone().into_value(), expected);
+        decode(&mut core);
+        assert_eq!(core, event());
+        let mut older = object(json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": "b"},
+            "source": {"component": "kubelet"}, "firstTimestamp": "2026-11-24T09:00:00Z",
+            "lastTimestamp": "2026-11-24T09:30:00Z", "count": 7}));
+        decode(&mut older);
+        let row = resource_table::find("events.k8s.io", "events").expect("a row");
+        assert_eq!(row.unknown_fields(&older), Ok(Vec::new()));
+        assert_eq!(older.get(&["deprecatedCount"]), Some(&json!(7)));
+        assert_eq!(EventV1.cells(&older, 1_795_514_400)[0], "30m");
+    }
+
+    #[test]
+    fn new_events_need_a_time_and_no_deprecated_fields() {
+        assert_eq!(format_errors(&EventV1.validate(&event())), "");
+        let mut invalid = event();
+        invalid.set(&["eventTime"], Value::Null);
+        invalid.set(&["type"], "Error");
+        invalid.set(&["deprecatedCount"], 3);
+        invalid.set(&["series"], json!({"count": 1}));
+        expect![[r#"
+            eventTime: Required value
+            type: Unsupported value: "Error": supported values: "Normal", "Warning"
+            deprecatedCount: Invalid value: 3: needs to be unset
+            series.count: Invalid value: 1: should be at least 2
+            series.lastObservedTime: Required value
+        "#]]
+        .assert_eq(&format_errors(&EventV1.validate(&invalid)));
+    }
+
+    #[test]
+    fn only_the_series_of_an_event_may_change() {
+        let mut later = event();
+        later.set(&["series"], json!({"count": 2, "lastObservedTime": "2026-11-24T10:00:00.000000Z"}));
+        assert_eq!(format_errors(&EventV1.validate_update(&later, &event())), "");
+        later.set(&["note"], "It does not");
+        expect![[r#"
+            note: Invalid value: "It does not": field is immutable
+        "#]]
+        .assert_eq(&format_errors(&EventV1.validate_update(&later, &event())));
+    }
+}

@@ -1,0 +1,264 @@
+//! HorizontalPodAutoscalers in `autoscaling/v1`, which are stored as `autoscaling/v2`.
+//!
+//! The older version has one metric, CPU utilization. As in Kubernetes, annotations hold everything
+//! else, so a client that reads and writes this version loses nothing.
+
+mod metrics;
+
+use serde_json::{Map, Value};
+use xebec_api::object::Object;
+
+use super::defaults::{ensure_map, map_mut, spec};
+use super::horizontal_pod_autoscaler::HorizontalPodAutoscaler;
+use crate::resource::{Column, StoredForm, Strategy};
+
+const METRICS: &str = "autoscaling.alpha.kubernetes.io/metrics";
+const BEHAVIOR: &str = "autoscaling.alpha.kubernetes.io/behavior";
+const CURRENT_METRICS: &str = "autoscaling.alpha.kubernetes.io/current-metrics";
+const CONDITIONS: &str = "autoscaling.alpha.kubernetes.io/conditions";
+/// All annotations that represent fields of the newer version, including deprecated ones.
+const ANNOTATIONS: [&str; 6] = [
+    METRICS,
+    BEHAVIOR,
+    CURRENT_METRICS,
+    CONDITIONS,
+    "autoscaling.alpha.kubernetes.io/scale-down-tolerance",
+    "autoscaling.alpha.kubernetes.io/scale-up-tolerance",
+];
+const TARGET_CPU: &str = "targetCPUUtilizationPercentage";
+const CURRENT_CPU: &str = "currentCPUUtilizationPercentage";
+
+/// How these objects are stored.
+pub(crate) const STORED: StoredForm =
+    StoredForm { group: "autoscaling", plural: "horizontalpodautoscalers", encode, decode };
+
+/// The strategy of HorizontalPodAutoscalers in this version. The rules are those of the stored form.
+pub(crate) struct HorizontalPodAutoscalerV1;
+
+impl Strategy for HorizontalPodAutoscalerV1 {
+    fn columns(&self) -> &'static [Column] {
+        HorizontalPodAutoscaler.columns()
+    }
+
+    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+        let mut stored = object.clone();
+        encode(&mut stored);
+        HorizontalPodAutoscaler.cells(&stored, now)
+    }
+}
+
+/// Converts `autoscaling/v1` to `autoscaling/v2`.
+fn encode(object: &mut Object) {
+    object.set(&["apiVersion"], "autoscaling/v2");
+    let annotated = take_annotations(object);
+    let read = |name: &str| -> Option<Value> { serde_json::from_str(annotated.get(name)?.as_str()?).ok() };
+    if let Some(spec) = spec(object) {
+        let mut all = read(METRICS)
+            .map(|list| metrics::from_v1(&list, metrics::MetricValue::Target))
+            .unwrap_or_default();
+        all.extend(spec.remove(TARGET_CPU).map(metrics::cpu_target_metric));
+        if !all.is_empty() {
+            spec.insert("metrics".to_owned(), all.into());
+        }
+        let behavior = read(BEHAVIOR).map(|value| rename_keys(value, uncapitalized));
+        if let Some(behavior) = behavior.filter(|value| value.as_object().is_some_and(|map| !map.is_empty()))
+        {
+            spec.insert("behavior".to_owned(), behavior);
+        }
+    }
+    let current = read(CURRENT_METRICS).map(|list| metrics::from_v1(&list, metrics::MetricValue::Current));
+    let conditions = read(CONDITIONS);
+    let has_status = current.is_some() || conditions.is_some();
+    let map = object.as_map_mut();
+    let Some(status) = (if has_status { ensure_map(map, "status") } else { map_mut(map, "status") }) else {
+        return;
+    };
+    let cpu = status.remove(CURRENT_CPU).map(|percent| vec![metrics::cpu_current_metric(percent)]);
+    if let Some(current) = current.or(cpu) {
+        status.insert("currentMetrics".to_owned(), current.into());
+    }
+    if let Some(conditions) = conditions {
+        status.insert("conditions".to_owned(), conditions);
+    }
+}
+
+/// Converts `autoscaling/v2` to `autoscaling/v1`.
+fn decode(object: &mut Object) {
+    object.set(&["apiVersion"], "autoscaling/v1");
+    take_annotations(object);
+    let mut annotations = Map::new();
+    let mut annotate = |name: &str, value: &Value| {
+        let is_empty = value.is_null() || value.as_array().is_some_and(Vec::is_empty);
+        if !is_empty {
+            annotations.insert(name.to_owned(), value.to_string().into());
+        }
+    };
+    if let Some(spec) = map_mut(object.as_map_mut(), "spec") {
+        let all = spec.remove("metrics").unwrap_or_default();
+        let (cpu, others) = metrics::split_cpu_target(&all);
+        if let Some(percent) = cpu {
+            spec.insert(TARGET_CPU.to_owned(), percent);
+        }
+        annotate(METRICS, &metrics::to_v1(&others, metrics::MetricValue::Target));
+        let behavior = spec.remove("behavior").unwrap_or_default();
+        annotate(BEHAVIOR, &rename_keys(behavior, capitalized));
+    }
+    if let Some(status) = map_mut(object.as_map_mut(), "status") {
+        let current = status.remove("currentMetrics").unwrap_or_default();
+        if let Some(percent) = metrics::current_cpu_utilization(&current) {
+            status.insert(CURRENT_CPU.to_owned(), percent);
+        }
+        let current = current.as_array().cloned().unwrap_or_default();
+        annotate(CURRENT_METRICS, &metrics::to_v1(&current, metrics::MetricValue::Current));
+        annotate(CONDITIONS, &status.remove("conditions").unwrap_or_default());
+    }
+    for (name, value) in annotations {
+        object.set(&["metadata", "annotations", &name], value);
+    }
+}
+
+/// Removes the annotations that represent fields, and returns them.
+fn take_annotations(object: &mut Object) -> Map<String, Value> {
+    let mut taken = Map::new();
+    for name in ANNOTATIONS {
+        if let Some(value) = object.remove(&["metadata", "annotations", name]) {
+            taken.insert(name.to_owned(), value);
+        }
+    }
+    let remaining = object.get(&["metadata", "annotations"]).and_then(Value::as_object);
+    if !taken.is_empty() && remaining.is_some_and(Map::is_empty) {
+        object.remove(&["metadata", "annotations"]);
+    }
+    taken
+}
+
+/// Renames the keys of all maps in a value and removes nulls.
+fn rename_keys(value: Value, rename: fn(&str) -> String) -> Value {
+    match value {
+        Value::Object(map) => {
+            let entries = map.into_iter().filter(|(_, value)| !value.is_null());
+            Value::Object(entries.map(|(key, value)| (rename(&key), rename_keys(value, rename))).collect())
+        }
+        Value::Array(items) => items.into_iter().map(|item| rename_keys(item, rename)).collect(),
+        other => other,
+    }
+}
+
+/// In the annotation, Kubernetes uses the names of Go fields for the behavior.
+fn capitalized(key: &str) -> String {
+    let (first, rest) = key.split_at(key.chars().next().map_or(0, char::len_utf8));
+    format!("{}{rest}", first.to_ascii_uppercase())
+}
+
+fn uncapitalized(key: &str) -> String {
+    let (first, rest) = key.split_at(key.chars().next().map_or(0, char::len_utf8));
+    format!("{}{rest}", first.to_ascii_lowercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::resource_table;
+
+    fn object(value: &Value) -> Object {
+        Object::from_json(value.to_string().as_bytes()).expect("an object")
+    }
+
+    fn v2() -> Value {
+        let selector = json!({"matchLabels": {"a": "b"}});
+        json!({"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
+        "metadata": {"name": "web", "namespace": "default", "annotations": {"mine": "stays"}},
+        "spec": {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}, "minReplicas": 2, "maxReplicas": 9,
+            "metrics": [
+                {"type": "Resource", "resource": {"name": "memory", "target": {"type": "AverageValue", "averageValue": "1Gi"}}},
+                {"type": "ContainerResource", "containerResource":
+                    {"name": "cpu", "container": "c", "target": {"type": "Utilization", "averageUtilization": 7}}},
+                {"type": "Pods", "pods": {"metric": {"name": "queue", "selector": selector},
+                    "target": {"type": "AverageValue", "averageValue": "5"}}},
+                {"type": "Object", "object": {"describedObject": {"kind": "Service", "name": "s", "apiVersion": "v1"},
+                    "metric": {"name": "hits"}, "target": {"type": "Value", "value": "100"}}},
+                {"type": "External", "external": {"metric": {"name": "jobs", "selector": selector},
+                    "target": {"type": "AverageValue", "averageValue": "30"}}},
+                {"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 60}}}],
+            "behavior": {"scaleUp": {"stabilizationWindowSeconds": 0, "selectPolicy": "Max",
+                "policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}]}}},
+        "status": {"currentReplicas": 3, "desiredReplicas": 4, "observedGeneration": 1,
+            "currentMetrics": [{"type": "Resource", "resource": {"name": "cpu",
+                "current": {"averageUtilization": 55, "averageValue": "120m"}}}],
+            "conditions": [{"type": "AbleToScale", "status": "True", "reason": "R", "message": "m",
+                "lastTransitionTime": "2026-11-24T10:00:00Z"}]}})
+    }
+
+    #[test]
+    fn v1_stores_unknown_fields_in_annotations() {
+        let stored = object(&v2());
+        let mut v1 = stored.clone();
+        decode(&mut v1);
+        let row = resource_table::by_kind("autoscaling/v1", "HorizontalPodAutoscaler").expect("a row");
+        assert_eq!(row.unknown_fields(&v1), Ok(Vec::new()), "v1 has no unknown fields");
+        let spec = json!({"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
+            "minReplicas": 2, "maxReplicas": 9, "targetCPUUtilizationPercentage": 60});
+        assert_eq!(v1.get(&["spec"]), Some(&spec));
+        let status = json!({"currentReplicas": 3, "desiredReplicas": 4, "observedGeneration": 1,
+            "currentCPUUtilizationPercentage": 55});
+        assert_eq!(v1.get(&["status"]), Some(&status));
+        let read = |name: &str| -> Value {
+            serde_json::from_str(v1.annotation(name).unwrap_or_else(|| panic!("{name}"))).expect("JSON")
+        };
+        let metrics = read(METRICS);
+        assert_eq!(
+            metrics[0],
+            json!({"type": "Resource", "resource": {"name": "memory", "targetAverageValue": "1Gi"}})
+        );
+        assert_eq!(
+            metrics[3],
+            json!({"type": "Object", "object": {"target": {"kind": "Service", "name": "s", "apiVersion": "v1"},
+                "metricName": "hits", "targetValue": "100"}})
+        );
+        assert_eq!(metrics.as_array().map(Vec::len), Some(5), "all metrics except CPU utilization");
+        let behavior = json!({"ScaleUp": {"StabilizationWindowSeconds": 0, "SelectPolicy": "Max",
+            "Policies": [{"Type": "Pods", "Value": 4, "PeriodSeconds": 15}]}});
+        assert_eq!(read(BEHAVIOR), behavior);
+        assert_eq!(v1.annotation("mine"), Some("stays"));
+        encode(&mut v1);
+        assert_eq!(v1, stored, "the conversion round-trips");
+    }
+
+    #[test]
+    fn v1_manifests_convert_to_v2() {
+        let mut plain = object(&json!({"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",
+            "metadata": {"name": "web", "annotations": {METRICS: "not JSON"}},
+            "spec": {"maxReplicas": 3, "scaleTargetRef": {"kind": "Deployment", "name": "web"},
+                "targetCPUUtilizationPercentage": 50}}));
+        encode(&mut plain);
+        let metrics = json!([{"type": "Resource",
+            "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 50}}}]);
+        assert_eq!(plain.get(&["spec", "metrics"]), Some(&metrics));
+        assert_eq!(
+            plain.get(&["metadata"]),
+            Some(&json!({"name": "web"})),
+            "conversion annotations are removed"
+        );
+        assert_eq!(plain.get(&["status"]), None);
+    }
+
+    /// The annotations as Kubernetes writes them: with nulls, and zero next to an average.
+    #[test]
+    fn annotations_of_kubernetes_are_read() {
+        let metrics = json!([{"type": "Object", "object": {"target": {"kind": "Service", "name": "s"}, "metricName": "hits",
+            "targetValue": "0", "averageValue": "7"}}]);
+        let behavior = json!({"ScaleUp": null, "ScaleDown": {"SelectPolicy": "Min", "Policies": null, "Tolerance": null}});
+        let mut v1 = Object::default();
+        v1.set(&["metadata", "annotations", METRICS], metrics.to_string());
+        v1.set(&["metadata", "annotations", BEHAVIOR], behavior.to_string());
+        encode(&mut v1);
+        let expected = json!([{"type": "Object", "object": {"describedObject": {"kind": "Service", "name": "s"},
+            "metric": {"name": "hits"}, "target": {"type": "AverageValue", "averageValue": "7"}}}]);
+        assert_eq!(
+            v1.get(&["spec"]),
+            Some(&json!({"metrics": expected, "behavior": {"scaleDown": {"selectPolicy": "Min"}}}))
+        );
+    }
+}

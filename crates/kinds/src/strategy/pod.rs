@@ -1,0 +1,117 @@
+//! Pods.
+
+mod columns;
+mod update;
+
+use serde_json::{Value, json};
+use xebec_api::error::FieldError;
+use xebec_api::object::{Object, list};
+use xebec_api::pod::{Resources, container_requests, qos_class, sum_containers};
+use xebec_api::quantity::Quantity;
+
+use super::defaults::{ensure_map, map_mut, set_default, spec};
+use super::pod_spec::{self, PodOwner};
+use crate::field_ref::FieldRef;
+use crate::resource::{Column, Strategy};
+
+/// The strategy of Pods.
+pub(crate) struct Pod;
+
+impl Strategy for Pod {
+    fn prepare_create(&self, object: &mut Object) {
+        // The QoS class treats limits as requests, so it does not depend on the defaults.
+        object.set(&["status"], json!({"phase": "Pending", "qosClass": qos_class(object)}));
+        if list(object, &["spec", "schedulingGates"]).next().is_some() {
+            // Nothing else sets a condition while the pod has scheduling gates.
+            object.set(
+                &["status", "conditions"],
+                json!([{
+                    "type": "PodScheduled", "status": "False", "reason": "SchedulingGated",
+                    "message": "Scheduling is blocked due to non-empty scheduling gates",
+                }]),
+            );
+        }
+    }
+
+    fn prepare_update(&self, new: &mut Object, old: &Object) {
+        update::restore_omitted_fields(new, old);
+    }
+
+    fn default_fields(&self, object: &mut Object) {
+        let Some(spec) = spec(object) else { return };
+        set_default(spec, "enableServiceLinks", true);
+        pod_spec::default_host_ports(spec);
+        pod_spec::requests_from_limits(spec);
+        pod_spec::default_fields(spec);
+        default_pod_level_requests(object);
+        if object.get(&["status", "phase"]).is_none() {
+            object.set(&["status", "phase"], "Pending");
+        }
+    }
+
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        pod_spec::validate(&FieldRef::field(object, "spec"), PodOwner::Pod)
+    }
+
+    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
+        let spec = FieldRef::field(object, "spec");
+        let node = spec.key("nodeName");
+        if node.is_empty() || spec.key("schedulingGates").is_empty() {
+            return Vec::new();
+        }
+        vec![node.forbidden("cannot be set until all schedulingGates have been cleared")]
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        update::validate(new, old)
+    }
+
+    fn default_grace_seconds(&self, object: &Object) -> Option<u32> {
+        let seconds = object.get(&["spec", "terminationGracePeriodSeconds"])?.as_i64()?;
+        // A negative grace period is treated as 1 second, as in Kubernetes.
+        Some(if seconds < 0 { 1 } else { u32::try_from(seconds).unwrap_or(u32::MAX) })
+    }
+
+    fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
+        match field {
+            "spec.hostNetwork" => Some(xebec_api::pod::is_host_network(object).to_string()),
+            "spec.nodeName"
+            | "spec.restartPolicy"
+            | "spec.schedulerName"
+            | "spec.serviceAccountName"
+            | "status.phase"
+            | "status.podIP"
+            | "status.nominatedNodeName" => {
+                let (part, name) = field.split_once('.')?;
+                Some(object.text(&[part, name]).to_owned())
+            }
+            _ => None,
+        }
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        columns::COLUMNS
+    }
+
+    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+        columns::cells(object, now)
+    }
+}
+
+/// Defaults pod-level requests to the containers' total, or else to the pod-level limits.
+fn default_pod_level_requests(pod: &mut Object) {
+    let limits = pod.get(&["spec", "resources", "limits"]).and_then(Value::as_object).cloned();
+    let Some(limits) = limits.filter(|limits| !limits.is_empty()) else { return };
+    let requested = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
+    let amount = |amount: i128| i64::try_from(amount).unwrap_or(i64::MAX);
+    let requested = [
+        ("cpu", Quantity::from_millis(amount(requested.cpu_millis))),
+        ("memory", Quantity::from_bytes(amount(requested.memory_bytes))),
+    ];
+    let resources = spec(pod).and_then(|spec| map_mut(spec, "resources"));
+    let Some(requests) = resources.and_then(|resources| ensure_map(resources, "requests")) else { return };
+    for (name, quantity) in requested.iter().filter(|(_, quantity)| !quantity.is_zero()) {
+        set_default(requests, name, quantity.to_string());
+    }
+    limits.into_iter().for_each(|(name, limit)| set_default(requests, &name, limit));
+}

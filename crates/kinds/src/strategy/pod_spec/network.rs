@@ -1,0 +1,92 @@
+//! Validates the network fields of a pod: host network, DNS configuration and host aliases.
+
+use xebec_api::error::FieldError;
+use xebec_api::name;
+
+use super::PodOwner;
+use crate::address;
+use crate::field_ref::FieldRef;
+
+/// The maximum number of nameservers, which is that of the C library.
+const MAX_NAMESERVERS: usize = 3;
+const MAX_SEARCHES: usize = 32;
+/// The maximum length of the search domains, separated by spaces.
+const MAX_SEARCH_CHARACTERS: usize = 2048;
+
+/// On the host network, container ports must equal host ports. A template may leave this to its pods.
+pub(super) fn validate_host_network(spec: &FieldRef<'_>, owner: PodOwner, errors: &mut Vec<FieldError>) {
+    if !spec.key("hostNetwork").is_true() {
+        return;
+    }
+    for container in spec.items("containers") {
+        for port in container.items("ports") {
+            let host = port.key("hostPort");
+            let number = host.int().unwrap_or_default();
+            let must_match = number != 0 || matches!(owner, PodOwner::Pod);
+            if must_match && number != port.key("containerPort").int().unwrap_or_default() {
+                errors.push(host.invalid("must match `containerPort` when `hostNetwork` is true"));
+            }
+        }
+    }
+}
+
+/// Validates `dnsConfig`. It must have a nameserver if the DNS policy is `None`.
+pub(super) fn validate_dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let config = spec.key("dnsConfig");
+    let servers = config.key("nameservers");
+    if spec.text_of("dnsPolicy") == "None" {
+        if !config.is_set() {
+            return errors.push(config.required("must provide `dnsConfig` when `dnsPolicy` is None"));
+        }
+        if servers.is_empty() {
+            let why = "must provide at least one DNS nameserver when `dnsPolicy` is None";
+            return errors.push(servers.required(why));
+        }
+    }
+    let given = config.items("nameservers");
+    if given.len() > MAX_NAMESERVERS {
+        errors.push(servers.invalid(&format!("must not have more than {MAX_NAMESERVERS} nameservers")));
+    }
+    given.iter().for_each(|server| validate_ip(server, errors));
+    validate_searches(&config, errors);
+    for option in config.items("options") {
+        if option.key("name").is_empty() {
+            errors.push(option.required("must not be empty"));
+        }
+    }
+}
+
+fn validate_searches(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let all = config.key("searches");
+    let given = config.items("searches");
+    if given.len() > MAX_SEARCHES {
+        errors.push(all.invalid(&format!("must not have more than {MAX_SEARCHES} search paths")));
+    }
+    let characters = given.iter().map(|search| search.text().len() + 1).sum::<usize>().saturating_sub(1);
+    if characters > MAX_SEARCH_CHARACTERS {
+        errors.push(all.invalid(&format!(
+            "must not have more than {MAX_SEARCH_CHARACTERS} characters (including spaces) in the search list"
+        )));
+    }
+    for search in given.iter().filter(|search| search.text() != ".") {
+        let text = search.text().strip_suffix('.').unwrap_or(search.text());
+        if let Err(why) = name::dns_subdomain_with_underscore(text) {
+            let message = format!("Invalid value: {text:?}: {why}");
+            errors.push(FieldError::invalid(search.path.clone(), message));
+        }
+    }
+}
+
+/// Validates the additional entries of /etc/hosts.
+pub(super) fn validate_host_aliases(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    for alias in spec.items("hostAliases") {
+        validate_ip(&alias.key("ip"), errors);
+        for host in alias.items("hostnames") {
+            host.validate(name::dns_subdomain, errors);
+        }
+    }
+}
+
+fn validate_ip(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    errors.extend(address::ip_address(field.text()).err().map(|why| field.invalid(&why)));
+}

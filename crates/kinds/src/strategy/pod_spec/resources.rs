@@ -1,0 +1,64 @@
+//! Validates resource requests and limits.
+
+use std::cmp::Ordering;
+
+use xebec_api::error::FieldError;
+use xebec_api::name;
+
+use crate::field_ref::FieldRef;
+
+/// Validates the `resources` of a container.
+pub(super) fn validate(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let (requests, limits) = (resources.key("requests"), resources.key("limits"));
+    for list in [&limits, &requests] {
+        validate_amounts(list, errors);
+    }
+    for (resource, request) in requests.entries() {
+        let limit = limits.key(resource);
+        let (Some(requested), Some(max)) = (request.quantity(), limit.quantity()) else { continue };
+        let native = is_native(resource) && !resource.starts_with("hugepages-");
+        match requested.partial_cmp(&max) {
+            Some(Ordering::Greater) => errors.push(FieldError::invalid(
+                requests.path.clone(),
+                format!(
+                    "Invalid value: {}: must be less than or equal to {resource} limit of {max}",
+                    request.value
+                ),
+            )),
+            Some(Ordering::Less) if !native => errors.push(FieldError::invalid(
+                requests.path.clone(),
+                format!("Invalid value: {}: must be equal to {resource} limit of {max}", request.value),
+            )),
+            _ => {}
+        }
+    }
+}
+
+fn validate_amounts(list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    for (resource, amount) in list.entries() {
+        if let Err(why) = name::qualified(resource) {
+            errors.push(amount.invalid(&why));
+        } else if !is_known(resource) {
+            errors.push(amount.invalid("must be a standard resource for containers"));
+        }
+        let Some(value) = amount.quantity() else { continue };
+        if value.is_negative() {
+            errors.push(amount.invalid("must be greater than or equal to 0"));
+        }
+        if !is_native(resource) && value.millis() % 1000 != 0 {
+            errors.push(amount.invalid("must be an integer"));
+        }
+    }
+}
+
+/// Whether Kubernetes defines the resource. Only these resources can be fractional and have requests
+/// below the limits.
+fn is_native(resource: &str) -> bool {
+    !resource.contains('/') || resource.contains("kubernetes.io/")
+}
+
+fn is_known(resource: &str) -> bool {
+    matches!(resource, "cpu" | "memory" | "ephemeral-storage")
+        || resource.starts_with("hugepages-")
+        || resource.contains('/')
+}

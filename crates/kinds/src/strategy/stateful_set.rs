@@ -1,0 +1,135 @@
+//! StatefulSets.
+
+use serde_json::{Map, Value, json};
+use xebec_api::error::FieldError;
+use xebec_api::object::Object;
+use xebec_schema::equality::without_zeros;
+
+use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
+use super::pod_template::{self, number, wide_cells};
+use crate::field_ref::FieldRef;
+use crate::resource::{Column, Strategy};
+
+/// Mutable fields. Changes of the selector have their own error.
+const MUTABLE: [&str; 8] = [
+    "minReadySeconds",
+    "ordinals",
+    "persistentVolumeClaimRetentionPolicy",
+    "replicas",
+    "revisionHistoryLimit",
+    "selector",
+    "template",
+    "updateStrategy",
+];
+
+/// The strategy of StatefulSets.
+pub(crate) struct StatefulSet;
+
+impl Strategy for StatefulSet {
+    fn default_fields(&self, object: &mut Object) {
+        let Some(spec) = spec(object) else { return };
+        set_default(spec, "replicas", 1);
+        set_default(spec, "podManagementPolicy", "OrderedReady");
+        set_default(spec, "revisionHistoryLimit", 10);
+        set_default(spec, "serviceName", "");
+        if let Some(policy) = ensure_map(spec, "persistentVolumeClaimRetentionPolicy") {
+            set_default(policy, "whenDeleted", "Retain");
+            set_default(policy, "whenScaled", "Retain");
+        }
+        default_update(spec);
+        pod_template::default_fields(spec);
+        items_mut(spec, "volumeClaimTemplates").for_each(default_claim);
+    }
+
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        let spec = FieldRef::field(object, "spec");
+        let mut errors = Vec::new();
+        spec.key("replicas").validate_not_negative(&mut errors);
+        spec.key("minReadySeconds").validate_not_negative(&mut errors);
+        spec.key("podManagementPolicy").require_one_of(&["OrderedReady", "Parallel"], &mut errors);
+        let strategy = spec.key("updateStrategy");
+        strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], &mut errors);
+        strategy.key("rollingUpdate").key("partition").validate_not_negative(&mut errors);
+        let value = spec_of_pods(spec.value);
+        errors.extend(pod_template::validate_workload(&FieldRef { path: spec.path, value: &value }));
+        errors
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        let mut errors = pod_template::validate_selector_unchanged(new, old);
+        let immutable_part = |object: &Object| {
+            let mut spec = object.get(&["spec"]).and_then(Value::as_object).cloned().unwrap_or_default();
+            MUTABLE.iter().for_each(|field| drop(spec.remove(*field)));
+            // Earlier versions stored the templates without defaults.
+            items_mut(&mut spec, "volumeClaimTemplates").for_each(default_claim);
+            without_zeros("api.apps.v1.StatefulSetSpec", &Value::Object(spec))
+        };
+        if immutable_part(new) != immutable_part(old) {
+            errors.push(FieldRef::field(new, "spec").forbidden("updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"));
+        }
+        errors
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        const { &[Column::new("READY"), Column::wide("CONTAINERS"), Column::wide("IMAGES")] }
+    }
+
+    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+        let (ready, desired) = (["status", "readyReplicas"], ["spec", "replicas"]);
+        let [names, images, _] = wide_cells(object);
+        vec![format!("{}/{}", number(object, &ready), number(object, &desired)), names, images]
+    }
+}
+
+/// Sets the defaults of a claim template, as for a PersistentVolumeClaim.
+fn default_claim(claim: &mut Map<String, Value>) {
+    set_default(claim, "apiVersion", "v1");
+    set_default(claim, "kind", "PersistentVolumeClaim");
+    if let Some(spec) = ensure_map(claim, "spec") {
+        set_default(spec, "volumeMode", "Filesystem");
+    }
+    if let Some(status) = ensure_map(claim, "status") {
+        set_default(status, "phase", "Pending");
+    }
+}
+
+/// The spec of the set's pods: with a volume for each claim template, which replaces one of the same
+/// name, and the hostname and subdomain that the controller sets.
+fn spec_of_pods(spec: &Value) -> Value {
+    let mut spec = spec.clone();
+    let names: Vec<Value> = spec["volumeClaimTemplates"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|claim| claim.pointer("/metadata/name").cloned())
+        .collect();
+    let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) else { return spec };
+    pod.remove("hostname");
+    pod.remove("subdomain");
+    let volumes = pod.entry("volumes").or_insert_with(|| json!([]));
+    let Some(volumes) = volumes.as_array_mut() else { return spec };
+    for name in names {
+        let volume = json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
+        match volumes.iter_mut().find(|volume| volume.get("name") == Some(&name)) {
+            Some(slot) => *slot = volume,
+            None => volumes.push(volume),
+        }
+    }
+    spec
+}
+
+/// Sets the default update strategy. A strategy that is set without parameters gets none.
+fn default_update(spec: &mut Map<String, Value>) {
+    let Some(strategy) = ensure_map(spec, "updateStrategy") else { return };
+    if strategy.get("type").is_none_or(|kind| kind == "") {
+        ensure_map(strategy, "rollingUpdate");
+    }
+    set_default(strategy, "type", "RollingUpdate");
+    if strategy.get("type") != Some(&Value::from("RollingUpdate")) {
+        return;
+    }
+    if let Some(rolling) = map_mut(strategy, "rollingUpdate") {
+        set_default(rolling, "partition", 0);
+        set_default(rolling, "maxUnavailable", 1);
+    }
+}

@@ -1,0 +1,137 @@
+//! The kinds and fields that have an effect in this cluster.
+//!
+//! The others are stored and returned as in Kubernetes, and the sender gets a warning. The table is
+//! in `kinds`, `pod_fields` and `fields`. To implement a field, remove its row. A test walks the
+//! API's schema and fails for a field that the table does not cover.
+
+mod fields;
+mod kinds;
+mod pod_fields;
+mod search;
+#[cfg(test)]
+mod tests;
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_schema::schema_table;
+
+use self::search::UnsupportedFieldSearch;
+use crate::resource::Resource;
+
+/// Which fields of the listed types are supported.
+struct TypeSupport {
+    /// Names of types in the schema table without the prefix `api.`. A map with rules for its keys is
+    /// listed as `TYPE.FIELD`.
+    types: &'static str,
+    /// Fields that are supported, including all fields below them.
+    supported: &'static str,
+    /// Partly supported fields. Their types have their own rows.
+    partial: &'static str,
+    /// Fields without effect.
+    ignored: &'static [UnsupportedFields],
+}
+
+/// Fields that have no effect.
+struct UnsupportedFields {
+    fields: &'static str,
+    /// The values that cause a warning.
+    values: ReportedValues,
+    /// What happens instead, or what to use.
+    reason: &'static str,
+}
+
+/// The values of a field that cause a warning. Defaults and values that match the actual behavior do
+/// not.
+enum ReportedValues {
+    /// All values except `false`, 0 and empty ones.
+    NonZero,
+    /// All values except these and empty ones.
+    AllBut(&'static str),
+    /// Only these values.
+    Only(&'static str),
+    /// Values with this prefix.
+    StartingWith(&'static str),
+    /// No values.
+    Never,
+}
+
+const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
+    UnsupportedFields { fields, values, reason }
+}
+
+/// The level of support for a field.
+#[derive(Clone, Copy)]
+enum FieldSupport {
+    Supported,
+    Partial,
+    Unsupported(&'static UnsupportedFields),
+}
+
+/// The reason why objects of a kind have no effect, if that is so.
+#[must_use]
+pub fn reason_for_kind(kind: &str) -> Option<&'static str> {
+    kinds::IGNORED.iter().find(|(kinds, _)| has_word(kinds, kind)).map(|(_, reason)| *reason)
+}
+
+/// A warning for each field without effect. For an update only added and changed fields count. `new` is
+/// the object as the client sent it.
+#[must_use]
+pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<String> {
+    if let Some(reason) = reason_for_kind(row.kind) {
+        let is_changed = old.is_none_or(|old| row.has_new_content(new, old));
+        return is_changed.then(|| format!("{} has no effect: {reason}", row.kind)).into_iter().collect();
+    }
+    if has_word(kinds::SUPPORTED, row.kind) {
+        return Vec::new();
+    }
+    let Some(root) = schema_table::for_kind(&row.api_version(), row.kind) else { return Vec::new() };
+    let mut search = UnsupportedFieldSearch::default();
+    search.visit_fields(root, new.as_map(), old.map(Object::as_map), "");
+    search.into_warnings()
+}
+
+/// The row of a type.
+fn find_row(type_name: &str) -> Option<&'static TypeSupport> {
+    let name = type_name.strip_prefix("api.").unwrap_or(type_name);
+    pod_fields::ROWS.iter().chain(fields::ROWS).find(|row| has_word(row.types, name))
+}
+
+impl TypeSupport {
+    /// The level of support for a field, or `None` if the row does not list it.
+    fn field_support(&self, field: &str) -> Option<FieldSupport> {
+        if let Some(ignored) = self.ignored.iter().find(|ignored| has_word(ignored.fields, field)) {
+            return Some(FieldSupport::Unsupported(ignored));
+        }
+        if has_word(self.partial, field) {
+            return Some(FieldSupport::Partial);
+        }
+        has_word(self.supported, field).then_some(FieldSupport::Supported)
+    }
+}
+
+impl ReportedValues {
+    fn include(&self, value: &Value) -> bool {
+        let text = match value {
+            Value::Null | Value::Bool(false) if !matches!(self, Self::Only(_)) => return false,
+            Value::Array(items) if !matches!(self, Self::NonZero) => {
+                return items.iter().any(|item| self.include(item));
+            }
+            Value::Array(items) => return !items.is_empty(),
+            Value::Object(map) => return !map.is_empty() && matches!(self, Self::NonZero),
+            Value::String(text) => text.clone(),
+            other => other.to_string(),
+        };
+        match self {
+            Self::NonZero => !text.is_empty() && text != "0",
+            Self::AllBut(values) => !text.is_empty() && !has_word(values, &text),
+            Self::Only(values) => has_word(values, &text),
+            Self::StartingWith(start) => text.starts_with(start),
+            Self::Never => false,
+        }
+    }
+}
+
+/// Whether a space-separated list contains a word.
+fn has_word(list: &str, word: &str) -> bool {
+    list.split_ascii_whitespace().any(|known| known == word)
+}

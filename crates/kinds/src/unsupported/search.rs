@@ -1,0 +1,95 @@
+//! Finds the fields of an object that have no effect.
+
+use std::collections::HashSet;
+
+use serde_json::{Map, Value};
+use xebec_schema::schema_table::{self, Shape, TypeSchema};
+
+use super::{FieldSupport, find_row};
+
+/// Collects a warning for each field without effect, in the order of the object.
+#[derive(Default)]
+pub(super) struct UnsupportedFieldSearch {
+    /// The pod uses the host network, so a container port is a port of the node.
+    host_network: bool,
+    warnings: Vec<String>,
+}
+
+impl UnsupportedFieldSearch {
+    pub(super) fn into_warnings(self) -> Vec<String> {
+        self.warnings
+    }
+
+    /// Visits the fields of a value. Fields with the same value in `old` are skipped.
+    pub(super) fn visit_fields(
+        &mut self,
+        schema: &TypeSchema,
+        new: &Map<String, Value>,
+        old: Option<&Map<String, Value>>,
+        path: &str,
+    ) {
+        let Some(row) = find_row(schema.name) else { return };
+        if schema.name == "api.core.v1.PodSpec" {
+            self.host_network = new.get("hostNetwork") == Some(&Value::Bool(true));
+        }
+        for (name, value) in new {
+            let before = old.and_then(|old| old.get(name));
+            let is_host_port = self.host_network && name == "hostPort";
+            if before == Some(value) || is_host_port {
+                continue;
+            }
+            let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+            match row.field_support(name) {
+                Some(FieldSupport::Unsupported(ignored)) if ignored.values.include(value) => {
+                    self.add(&path, ignored.reason);
+                }
+                Some(FieldSupport::Partial) => {
+                    let Some(field) = schema.field(name) else { continue };
+                    if let Shape::Map(_) = field.shape {
+                        self.visit_keys(&format!("{}.{name}", schema.name), value, before, &path);
+                    } else {
+                        self.visit(&field.shape, value, before, &path);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn visit(&mut self, shape: &Shape, new: &Value, old: Option<&Value>, path: &str) {
+        match (shape, new) {
+            (Shape::Type(name), Value::Object(new)) => {
+                if let Some(schema) = schema_table::get(name) {
+                    self.visit_fields(schema, new, old.and_then(Value::as_object), path);
+                }
+            }
+            (Shape::List(inner), Value::Array(items)) => {
+                let old = old.and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
+                // Items that only moved are skipped.
+                let old_items: HashSet<&Value> = old.iter().collect();
+                for (index, item) in items.iter().enumerate().filter(|(_, item)| !old_items.contains(item)) {
+                    self.visit(inner, item, old.get(index), &format!("{path}[{index}]"));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Visits a map whose keys have a row.
+    fn visit_keys(&mut self, row_name: &str, new: &Value, old: Option<&Value>, path: &str) {
+        let Some(row) = find_row(row_name) else { return };
+        for (key, value) in new.as_object().into_iter().flatten() {
+            let is_new = old.and_then(|old| old.get(key)) != Some(value);
+            if let Some(FieldSupport::Unsupported(ignored)) = row.field_support(key)
+                && is_new
+                && ignored.values.include(value)
+            {
+                self.add(&format!("{path}[{key}]"), ignored.reason);
+            }
+        }
+    }
+
+    fn add(&mut self, path: &str, reason: &str) {
+        self.warnings.push(format!("{path} has no effect: {reason}"));
+    }
+}

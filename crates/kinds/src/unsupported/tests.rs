@@ -1,0 +1,271 @@
+//! The table lists every field of every kind exactly once, and warnings are only for what a request
+//! adds.
+
+use std::collections::BTreeSet;
+
+use expect_test::{Expect, expect};
+use serde_json::{Value, json};
+use xebec_schema::schema_table::{Shape, TypeSchema};
+
+use super::*;
+use crate::resource_table;
+
+/// Fields of all objects, which the server itself uses.
+const COMMON_FIELDS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
+
+/// The types in the table, and the fields that it lists never or more than once.
+#[derive(Default)]
+struct SchemaWalk {
+    visited: BTreeSet<String>,
+    problems: Vec<String>,
+}
+
+impl SchemaWalk {
+    fn visit(&mut self, schema: &TypeSchema) {
+        let name = schema.name.strip_prefix("api.").unwrap_or(schema.name).to_owned();
+        if !self.visited.insert(name.clone()) {
+            return;
+        }
+        let Some(row) = find_row(schema.name) else {
+            return self.problems.push(format!("{name} has no row"));
+        };
+        for field in &schema.fields {
+            if !schema.kinds.is_empty() && COMMON_FIELDS.contains(&field.name) {
+                continue;
+            }
+            let listings = listed_fields(row).filter(|word| *word == field.name).count();
+            if listings != 1 {
+                self.problems.push(format!("{name}.{} is listed {listings} times", field.name));
+            }
+            if !has_word(row.partial, field.name) {
+                continue;
+            }
+            match (&field.shape, field.shape.reference().and_then(schema_table::get)) {
+                (Shape::Map(_), _) => drop(self.visited.insert(format!("{name}.{}", field.name))),
+                (_, Some(schema)) => self.visit(schema),
+                (_, None) => self.problems.push(format!("{name}.{} has no nested fields", field.name)),
+            }
+        }
+    }
+}
+
+fn listed_fields(row: &TypeSupport) -> impl Iterator<Item = &'static str> {
+    let ignored = row.ignored.iter().map(|ignored| ignored.fields);
+    [row.supported, row.partial].into_iter().chain(ignored).flat_map(str::split_ascii_whitespace)
+}
+
+#[test]
+fn every_field_is_listed_once() {
+    let mut walk = SchemaWalk::default();
+    let bodies = ["binding", "eviction", "token"].into_iter().filter_map(resource_table::subresource_kind);
+    for row in resource_table::all().iter().chain(resource_table::reviews()).chain(bodies) {
+        let schema =
+            schema_table::for_kind(&row.api_version(), row.kind).expect("every resource has a schema");
+        let listings = [
+            has_word(kinds::SUPPORTED, row.kind),
+            reason_for_kind(row.kind).is_some(),
+            find_row(schema.name).is_some(),
+        ];
+        let count = listings.into_iter().filter(|is_listed| *is_listed).count();
+        assert_eq!(count, 1, "{} {} must be listed exactly once", row.api_version(), row.kind);
+        if listings[2] {
+            walk.visit(schema);
+        }
+    }
+    assert_eq!(walk.problems, [""; 0]);
+
+    for row in pod_fields::ROWS.iter().chain(fields::ROWS) {
+        for name in row.types.split_ascii_whitespace() {
+            assert!(walk.visited.contains(name), "{name}: not reachable from any kind");
+            let Some(schema) = schema_table::get(&format!("api.{name}")) else { continue };
+            for word in listed_fields(row) {
+                assert!(schema.field(word).is_some(), "{name} has no field {word}");
+            }
+        }
+    }
+}
+
+fn object(value: Value) -> Object {
+    Object::from_json(value.to_string().as_bytes()).expect("an object")
+}
+
+fn warning_text(plural: &str, new: &Value, old: Option<&Value>) -> String {
+    let row = resource_table::resolve(plural).expect("a kind");
+    warnings(row, &object(new.clone()), old.cloned().map(object).as_ref()).join("\n")
+}
+
+fn check(plural: &str, new: Value, expected: &Expect) {
+    expected.assert_eq(&warning_text(plural, &new, None));
+}
+
+/// A pod with many fields without effect.
+fn pod() -> Value {
+    json!({"spec": {
+        "shareProcessNamespace": true, "setHostnameAsFQDN": true,
+        "imagePullSecrets": [{"name": "a"}], "ephemeralContainers": [{"name": "e"}],
+        "resourceClaims": [{"name": "gpu"}], "preemptionPolicy": "Never",
+        "securityContext": {"windowsOptions": {"runAsUserName": "a"}, "fsGroup": 7},
+        "initContainers": [{"name": "i", "restartPolicyRules": [{"action": "Restart"}]}],
+        "containers": [{
+            "name": "c",
+            "ports": [{"containerPort": 80}, {"containerPort": 81, "hostPort": 81, "hostIP": "192.0.2.1"}],
+            "env": [{"name": "A", "valueFrom": {"fileKeyRef": {"key": "a"}}}],
+            "lifecycle": {"stopSignal": "SIGINT", "preStop": {"tcpSocket": {"port": 80}}},
+            "resources": {"limits": {"cpu": "1", "ephemeral-storage": "1Gi"}, "claims": [{"name": "gpu"}]},
+            "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}],
+            "securityContext": {"procMount": "Unmasked", "windowsOptions": {"hostProcess": false}},
+            "volumeMounts": [{"name": "v", "mountPropagation": "Bidirectional"}],
+            "volumeDevices": [{"name": "v", "devicePath": "/dev/v"}],
+        }],
+        "volumes": [
+            {"name": "v", "nfs": {"server": "s", "path": "/"}}, {"name": "w", "emptyDir": {"medium": "HugePages"}},
+            {"name": "x", "projected": {"sources": [{"podCertificate": {"keyType": "ED25519"}}]}},
+            {"name": "y", "gitRepo": {"repository": "r"}},
+        ],
+    }})
+}
+
+#[test]
+fn unsupported_pod_fields_cause_warnings() {
+    check(
+        "pods",
+        pod(),
+        &expect![[r#"
+        spec.containers[0].env[0].valueFrom.fileKeyRef has no effect: variables are not read from files, and the container waits
+        spec.containers[0].lifecycle.preStop.tcpSocket has no effect: TCP hooks are not supported; use exec or httpGet
+        spec.containers[0].lifecycle.stopSignal has no effect: a container gets the stop signal of its image
+        spec.containers[0].ports[1].hostPort has no effect: the node does not listen on this port; use a Service of type NodePort
+        spec.containers[0].resizePolicy[0].restartPolicy has no effect: containers are not resized while they run
+        spec.containers[0].resources.claims has no effect: no devices are allocated
+        spec.containers[0].resources.limits[ephemeral-storage] has no effect: the limit is not enforced
+        spec.containers[0].securityContext.procMount has no effect: the default paths in /proc stay masked
+        spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
+        spec.containers[0].volumeDevices has no effect: the container gets no block devices
+        spec.containers[0].volumeMounts[0].mountPropagation has no effect: the container's mounts do not propagate to the node
+        spec.ephemeralContainers has no effect: ephemeral containers are not started
+        spec.imagePullSecrets has no effect: images are not pulled from registries
+        spec.initContainers[0].restartPolicyRules has no effect: only restartPolicy applies
+        spec.resourceClaims has no effect: no devices are allocated
+        spec.securityContext.windowsOptions has no effect: every node runs Linux
+        spec.setHostnameAsFQDN has no effect: the pod's host name has no domain
+        spec.shareProcessNamespace has no effect: each container has its own PID namespace
+        spec.volumes[0].nfs has no effect: volumes of this kind are not mounted, and the pod waits
+        spec.volumes[1].emptyDir.medium has no effect: the volume is on the node's disk
+        spec.volumes[2].projected.sources[0].podCertificate has no effect: volumes of this kind are not mounted, and the pod waits
+        spec.volumes[3].gitRepo has no effect: Kubernetes has removed this volume type, and the pod waits"#]],
+    );
+}
+
+#[test]
+fn pod_templates_are_searched() {
+    let template = json!({"spec": {"hostnameOverride": "a", "containers": []}});
+    let spec = json!({"template": template});
+    for kind in ["deployments", "daemonsets", "replicasets", "replicationcontrollers"] {
+        let expected = "spec.template.spec.hostnameOverride has no effect: the host name is the hostname field, or else the pod's name";
+        assert_eq!(warning_text(kind, &json!({"spec": spec}), None), expected, "{kind}");
+    }
+    let expected = "template.spec.hostnameOverride has no effect";
+    assert!(warning_text("podtemplates", &json!({"template": template}), None).starts_with(expected));
+}
+
+#[test]
+fn unsupported_kinds_cause_warnings_when_their_content_changes() {
+    let policy = json!({"metadata": {"name": "a"}, "spec": {"podSelector": {}}});
+    let expected = "NetworkPolicy has no effect: it is not enforced, so all traffic is allowed";
+    assert_eq!(warning_text("networkpolicies", &policy, None), expected);
+    let mut labeled = policy.clone();
+    labeled["metadata"]["labels"] = json!({"a": "b"});
+    assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), "");
+    labeled["spec"]["policyTypes"] = json!(["Egress"]);
+    assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), expected);
+    let mut silent = Vec::new();
+    for row in resource_table::all().iter().filter(|row| reason_for_kind(row.kind).is_some()) {
+        if !warnings(row, &Object::default(), None)[0].starts_with(&format!("{} has no effect: ", row.kind)) {
+            silent.push(row.kind);
+        }
+    }
+    assert_eq!(silent, [""; 0]);
+}
+
+#[test]
+fn values_that_match_the_behavior_cause_no_warnings() {
+    let container = json!({
+        "name": "c", "image": "a:1", "imagePullPolicy": "Always", "ports": [{"containerPort": 80, "hostPort": 0}],
+        "securityContext": {"procMount": "Default"}, "volumeDevices": [],
+        "volumeMounts": [{"name": "v", "mountPath": "/v", "mountPropagation": "HostToContainer",
+                          "recursiveReadOnly": "Disabled"}],
+        "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "NotRequired"}],
+    });
+    let spec = json!({
+        "containers": [container], "shareProcessNamespace": false, "setHostnameAsFQDN": null, "os": {"name": "linux"},
+        "preemptionPolicy": "PreemptLowerPriority", "volumes": [{"name": "v", "emptyDir": {"medium": "Memory"}}],
+        "securityContext": {"supplementalGroupsPolicy": "Merge", "fsGroupChangePolicy": "OnRootMismatch"},
+    });
+    check("pods", json!({"spec": spec}), &expect![[""]]);
+    let on_host =
+        json!({"hostNetwork": true, "containers": [{"ports": [{"containerPort": 80, "hostPort": 80}]}]});
+    check("pods", json!({"spec": on_host}), &expect![[""]]);
+    let ports = json!([{"port": 80, "protocol": "UDP"}]);
+    let service = json!({"type": "LoadBalancer", "allocateLoadBalancerNodePorts": true, "ports": ports,
+        "ipFamilies": ["IPv4"], "ipFamilyPolicy": "PreferDualStack", "healthCheckNodePort": 0});
+    check("services", json!({"spec": service}), &expect![[""]]);
+}
+
+#[test]
+fn defaults_cause_no_warnings() {
+    for kind in ["pods", "deployments", "daemonsets", "replicasets", "services", "resourcequotas"] {
+        let row = resource_table::resolve(kind).expect("a kind");
+        let pod = json!({"containers": [{"name": "c", "image": "i", "ports": [{"containerPort": 80}]}],
+            "volumes": [{"name": "v"}]});
+        let spec = match kind {
+            "pods" => pod,
+            "services" => json!({"type": "LoadBalancer", "ports": [{"port": 80}]}),
+            "resourcequotas" => json!({"hard": {"pods": "1"}}),
+            _ => json!({"template": {"spec": pod}}),
+        };
+        let mut object = object(json!({"metadata": {"name": "a"}, "spec": spec}));
+        row.strategy.default_fields(&mut object);
+        assert_eq!(warnings(row, &object, None), [""; 0], "{kind}");
+    }
+}
+
+#[test]
+fn updates_cause_warnings_only_for_changes() {
+    let old = pod();
+    assert_eq!(warning_text("pods", &old, Some(&old)), "");
+    let mut new = old.clone();
+    new["spec"]["containers"][0]["image"] = "b".into();
+    new["spec"]["containers"][0]["ports"][1]["hostPort"] = 82.into();
+    new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
+    let expected = "spec.containers[0].ports[1].hostPort has no effect: the node does not listen on this port; use a Service \
+                  of type NodePort";
+    assert_eq!(warning_text("pods", &new, Some(&old)), expected);
+}
+
+#[test]
+fn unsupported_fields_of_other_kinds_cause_warnings() {
+    let service = json!({"allocateLoadBalancerNodePorts": false, "healthCheckNodePort": 30001,
+        "ipFamilies": ["IPv4", "IPv6"], "ipFamilyPolicy": "RequireDualStack", "trafficDistribution": "PreferClose",
+        "ports": [{"port": 80}, {"port": 81, "protocol": "SCTP"}]});
+    check(
+        "services",
+        json!({"spec": service}),
+        &expect![[r#"
+        spec.allocateLoadBalancerNodePorts has no effect: the Service still gets node ports
+        spec.healthCheckNodePort has no effect: nodes do not serve health checks on this port
+        spec.ipFamilies has no effect: Services have IPv4 addresses only
+        spec.ipFamilyPolicy has no effect: Services have IPv4 addresses only
+        spec.ports[1].protocol has no effect: Services forward TCP and UDP only
+        spec.trafficDistribution has no effect: traffic is spread evenly over all endpoints"#]],
+    );
+    check(
+        "serviceaccounts",
+        json!({"imagePullSecrets": [{"name": "a"}]}),
+        &expect!["imagePullSecrets has no effect: images are not pulled from registries"],
+    );
+    for (signer, warns) in [("kubernetes.io/kube-apiserver-client", true), ("example.com/signer", false)] {
+        let output =
+            warning_text("certificatesigningrequests", &json!({"spec": {"signerName": signer}}), None);
+        assert_eq!(output.starts_with("spec.signerName has no effect"), warns, "{signer}");
+    }
+}

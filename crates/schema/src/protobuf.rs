@@ -1,0 +1,107 @@
+//! Decodes objects from Kubernetes' protobuf format, which typed clients send: the bytes `k8s\0`,
+//! then a `runtime.Unknown` with the kind and the object.
+//!
+//! The schema table drives the decoder, and the result is the JSON that the same client would have
+//! sent. No kind has code of its own.
+//!
+//! There is no encoder. Errors name the path of the invalid field. Unknown fields are skipped,
+//! since newer clients send them.
+
+mod message;
+mod scalars;
+#[cfg(test)]
+mod tests;
+mod wire;
+
+use serde_json::{Map, Value};
+
+use self::wire::{FieldReader, Payload};
+use crate::schema_table;
+
+/// The first bytes of every such body.
+pub const MAGIC: &[u8] = b"k8s\0";
+
+/// The maximum nesting depth of messages. No realistic schema of a custom resource reaches it.
+const MAX_DEPTH: usize = 96;
+
+const DELETE_OPTIONS: &str = "apimachinery.pkg.apis.meta.v1.DeleteOptions";
+
+/// An error in a protobuf body.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}{message}", prefix(.path))]
+pub struct ProtobufError {
+    /// The path of the field, such as `spec.template.spec.containers`; empty for the whole body.
+    pub path: String,
+    /// What is wrong.
+    pub message: String,
+}
+
+impl ProtobufError {
+    fn new(message: impl Into<String>) -> Self {
+        Self { path: String::new(), message: message.into() }
+    }
+
+    fn with_parent(mut self, field: &str) -> Self {
+        let dot = if self.path.is_empty() { "" } else { "." };
+        self.path = format!("{field}{dot}{}", self.path);
+        self
+    }
+}
+
+fn prefix(path: &str) -> String {
+    if path.is_empty() { String::new() } else { format!("{path}: ") }
+}
+
+/// Decodes the object in a body to JSON.
+///
+/// # Errors
+/// The body is invalid or of an unknown kind.
+pub fn decode(body: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
+    let unknown = body.strip_prefix(MAGIC).ok_or_else(|| ProtobufError::new("does not begin with k8s\\0"))?;
+    let RuntimeUnknown { api_version, kind, raw } = RuntimeUnknown::read(unknown)?;
+    let schema = match kind {
+        // One type for the `DeleteOptions` of all groups.
+        "DeleteOptions" => schema_table::get(DELETE_OPTIONS),
+        _ => schema_table::for_kind(api_version, kind),
+    };
+    let schema = schema.ok_or_else(|| {
+        ProtobufError::new(format!("no kind {kind:?} is registered for version {api_version:?}"))
+    })?;
+    let mut object = message::decode(schema, raw)?;
+    object.insert("apiVersion".into(), api_version.into());
+    object.insert("kind".into(), kind.into());
+    Ok(object)
+}
+
+/// A `runtime.Unknown`.
+#[derive(Default)]
+struct RuntimeUnknown<'b> {
+    api_version: &'b str,
+    kind: &'b str,
+    raw: &'b [u8],
+}
+
+impl<'b> RuntimeUnknown<'b> {
+    fn read(bytes: &'b [u8]) -> Result<Self, ProtobufError> {
+        let mut envelope = Self::default();
+        for field in FieldReader::new(bytes) {
+            match field? {
+                (1, Payload::Bytes(kind)) => {
+                    for field in FieldReader::new(kind) {
+                        match field? {
+                            (1, payload) => envelope.api_version = payload.text()?,
+                            (2, payload) => envelope.kind = payload.text()?,
+                            _ => {}
+                        }
+                    }
+                }
+                (2, Payload::Bytes(raw)) => envelope.raw = raw,
+                (3, payload) if !payload.text()?.is_empty() => {
+                    return Err(ProtobufError::new("contentEncoding is not supported"));
+                }
+                _ => {}
+            }
+        }
+        Ok(envelope)
+    }
+}
