@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use xebec_client::Settings;
+use xebec_client::ClientSettings;
 use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
@@ -47,7 +47,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 
 async fn kill_and_write(masters: &mut MasterGroup, leader: usize, kill: u32) -> Result<Duration> {
     let resource = resource_table::find("", "configmaps").expect("the resource is built in");
-    let settings = Settings { try_timeout: Duration::from_millis(500), ..Settings::default() };
+    let settings =
+        ClientSettings { attempt_timeout: Duration::from_millis(500), ..ClientSettings::default() };
     let client = masters.client((leader + 1) % 3)?.with_settings(settings);
     client.create(resource, &config_map(&format!("before-{kill}"))?).await?;
     let start = Instant::now();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
-use xebec_client::{Client, Settings};
+use xebec_client::{Client, ClientSettings};
 use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
@@ -62,8 +62,11 @@ async fn time_master_restart(xebec: &Path) -> Result<(f64, f64)> {
 
 /// Makes a client fail fast, so that its back-off does not add to the measured time.
 fn with_short_deadline(client: Client) -> Client {
-    let settings =
-        Settings { deadline: POLL_INTERVAL, try_timeout: Duration::from_secs(1), ..Settings::default() };
+    let settings = ClientSettings {
+        deadline: POLL_INTERVAL,
+        attempt_timeout: Duration::from_secs(1),
+        ..ClientSettings::default()
+    };
     client.with_settings(settings)
 }
 

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
-use xebec_client::{Cache, Client, Patch, Selection};
+use xebec_client::{Cache, CacheSelection, Client, Patch};
 use xebec_kinds::resource_table;
 
 use super::TIMEOUT;
@@ -84,7 +84,7 @@ impl EndpointCluster {
         processes.push(ChildProcess::start(&mut ingress, &dir.path().join("ingress"))?);
         let label_selector = format!("{SERVICE_NAME} in (bench,bench-pods)");
         let selection =
-            Selection { label_selector, ..Selection::all(("discovery.k8s.io", "endpointslices")) };
+            CacheSelection { label_selector, ..CacheSelection::all(("discovery.k8s.io", "endpointslices")) };
         let (slices, _) = Cache::start(client.clone(), selection);
         let cluster = Self {
             client,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Cache, Client, Selection};
+use xebec_client::{Cache, CacheSelection, Client};
 use xebec_kinds::resource_table;
 use xebec_runtime::Runtime;
 
@@ -227,12 +227,12 @@ pub(crate) fn node_service(
 /// Starts a cache of all Services of the cluster.
 pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
     let services = resource_table::find("", "services").expect("a built-in kind");
-    let (cache, _) = Cache::start(client.clone(), Selection::all(services));
+    let (cache, _) = Cache::start(client.clone(), CacheSelection::all(services));
     cache
 }
 
-fn pods_on_node(node_name: &str) -> Selection {
-    let mut selection = Selection::all(resource_table::find("", "pods").expect("a built-in kind"));
+fn pods_on_node(node_name: &str) -> CacheSelection {
+    let mut selection = CacheSelection::all(resource_table::find("", "pods").expect("a built-in kind"));
     selection.field_selector = format!("spec.nodeName={node_name}");
     selection
 }

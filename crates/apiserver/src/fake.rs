@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::watch;
-use xebec_state::{ProposalId, Reply, State, Transaction};
+use xebec_state::{ProposalId, State, Transaction, TransactionReply};
 
 use crate::clock::{Clock, IdGenerator};
-use crate::{ApiServer, RequestContext, Settings, Store, StoreError, system_objects};
+use crate::{ApiServer, ApiServerSettings, RequestContext, Store, StoreError, system_objects};
 
 /// An in-memory [`Store`]. It can lag behind the writes of other processes, as a follower does, and
 /// lose the results of proposals.
@@ -66,7 +66,7 @@ impl MemoryStore {
     }
 
     /// Applies a write of another process. This process sees it at its next barrier or write.
-    pub fn propose_elsewhere(&self, transaction: &Transaction) -> Reply {
+    pub fn propose_elsewhere(&self, transaction: &Transaction) -> TransactionReply {
         let inner = &mut *self.lock();
         apply(&mut inner.latest, transaction, inner.term)
     }
@@ -98,13 +98,13 @@ impl MemoryStore {
     }
 }
 
-fn apply(state: &mut State, transaction: &Transaction, term: u64) -> Reply {
+fn apply(state: &mut State, transaction: &Transaction, term: u64) -> TransactionReply {
     state.apply(transaction, term).expect("the transaction has no state hash")
 }
 
 #[tonic::async_trait]
 impl Store for MemoryStore {
-    async fn propose(&self, transaction: Transaction) -> Result<Reply, StoreError> {
+    async fn propose(&self, transaction: Transaction) -> Result<TransactionReply, StoreError> {
         // A real quorum never responds immediately.
         tokio::task::yield_now().await;
         let inner = &mut *self.lock();
@@ -201,7 +201,7 @@ impl IdGenerator for SequentialIds {
 }
 
 /// A server on a [`MemoryStore`], with its store and clock.
-pub struct Fixture {
+pub struct FakeApiServer {
     /// The server.
     pub server: Arc<ApiServer>,
     /// The store.
@@ -212,12 +212,12 @@ pub struct Fixture {
     pub admin: RequestContext,
 }
 
-impl Fixture {
+impl FakeApiServer {
     /// A fixture with the system objects.
     pub async fn new() -> Self {
         let (store, clock) = (Arc::new(MemoryStore::default()), Arc::new(FixedClock::default()));
         let ids = Arc::new(SequentialIds::default());
-        let settings = Settings { clock: clock.clone(), ids, ..Settings::default() };
+        let settings = ApiServerSettings { clock: clock.clone(), ids, ..ApiServerSettings::default() };
         let server = Arc::new(ApiServer::new(store.clone(), settings));
         let admin = RequestContext::internal("test");
         for object in system_objects::all() {

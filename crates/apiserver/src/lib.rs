@@ -45,7 +45,7 @@ pub use request::{
 };
 pub use server::ApiServer;
 pub use settings::pod_security_defaults::PodSecurityDefaults;
-pub use settings::{AddressRange, AddressRangeError, ServiceRange, ServiceRangeError, Settings};
+pub use settings::{AddressRange, AddressRangeError, ApiServerSettings, ServiceRange, ServiceRangeError};
 pub use store::{Store, StoreError};
 
 #[cfg(test)]

@@ -182,7 +182,7 @@ mod tests {
     use xebec_rpc::v1::Usage;
 
     use super::*;
-    use crate::fake::Fixture;
+    use crate::fake::FakeApiServer;
 
     /// `n1` answers, `n3` answers with pods of other nodes, and all other nodes fail.
     struct FakeAgents;
@@ -208,7 +208,7 @@ mod tests {
 
     #[tokio::test]
     async fn usage_and_failed_nodes_are_reported() {
-        let server = Fixture::new().await.server;
+        let server = FakeApiServer::new().await.server;
         let admin = RequestContext::internal("test");
         let make = async |object: serde_json::Value| {
             let object = Object::from_json(object.to_string().as_bytes()).expect("an object");

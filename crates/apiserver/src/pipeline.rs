@@ -36,7 +36,7 @@ use self::plugins::{
     external_ips, ingress_class, limits, node_restriction, pod_security, pull_secrets, requestor,
     runtime_class,
 };
-use crate::{ApiServer, RequestContext, Settings, Target, Verb};
+use crate::{ApiServer, ApiServerSettings, RequestContext, Target, Verb};
 
 /// What the stages share while they decide a write. A write that is decided again gets a new context.
 pub(crate) struct AdmissionContext<'a> {
@@ -58,7 +58,7 @@ impl<'a> AdmissionContext<'a> {
         Self { server, ctx, target, state, now }
     }
 
-    pub(crate) fn settings(&self) -> &Settings {
+    pub(crate) fn settings(&self) -> &ApiServerSettings {
         self.server.settings()
     }
 }

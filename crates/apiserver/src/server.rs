@@ -12,12 +12,12 @@ use crate::metrics::{NodeUsage, UsageCache};
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::FlowControl;
 use crate::pod_streams::NodeDialer;
-use crate::{Settings, Store};
+use crate::{ApiServerSettings, Store};
 
 /// Serves requests from a [`Store`].
 pub struct ApiServer {
     store: Arc<dyn Store>,
-    settings: Settings,
+    settings: ApiServerSettings,
     authorizer: Authorizer,
     flow: FlowControl,
     history: RevisionHistory,
@@ -32,7 +32,7 @@ impl ApiServer {
     /// Creates a server on a store. ServiceAccount tokens need keys, either in the settings or set
     /// later by [`ApiServer::set_token_keys`].
     #[must_use]
-    pub fn new(store: Arc<dyn Store>, mut settings: Settings) -> Self {
+    pub fn new(store: Arc<dyn Store>, mut settings: ApiServerSettings) -> Self {
         let flow = FlowControl::new(settings.max_in_flight);
         let (authorizer, history) = (Authorizer::default(), RevisionHistory::default());
         let usage_cache = UsageCache::default();
@@ -66,7 +66,7 @@ impl ApiServer {
 
     /// The settings of this server.
     #[must_use]
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &ApiServerSettings {
         &self.settings
     }
 

@@ -19,7 +19,7 @@ const DEFAULT_POD_CIDR: AddressRange =
 const DEFAULT_SERVICE_CIDR: ServiceRange = ServiceRange(Ipv4Net::new_assert(Ipv4Addr::new(10, 43, 0, 0), 16));
 
 /// The cluster-wide settings, and the injected clock and ids.
-pub struct Settings {
+pub struct ApiServerSettings {
     /// The cluster domain, such as `cluster.local`.
     pub cluster_domain: String,
     /// The range of ClusterIPs.
@@ -46,9 +46,9 @@ pub struct Settings {
     pub shutdown: CancellationToken,
 }
 
-impl fmt::Debug for Settings {
+impl fmt::Debug for ApiServerSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Settings")
+        f.debug_struct("ApiServerSettings")
             .field("cluster_domain", &self.cluster_domain)
             .field("service_cidr", &self.service_cidr)
             .field("node_ports", &self.node_ports)
@@ -56,7 +56,7 @@ impl fmt::Debug for Settings {
     }
 }
 
-impl Default for Settings {
+impl Default for ApiServerSettings {
     fn default() -> Self {
         Self {
             cluster_domain: "cluster.local".into(),

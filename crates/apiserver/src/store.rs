@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use xebec_api::error::{ApiError, Reason};
-use xebec_state::{Reply, State, Transaction};
+use xebec_state::{State, Transaction, TransactionReply};
 
 /// The replicated store, as seen by one process.
 #[tonic::async_trait]
@@ -19,7 +19,7 @@ pub trait Store: Send + Sync + 'static {
     ///
     /// # Errors
     /// [`StoreError`]; after [`StoreError::Unknown`] the write may have been applied.
-    async fn propose(&self, transaction: Transaction) -> Result<Reply, StoreError>;
+    async fn propose(&self, transaction: Transaction) -> Result<TransactionReply, StoreError>;
 
     /// Waits until this process's state includes everything that was acknowledged anywhere before the
     /// call.

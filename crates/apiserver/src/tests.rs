@@ -33,7 +33,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 
-use crate::fake::Fixture;
+use crate::fake::FakeApiServer;
 use crate::grpc::PeerCertificates;
 use crate::{ApiServer, Patch, RequestContext, Target, User, WatchKind, WatchOptions};
 
@@ -41,7 +41,7 @@ use crate::{ApiServer, Patch, RequestContext, Target, User, WatchKind, WatchOpti
 struct TestServer(Arc<ApiServer>);
 
 async fn api() -> TestServer {
-    let fixture = Fixture::new().await;
+    let fixture = FakeApiServer::new().await;
     TestServer(fixture.server)
 }
 

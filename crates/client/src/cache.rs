@@ -33,7 +33,7 @@ const WATCH_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Which objects to cache.
 #[derive(Clone, Debug)]
-pub struct Selection {
+pub struct CacheSelection {
     /// The resource.
     pub resource: ResourceName,
     /// The namespace, or `""` for all.
@@ -44,7 +44,7 @@ pub struct Selection {
     pub field_selector: String,
 }
 
-impl Selection {
+impl CacheSelection {
     /// The whole collection, in all namespaces.
     pub fn all(resource: impl Into<ResourceName>) -> Self {
         let (namespace, label_selector, field_selector) = Default::default();
@@ -81,7 +81,7 @@ pub struct Cache<T = Object> {
 impl Cache {
     /// Starts a cache. The receiver gets every change, beginning with the first list.
     #[must_use]
-    pub fn start(client: Client, selection: Selection) -> (Arc<Self>, broadcast::Receiver<Change>) {
+    pub fn start(client: Client, selection: CacheSelection) -> (Arc<Self>, broadcast::Receiver<Change>) {
         Self::start_with(client, selection, |object| object)
     }
 }
@@ -92,7 +92,7 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
     #[must_use]
     pub fn start_with(
         client: Client,
-        selection: Selection,
+        selection: CacheSelection,
         extract: fn(Object) -> T,
     ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
         Self::spawn(client, selection, extract, None)
@@ -100,7 +100,7 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
 
     fn spawn(
         client: Client,
-        selection: Selection,
+        selection: CacheSelection,
         extract: fn(Object) -> T,
         group_signal: Option<watch::Sender<()>>,
     ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
@@ -195,7 +195,7 @@ impl Drop for CacheTask {
 
 struct CacheDriver<T> {
     client: Client,
-    selection: Selection,
+    selection: CacheSelection,
     extract: fn(Object) -> T,
     objects: Arc<RwLock<CachedObjects<T>>>,
     changes: broadcast::Sender<Change<T>>,
@@ -247,7 +247,7 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
     }
 
     async fn list(&self) -> Result<crate::ObjectList<CacheEntry<T>>, ApiError> {
-        let Selection { resource, namespace, label_selector, field_selector } = &self.selection;
+        let CacheSelection { resource, namespace, label_selector, field_selector } = &self.selection;
         let params =
             ListParams { label_selector: label_selector.clone(), field_selector: field_selector.clone() };
         let extract = self.extract;
@@ -256,7 +256,7 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
     }
 
     async fn open(&self, revision: String) -> Result<WatchStream, ApiError> {
-        let Selection { resource, namespace, label_selector, field_selector } = &self.selection;
+        let CacheSelection { resource, namespace, label_selector, field_selector } = &self.selection;
         let params = WatchParams {
             label_selector: label_selector.clone(),
             field_selector: field_selector.clone(),

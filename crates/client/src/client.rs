@@ -18,22 +18,22 @@ const MAX_MESSAGE_BYTES: usize = 64 << 20;
 
 /// Timeouts and write options of a client.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct ClientSettings {
     /// The time limit for a request, including all attempts.
     pub deadline: Duration,
     /// The time limit for one attempt, before the next master is tried.
-    pub try_timeout: Duration,
+    pub attempt_timeout: Duration,
     /// The manager in `metadata.managedFields` for all writes.
     pub field_manager: String,
     /// Servers validate writes and respond to them, but do not execute them.
     pub dry_run: bool,
 }
 
-impl Default for Settings {
+impl Default for ClientSettings {
     fn default() -> Self {
         Self {
             deadline: Duration::from_secs(10),
-            try_timeout: Duration::from_secs(5),
+            attempt_timeout: Duration::from_secs(5),
             field_manager: "xebec".to_owned(),
             dry_run: false,
         }
@@ -46,7 +46,7 @@ type WarningHook = Arc<dyn Fn(&str) + Send + Sync>;
 #[derive(Clone)]
 pub struct Client {
     pub(crate) pool: Arc<MasterPool>,
-    pub(crate) settings: Arc<Settings>,
+    pub(crate) settings: Arc<ClientSettings>,
     on_warning: Option<WarningHook>,
 }
 
@@ -75,13 +75,13 @@ impl Client {
 
     /// The settings.
     #[must_use]
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &ClientSettings {
         &self.settings
     }
 
     /// Replaces the settings.
     #[must_use]
-    pub fn with_settings(mut self, settings: Settings) -> Self {
+    pub fn with_settings(mut self, settings: ClientSettings) -> Self {
         self.settings = Arc::new(settings);
         self
     }
@@ -126,7 +126,11 @@ impl Client {
     ///
     /// # Errors
     /// As for every request.
-    pub async fn ask<T, F>(&self, repeatable: bool, send: impl Fn(Channel) -> F) -> Result<T, ApiError>
+    pub async fn call_service<T, F>(
+        &self,
+        repeatable: bool,
+        send: impl Fn(Channel) -> F,
+    ) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, tonic::Status>>,
     {

@@ -27,7 +27,7 @@ pub enum Trust {
     /// Servers with a certificate of this CA, in PEM.
     Ca(Vec<u8>),
     /// None, for servers on loopback without TLS.
-    Nobody,
+    None,
 }
 
 /// The client's identity.
@@ -106,7 +106,7 @@ impl Credentials {
             .map_err(|source| TlsError::Rejected { field: "TLS 1.3", source })?;
         Ok(match &self.trust {
             Trust::Ca(pem) => builder.with_root_certificates(root_store(pem)?),
-            Trust::Nobody => builder.with_root_certificates(RootCertStore::empty()),
+            Trust::None => builder.with_root_certificates(RootCertStore::empty()),
         })
     }
 }

@@ -43,7 +43,7 @@ pub(crate) struct FakeState {
 }
 
 /// A fake master. Several can share a [`Store`].
-pub struct Fake {
+pub struct FakeMaster {
     /// The store.
     pub store: Arc<Store>,
     shared: Arc<FakeState>,
@@ -52,7 +52,7 @@ pub struct Fake {
     task: Option<JoinHandle<()>>,
 }
 
-impl Fake {
+impl FakeMaster {
     /// Starts a master with its own store.
     pub async fn start() -> Self {
         Self::with_store(Arc::default()).await
@@ -112,7 +112,7 @@ impl Fake {
     }
 }
 
-impl Drop for Fake {
+impl Drop for FakeMaster {
     fn drop(&mut self) {
         self.cancel.cancel();
     }
@@ -123,8 +123,8 @@ impl Drop for Fake {
 /// # Panics
 /// The list is empty.
 #[must_use]
-pub fn client_of(fakes: &[&Fake]) -> Client {
+pub fn client_for(fakes: &[&FakeMaster]) -> Client {
     let servers = fakes.iter().map(|fake| fake.server()).collect();
-    let anonymous = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
+    let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
     Client::new(servers, &anonymous).expect("anonymous credentials are valid")
 }

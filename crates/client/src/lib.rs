@@ -24,8 +24,8 @@ mod verbs;
 mod tests;
 
 pub use backoff::Backoff;
-pub use cache::{Cache, CacheGroup, Change, Selection};
-pub use client::{Client, Settings};
+pub use cache::{Cache, CacheGroup, CacheSelection, Change};
+pub use client::{Client, ClientSettings};
 pub use credentials::bearer::BearerInterceptor;
 pub use credentials::in_cluster::{InClusterConfig, InClusterError};
 pub use credentials::{Credentials, Identity, TlsError, Trust};

@@ -125,7 +125,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     if is_namespace_terminating(view, set.namespace()) {
         nodes.clear();
     }
-    if let Some(error) = view.refusal(key).filter(|_| !nodes.is_empty()) {
+    if let Some(error) = view.last_rejection(key).filter(|_| !nodes.is_empty()) {
         // The event comes first, since the driver stops at the first create that fails.
         plan.warn(COMPONENT, set, "FailedCreate", format!("Error creating: {error}"));
         update_status(&rollout, new, &nodes_by_name, plan);

@@ -86,7 +86,7 @@ pub(crate) fn sync(
     let desired = usize::try_from(workloads::replicas(set)).unwrap_or_default();
     if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
         let missing = (desired - active.len()).min(MAX_PODS_PER_PLAN);
-        if let Some(error) = view.refusal(key) {
+        if let Some(error) = view.last_rejection(key) {
             // The event comes first, since the driver stops at the first create that fails.
             plan.warn(component, set, "FailedCreate", format!("Error creating: {error}"));
             update_status(set, &active, Some(error), now, plan);

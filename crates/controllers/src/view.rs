@@ -66,7 +66,7 @@ pub trait ClusterView {
     fn settings(&self) -> &ClusterSettings;
 
     /// Why the last plan for this key was rejected, if it was.
-    fn refusal(&self, key: &ObjectKey) -> Option<String>;
+    fn last_rejection(&self, key: &ObjectKey) -> Option<String>;
 
     /// The addresses of the masters as `host:port`, one per master, in a stable order.
     fn masters(&self) -> Vec<String>;

@@ -19,7 +19,7 @@ use expect_test::Expect;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::Client;
-use xebec_client::fake::{Fake, client_of};
+use xebec_client::fake::{FakeMaster, client_for};
 
 use crate::output::{Output, error_hints};
 use crate::session::Session;
@@ -49,8 +49,8 @@ impl Write for CapturedOutput {
 }
 
 /// Runs one command line. Returns its output, followed by its exit code.
-async fn xctl(fake: &Fake, words: &str) -> String {
-    run_xctl(client_of(&[fake]), words).await
+async fn xctl(fake: &FakeMaster, words: &str) -> String {
+    run_xctl(client_for(&[fake]), words).await
 }
 
 async fn run_xctl(client: Client, words: &str) -> String {
@@ -109,7 +109,7 @@ fn diff_has_separate_exit_codes_for_errors_and_differences() {
     assert_eq!((code("xctl diff -f web.yaml"), code("xctl get pods")), (2, 1));
 }
 
-async fn check(fake: &Fake, words: &str, expected: Expect) {
+async fn check(fake: &FakeMaster, words: &str, expected: Expect) {
     expected.assert_eq(&xctl(fake, words).await);
 }
 

@@ -15,7 +15,7 @@ const SERVICE_OFFSET: u32 = 10;
 
 /// The server's configuration.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct DnsConfig {
     /// How the API is reached.
     pub api: ApiAccess,
     /// The address for queries over UDP and TCP.
@@ -66,7 +66,7 @@ pub enum ConfigError {
     },
 }
 
-impl Config {
+impl DnsConfig {
     /// Reads these variables through `lookup`:
     /// - `KUBECONFIG`, outside a cluster;
     /// - `XEBEC_SERVERS`, the masters, which are preferred to the Service `kubernetes`;
@@ -140,8 +140,8 @@ fn zone(domain: String, networks: [Ipv4Net; 2]) -> Result<ZoneSettings, ConfigEr
 mod tests {
     use super::*;
 
-    fn read(pairs: &[(&str, &str)]) -> Result<Config, ConfigError> {
-        Config::from_environment(|key| pairs.iter().find(|(k, _)| *k == key).map(|(_, v)| (*v).to_owned()))
+    fn read(pairs: &[(&str, &str)]) -> Result<DnsConfig, ConfigError> {
+        DnsConfig::from_environment(|key| pairs.iter().find(|(k, _)| *k == key).map(|(_, v)| (*v).to_owned()))
     }
 
     #[test]

@@ -18,5 +18,5 @@ mod zone_watch;
 #[cfg(test)]
 mod tests;
 
-pub use config::{ApiAccess, Config, ConfigError};
+pub use config::{ApiAccess, ConfigError, DnsConfig};
 pub use server::{DnsError, run};

@@ -13,7 +13,7 @@ use tokio_util::task::TaskTracker;
 use xebec_client::kubeconfig::KubeconfigError;
 use xebec_client::{Client, InClusterError};
 
-use crate::config::{ApiAccess, Config};
+use crate::config::{ApiAccess, DnsConfig};
 use crate::forward::{self, Forwarder};
 use crate::health::{self, HealthState};
 use crate::resolver::{Resolver, Transport};
@@ -51,7 +51,7 @@ pub enum DnsError {
 /// # Errors
 /// [`DnsError`], if it cannot start. Unreachable masters are not an error: the server waits for them at
 /// the start, and later serves its last known state.
-pub async fn run(config: Config, stop: CancellationToken) -> Result<(), DnsError> {
+pub async fn run(config: DnsConfig, stop: CancellationToken) -> Result<(), DnsError> {
     let client = connect(&config)?;
     serve(client, config, stop).await
 }
@@ -68,7 +68,11 @@ fn raise_file_limit() {
 }
 
 /// Serves the cluster that `client` is connected to.
-pub(crate) async fn serve(client: Client, config: Config, stop: CancellationToken) -> Result<(), DnsError> {
+pub(crate) async fn serve(
+    client: Client,
+    config: DnsConfig,
+    stop: CancellationToken,
+) -> Result<(), DnsError> {
     raise_file_limit();
     let (health, stop_requested) = (Arc::new(HealthState::default()), stop);
     let stop = CancellationToken::new();
@@ -105,7 +109,7 @@ async fn drain(
 
 async fn serve_queries(
     client: &Client,
-    config: &Config,
+    config: &DnsConfig,
     health: &HealthState,
     stop: &CancellationToken,
 ) -> Result<(), DnsError> {
@@ -136,7 +140,7 @@ async fn serve_queries(
     Ok(())
 }
 
-fn connect(config: &Config) -> Result<Client, DnsError> {
+fn connect(config: &DnsConfig) -> Result<Client, DnsError> {
     match &config.api {
         ApiAccess::Pod(api) => Ok(api.connect()?),
         ApiAccess::Kubeconfig(path) => Ok(Client::from_kubeconfig(path)?),

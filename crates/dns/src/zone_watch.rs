@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheGroup, Change, Client, Selection};
+use xebec_client::{Cache, CacheGroup, CacheSelection, Change, Client};
 use xebec_dataplane::dns::{ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 
 use crate::resolver::Resolver;
@@ -64,7 +64,7 @@ impl ZoneWatcher {
     pub(crate) fn start(client: &Client, settings: ZoneSettings) -> Self {
         let mut caches = CacheGroup::default();
         let watches = WATCHED_RESOURCES.map(|(group, plural, extract)| {
-            let selection = Selection::all((group, plural));
+            let selection = CacheSelection::all((group, plural));
             let cache = caches.start_with(client, selection, extract);
             ResourceWatch { changes: cache.changes(), cache }
         });

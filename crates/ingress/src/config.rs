@@ -6,7 +6,7 @@ use xebec_client::{InClusterConfig, InClusterError};
 
 /// The ingress's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
+pub struct IngressConfig {
     /// How to reach the masters.
     pub api: InClusterConfig,
     /// The address for HTTP.
@@ -31,7 +31,7 @@ pub enum ConfigError {
     },
 }
 
-impl Config {
+impl IngressConfig {
     /// Reads the API's address ([`InClusterConfig`]), `XEBEC_INGRESS_HTTP` (default 0.0.0.0:8080) and
     /// `XEBEC_INGRESS_HTTPS` (default 0.0.0.0:8443) through `lookup`.
     ///
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn errors_name_the_variable() {
         let read = |pairs: &[(&str, &str)]| {
-            Config::from_environment(|key| {
+            IngressConfig::from_environment(|key| {
                 pairs.iter().find(|(name, _)| *name == key).map(|(_, value)| (*value).to_owned())
             })
         };

@@ -20,7 +20,7 @@ mod server;
 mod table_watch;
 mod upstream;
 
-pub use config::{Config, ConfigError};
+pub use config::{ConfigError, IngressConfig};
 pub use table_watch::{IngressError, run};
 
 #[cfg(test)]

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheGroup, Client, InClusterError, Selection};
+use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 
-use crate::config::Config;
+use crate::config::IngressConfig;
 use crate::memory_bounds::MAX_CONNECTIONS;
 use crate::server::{IngressServer, ServerError, ServerSettings};
 
@@ -31,7 +31,7 @@ pub enum IngressError {
 /// # Errors
 /// [`IngressError`], if it cannot start. Unreachable masters are not an error: the ingress waits for
 /// them at the start, and later serves its last known state.
-pub async fn run(config: Config, cancel: CancellationToken) -> Result<(), IngressError> {
+pub async fn run(config: IngressConfig, cancel: CancellationToken) -> Result<(), IngressError> {
     let client = config.api.connect()?;
     let settings =
         ServerSettings { http: config.http, https: config.https, max_connections: connection_limit() };
@@ -85,11 +85,12 @@ impl IngressCaches {
     fn start(group: &mut CacheGroup, client: &Client) -> Self {
         let field_selector = "type=kubernetes.io/tls".to_owned();
         Self {
-            ingresses: group.start(client, Selection::all(("networking.k8s.io", "ingresses"))),
-            classes: group.start(client, Selection::all(("networking.k8s.io", "ingressclasses"))),
-            services: group.start(client, Selection::all(("", "services"))),
-            slices: group.start(client, Selection::all(("discovery.k8s.io", "endpointslices"))),
-            secrets: group.start(client, Selection { field_selector, ..Selection::all(("", "secrets")) }),
+            ingresses: group.start(client, CacheSelection::all(("networking.k8s.io", "ingresses"))),
+            classes: group.start(client, CacheSelection::all(("networking.k8s.io", "ingressclasses"))),
+            services: group.start(client, CacheSelection::all(("", "services"))),
+            slices: group.start(client, CacheSelection::all(("discovery.k8s.io", "endpointslices"))),
+            secrets: group
+                .start(client, CacheSelection { field_selector, ..CacheSelection::all(("", "secrets")) }),
         }
     }
 

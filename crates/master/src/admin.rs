@@ -16,7 +16,7 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::host_client::HostClient;
 
 use crate::bootstrap;
-use crate::config::Config;
+use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
     CertificatePurpose, PkiFiles, ServingCertificate, certificate_der, generate_key_and_csr, write_private,
@@ -32,7 +32,7 @@ pub(crate) fn certificate_purpose() -> CertificatePurpose {
 }
 
 /// The default path of the admin's kubeconfig.
-pub(crate) fn kubeconfig_path(config: &Config) -> PathBuf {
+pub(crate) fn kubeconfig_path(config: &MasterConfig) -> PathBuf {
     config.admin_kubeconfig.clone().unwrap_or_else(|| config.data_dir.join("admin.kubeconfig"))
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn kubeconfig_path(config: &Config) -> PathBuf {
 ///
 /// # Errors
 /// [`MasterError`]. The message says what to do.
-pub async fn write_kubeconfig(config: &Config, to: Option<&Path>) -> Result<PathBuf, MasterError> {
+pub async fn write_kubeconfig(config: &MasterConfig, to: Option<&Path>) -> Result<PathBuf, MasterError> {
     let Some(identity) = Identity::load(&config.data_dir, &config.name)? else {
         let dir = config.data_dir.display();
         let why = format!(
@@ -77,7 +77,7 @@ pub(crate) fn store_kubeconfig(path: &Path, text: &str) -> Result<(), MasterErro
 
 /// Connects to the peer port of this host's master, with that master's own certificate.
 async fn connect_to_local_master(
-    config: &Config,
+    config: &MasterConfig,
     files: &PkiFiles,
     ca: &str,
 ) -> Result<Channel, MasterError> {
@@ -95,7 +95,7 @@ async fn connect_to_local_master(
         .map_err(|error| issue_error(config, &xebec_rpc::error::with_causes(&error)))
 }
 
-fn issue_error(config: &Config, why: &str) -> MasterError {
+fn issue_error(config: &MasterConfig, why: &str) -> MasterError {
     let (name, address) = (&config.name, &config.peer_address);
     MasterError::Refused(format!(
         "the master {name} issued no certificate at peer_address = {address:?}: {why}: check that it is \

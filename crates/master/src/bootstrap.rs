@@ -15,7 +15,7 @@ use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
-use crate::config::Config;
+use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
     CertificateAuthority, CertificatePurpose, ClusterKeys, PkiFiles, SealingKey, create_private_folder,
@@ -57,7 +57,7 @@ pub(crate) enum MembershipOrigin {
 /// # Errors
 /// [`MasterError`], with instructions.
 pub(crate) async fn prepare_membership(
-    config: &Config,
+    config: &MasterConfig,
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
     let dir = &config.data_dir;
@@ -89,7 +89,7 @@ pub(crate) async fn prepare_membership(
 
 /// Records in the data folder that this master was removed, so that the next start fails without
 /// asking others. Returns the error to exit with.
-pub(crate) fn record_removal(config: &Config) -> MasterError {
+pub(crate) fn record_removal(config: &MasterConfig) -> MasterError {
     let mark_removed = |mut identity: Identity| {
         identity.removed = true;
         identity.store(&config.data_dir)
@@ -102,7 +102,7 @@ pub(crate) fn record_removal(config: &Config) -> MasterError {
 }
 
 /// The error for a damaged file of this master, with recovery instructions.
-pub(crate) fn damaged_file_error(config: &Config, file: &str, error: MasterError) -> MasterError {
+pub(crate) fn damaged_file_error(config: &MasterConfig, file: &str, error: MasterError) -> MasterError {
     let why = match error {
         MasterError::Io { source, .. } if source.kind() == std::io::ErrorKind::NotFound => source.to_string(),
         // The file may be intact, for example if this user may not read it.
@@ -113,7 +113,7 @@ pub(crate) fn damaged_file_error(config: &Config, file: &str, error: MasterError
     MasterError::Damaged { path: data_dir.join("pki").join(file), why, name, data_dir }
 }
 
-pub(crate) fn removed_error(config: &Config) -> MasterError {
+pub(crate) fn removed_error(config: &MasterConfig) -> MasterError {
     MasterError::Removed { name: config.name.clone(), data_dir: config.data_dir.clone() }
 }
 
@@ -138,7 +138,7 @@ fn set_aside_leftovers(dir: &Path) -> Result<bool, MasterError> {
 }
 
 fn create_cluster(
-    config: &Config,
+    config: &MasterConfig,
     files: PkiFiles,
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
@@ -163,7 +163,7 @@ fn create_cluster(
     })
 }
 
-async fn join_cluster(config: &Config, files: PkiFiles) -> Result<BootstrappedMaster, MasterError> {
+async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<BootstrappedMaster, MasterError> {
     let path = config.token_file.as_ref().ok_or_else(|| {
         MasterError::Refused(
             "token_file: must be a file that contains a master token (`xctl token create --master`)".into(),
@@ -248,7 +248,7 @@ fn is_retryable(code: tonic::Code) -> bool {
 
 /// The certificate purposes of the client port and the peer port.
 #[must_use]
-pub(crate) fn port_certificate_purposes(config: &Config) -> (CertificatePurpose, CertificatePurpose) {
+pub(crate) fn port_certificate_purposes(config: &MasterConfig) -> (CertificatePurpose, CertificatePurpose) {
     let host = |address: &str| {
         address.parse::<std::net::SocketAddr>().map(|address| address.ip().to_string()).unwrap_or_default()
     };
@@ -275,7 +275,7 @@ pub(crate) fn port_certificate_purposes(config: &Config) -> (CertificatePurpose,
 /// # Errors
 /// [`MasterError`].
 pub(crate) async fn start_node(
-    config: &Config,
+    config: &MasterConfig,
     membership: &BootstrappedMaster,
     peer_tls: Connector,
 ) -> Result<RaftNode, MasterError> {
@@ -293,7 +293,7 @@ pub(crate) async fn start_node(
 
 /// The name and addresses of this master.
 #[must_use]
-pub(crate) fn member_from_config(config: &Config) -> Member {
+pub(crate) fn member_from_config(config: &MasterConfig) -> Member {
     Member {
         name: config.name.clone(),
         client_address: config.client_address.clone(),
@@ -307,7 +307,7 @@ pub(crate) fn member_from_config(config: &Config) -> Member {
 /// # Errors
 /// [`MasterError::Propose`].
 pub(crate) async fn update_own_address(
-    config: &Config,
+    config: &MasterConfig,
     node: &RaftNode,
     own_id: u64,
 ) -> Result<(), MasterError> {
@@ -325,7 +325,7 @@ pub(crate) async fn update_own_address(
 
 /// The message to log if the cluster knows this master under another name or address than its
 /// configuration says. The cluster records both when the master joins.
-pub(crate) fn address_mismatch(config: &Config, known: &Member) -> Option<String> {
+pub(crate) fn address_mismatch(config: &MasterConfig, known: &Member) -> Option<String> {
     let Member { name, client_address, peer_address } = known;
     (member_from_config(config) != *known).then(|| {
         format!(

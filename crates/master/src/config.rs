@@ -12,7 +12,7 @@ use crate::error::MasterError;
 /// The configuration of a master.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Config {
+pub struct MasterConfig {
     /// The master's name, unique in the cluster.
     pub name: String,
     /// The folder for all data. `${NAME}` is replaced from the environment.
@@ -37,13 +37,13 @@ pub struct Config {
     pub admin_kubeconfig: Option<PathBuf>,
     /// Settings of the whole cluster.
     #[serde(default)]
-    pub cluster: Cluster,
+    pub cluster: ClusterConfig,
 }
 
 /// Settings that must be equal on all masters of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Cluster {
+pub struct ClusterConfig {
     /// The address range of pods.
     pub pod_cidr: String,
     /// The address range of Services, a /16.
@@ -59,7 +59,7 @@ pub struct Cluster {
     pub pod_security: PodSecurityDefaults,
 }
 
-impl Default for Cluster {
+impl Default for ClusterConfig {
     fn default() -> Self {
         Self {
             pod_cidr: "10.42.0.0/16".to_owned(),
@@ -72,7 +72,7 @@ impl Default for Cluster {
     }
 }
 
-impl Config {
+impl MasterConfig {
     /// Reads and validates a configuration file.
     ///
     /// # Errors
@@ -171,8 +171,8 @@ mod tests {
 
     const VALID: &str = "name = \"m1\"\ndata_dir = \"${BASE}/m1\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\n";
 
-    fn parse(text: &str) -> Result<Config, String> {
-        Config::parse(text, &|name| (name == "BASE").then(|| "/data".to_owned()))
+    fn parse(text: &str) -> Result<MasterConfig, String> {
+        MasterConfig::parse(text, &|name| (name == "BASE").then(|| "/data".to_owned()))
     }
 
     #[test]
@@ -231,7 +231,7 @@ mod tests {
                     continue;
                 }
                 let text = std::fs::read_to_string(&path).expect("text");
-                let config = Config::parse(&text, &lookup);
+                let config = MasterConfig::parse(&text, &lookup);
                 let config = config.unwrap_or_else(|why| panic!("{}: {why}", path.display()));
                 assert_eq!(config.name, name);
                 masters.push(format!("{}/{name}", topology.file_name().to_string_lossy()));
@@ -247,7 +247,7 @@ mod tests {
         let text = "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\nbootstrap = true\n";
         let load = |bytes: Vec<u8>| {
             std::fs::write(&path, bytes).expect("written");
-            Config::load(&path)
+            MasterConfig::load(&path)
                 .map_err(|error| error.to_string().replace(&path.display().to_string(), "config.toml"))
         };
         let clean = load(text.into()).expect("valid");

@@ -19,6 +19,6 @@ mod services;
 mod tokens;
 
 pub use admin::write_kubeconfig;
-pub use config::Config;
+pub use config::MasterConfig;
 pub use error::MasterError;
 pub use master::run;

@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
-use xebec_apiserver::{ApiServer, RequestContext, Settings, system_objects};
+use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext, system_objects};
 use xebec_raft::RaftNode;
 
 use crate::admin;
@@ -27,7 +27,7 @@ use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
-use crate::config::Config;
+use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::leader;
 use crate::master::certificate_renewal::{renew_port_certificates, renew_port_certificates_daily};
@@ -50,7 +50,7 @@ const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The state that a master's services and loops share.
 pub(crate) struct MasterContext {
     /// Its configuration.
-    pub config: Arc<Config>,
+    pub config: Arc<MasterConfig>,
     /// The cluster's id.
     pub cluster_id: String,
     /// The local member of the replicated store.
@@ -90,7 +90,7 @@ impl MasterContext {
 ///
 /// # Errors
 /// [`MasterError`]. The message says what to do.
-pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), MasterError> {
+pub async fn run(config: MasterConfig, shutdown: CancellationToken) -> Result<(), MasterError> {
     // Canceled after the leadership transfer, and whenever this function returns.
     let stop = CancellationToken::new();
     let _stopped = stop.clone().drop_guard();
@@ -116,7 +116,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), Mast
 }
 
 async fn start(
-    config: Config,
+    config: MasterConfig,
     stop: CancellationToken,
 ) -> Result<(Arc<MasterContext>, JoinSet<()>), MasterError> {
     // Bind both ports first, so that a port conflict leaves no half-created cluster behind.
@@ -184,7 +184,7 @@ async fn start(
 
 /// Creates the cluster if necessary, and waits until this master has the cluster's keys.
 async fn obtain_cluster_keys(
-    config: &Config,
+    config: &MasterConfig,
     membership: &BootstrappedMaster,
     node: &RaftNode,
 ) -> Result<ClusterKeys, MasterError> {
@@ -244,19 +244,19 @@ async fn promote(node: &RaftNode, id: u64) -> Result<(), MasterError> {
 }
 
 fn create_api_server(
-    config: &Config,
+    config: &MasterConfig,
     node: &Arc<RaftNode>,
     keys: &ClusterKeys,
     stop: &CancellationToken,
 ) -> Result<Arc<ApiServer>, MasterError> {
-    let settings = Settings {
+    let settings = ApiServerSettings {
         service_cidr: parse_setting(config.cluster.service_cidr.parse())?,
         pod_cidr: parse_setting(config.cluster.pod_cidr.parse())?,
         external_ip_ranges: parse_setting(config.external_ip_ranges())?,
         pod_security: config.cluster.pod_security.clone(),
         token_keys: Some(keys.token_keys()?),
         shutdown: stop.clone(),
-        ..Settings::default()
+        ..ApiServerSettings::default()
     };
     Ok(Arc::new(ApiServer::new(Arc::new(RaftStore(node.clone())), settings)))
 }
@@ -268,7 +268,7 @@ fn parse_setting<T>(parsed: Result<T, impl std::fmt::Display>) -> Result<T, Mast
 /// Loads the certificate and key of a port. An error cannot always tell which of the two files is
 /// damaged.
 fn load_port_certificate(
-    config: &Config,
+    config: &MasterConfig,
     membership: &BootstrappedMaster,
     name: &str,
     ca: &str,

@@ -5,7 +5,7 @@ use xebec_client::{InClusterConfig, InClusterError};
 
 /// The proxy's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
+pub struct ProxyConfig {
     /// How to reach the masters. The Service `kubernetes` is not enough: it needs a working proxy.
     pub api: InClusterConfig,
     /// The name of this node. If it is empty, no endpoint counts as local.
@@ -40,7 +40,7 @@ pub enum ConfigError {
     },
 }
 
-impl Config {
+impl ProxyConfig {
     /// Reads the API's address ([`InClusterConfig`]), `NODE_NAME`, `XEBEC_SERVICE_CIDR` (default
     /// 10.43.0.0/16) and `XEBEC_POD_CIDR` (default 10.42.0.0/16) through `lookup`.
     ///
@@ -90,7 +90,7 @@ mod tests {
         let read = |pairs: &[(&str, &str)]| {
             let pairs: Vec<(String, String)> =
                 pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-            Config::from_environment(|key| pairs.iter().find(|(k, _)| k == key).map(|(_, v)| v.clone()))
+            ProxyConfig::from_environment(|key| pairs.iter().find(|(k, _)| k == key).map(|(_, v)| v.clone()))
         };
         let config =
             read(&[("XEBEC_SERVERS", "a:1, b:2,"), ("NODE_NAME", "n1")]).expect("a valid configuration");

@@ -24,7 +24,7 @@ mod time_wait_reuse;
 mod udp;
 mod workers;
 
-pub use config::{Config, ConfigError, service_cidr};
+pub use config::{ConfigError, ProxyConfig, service_cidr};
 pub use engine::{EngineError, clean_up};
 pub use netlink::NetlinkError;
 pub use service_watch::{ProxyError, run};

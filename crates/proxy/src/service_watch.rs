@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Cache, CacheGroup, Client, InClusterError, Selection};
+use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::{ProxyNode, build_route_table, node_addresses};
 
-use crate::config::Config;
+use crate::config::ProxyConfig;
 use crate::engine::{Engine, EngineError};
 use crate::host_networks;
 
@@ -38,7 +38,7 @@ pub enum ProxyError {
 /// # Errors
 /// [`ProxyError`], if it cannot start or clean up. Unreachable masters are not an error: the proxy
 /// waits for them at the start, and later serves its last known state.
-pub async fn run(config: Config, cancel: CancellationToken) -> Result<(), ProxyError> {
+pub async fn run(config: ProxyConfig, cancel: CancellationToken) -> Result<(), ProxyError> {
     let client = config.api.connect()?;
     Ok(watch_and_serve(client, &config, &cancel).await?)
 }
@@ -46,7 +46,7 @@ pub async fn run(config: Config, cancel: CancellationToken) -> Result<(), ProxyE
 /// Watches the cluster through `client`, and serves once the first lists are complete.
 pub(crate) async fn watch_and_serve(
     client: Client,
-    config: &Config,
+    config: &ProxyConfig,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     let mut group = CacheGroup::default();
@@ -59,7 +59,7 @@ pub(crate) async fn watch_and_serve(
 async fn serve(
     group: &mut CacheGroup,
     caches: &ProxyCaches,
-    config: &Config,
+    config: &ProxyConfig,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     // Change nothing before all lists are complete: the rules of an earlier proxy may still serve.
@@ -83,7 +83,7 @@ async fn apply_until_changed(
     engine: &mut Engine,
     group: &mut CacheGroup,
     caches: &ProxyCaches,
-    config: &Config,
+    config: &ProxyConfig,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     let node = caches.proxy_node(config);
@@ -106,14 +106,14 @@ struct ProxyCaches {
 impl ProxyCaches {
     fn start(group: &mut CacheGroup, client: &Client) -> Self {
         Self {
-            services: group.start(client, Selection::all(("", "services"))),
-            slices: group.start(client, Selection::all(("discovery.k8s.io", "endpointslices"))),
-            nodes: group.start_with(client, Selection::all(("", "nodes")), |node| node_addresses(&node)),
+            services: group.start(client, CacheSelection::all(("", "services"))),
+            slices: group.start(client, CacheSelection::all(("discovery.k8s.io", "endpointslices"))),
+            nodes: group.start_with(client, CacheSelection::all(("", "nodes")), |node| node_addresses(&node)),
         }
     }
 
     /// This node and the addresses of the hosts around it.
-    fn proxy_node(&self, config: &Config) -> ProxyNode {
+    fn proxy_node(&self, config: &ProxyConfig) -> ProxyNode {
         let own_addresses = host_networks::own_addresses().unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot list the node's addresses: Services are not served on them");
             BTreeSet::new()

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::transport::Channel;
 use xebec_rpc::raft::v1;
-use xebec_state::{Reply, State, Transaction};
+use xebec_state::{State, Transaction, TransactionReply};
 
 use crate::disk::data_dir_error::{DataDirError, check_files_accessible};
 use crate::disk::database::catch_sled_panic;
@@ -150,7 +150,7 @@ impl RaftNode {
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn propose(&self, transaction: &Transaction) -> Result<Reply, ProposeError> {
+    pub async fn propose(&self, transaction: &Transaction) -> Result<TransactionReply, ProposeError> {
         let bytes = transaction.encode();
         if transaction.fence.is_some() {
             return self.handle.propose_with_fence(bytes).await;

@@ -9,7 +9,7 @@ use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::vote::RaftLeaderId;
 use xebec_rpc::raft::v1;
-use xebec_state::Reply;
+use xebec_state::TransactionReply;
 
 openraft::declare_raft_types!(
     /// The types of this openraft instance: ids and terms are u64, and each term has one leader.
@@ -58,7 +58,7 @@ impl fmt::Display for Command {
 
 /// A reply that implements `Display`, as openraft requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DisplayReply(pub(crate) Reply);
+pub(crate) struct DisplayReply(pub(crate) TransactionReply);
 
 impl fmt::Display for DisplayReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -5,7 +5,10 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::event_ring::{Event, EventKind};
-use crate::{Entry, Key, Operation, Precondition, ProposalId, Refusal, Reply, State, StateHash, Transaction};
+use crate::{
+    Key, ObjectEntry, Operation, Precondition, ProposalId, RefusalReason, State, StateHash, Transaction,
+    TransactionReply,
+};
 
 /// This replica's state differs from the leader's. The replica must stop, otherwise it diverges
 /// further.
@@ -28,16 +31,20 @@ impl State {
     ///
     /// # Errors
     /// [`StateDivergence`] if the transaction contains another hash for this revision.
-    pub fn apply(&mut self, transaction: &Transaction, term: u64) -> Result<Reply, StateDivergence> {
+    pub fn apply(
+        &mut self,
+        transaction: &Transaction,
+        term: u64,
+    ) -> Result<TransactionReply, StateDivergence> {
         if let Some(expected) = transaction.expect_hash {
             self.check_hash(expected)?;
         }
         if transaction.fence.is_some_and(|fence| fence != term) {
-            return Ok(Reply::Refused(Refusal::Fenced { term }));
+            return Ok(TransactionReply::Refused(RefusalReason::Fenced { term }));
         }
         for (index, precondition) in transaction.preconditions.iter().enumerate() {
             if let Err(found) = self.check_precondition(precondition) {
-                return Ok(Reply::Refused(Refusal::Precondition { index, found }));
+                return Ok(TransactionReply::Refused(RefusalReason::Precondition { index, found }));
             }
         }
         let revisions = transaction
@@ -45,7 +52,7 @@ impl State {
             .iter()
             .map(|operation| self.apply_operation(operation, transaction.id))
             .collect();
-        Ok(Reply::Applied { revisions })
+        Ok(TransactionReply::Applied { revisions })
     }
 
     fn check_hash(&self, expected: StateHash) -> Result<(), StateDivergence> {
@@ -81,7 +88,7 @@ impl State {
 
     fn put(&mut self, key: &Key, value: Bytes, id: Option<ProposalId>) {
         self.revision += 1;
-        let entry = Entry { value: value.clone(), revision: self.revision };
+        let entry = ObjectEntry { value: value.clone(), revision: self.revision };
         self.hash = self.hash.wrapping_add(fingerprint(key, &entry));
         let objects = self.objects.entry(key.resource.clone()).or_default();
         let old = objects.insert((key.namespace.clone(), key.name.clone()), entry);
@@ -90,7 +97,7 @@ impl State {
                 self.hash = self.hash.wrapping_sub(fingerprint(key, &old));
                 (EventKind::Modified, old)
             }
-            None => (EventKind::Added, Entry { value: Bytes::new(), revision: 0 }),
+            None => (EventKind::Added, ObjectEntry { value: Bytes::new(), revision: 0 }),
         };
         self.publish(Event {
             kind,
@@ -129,7 +136,7 @@ impl State {
 
 /// The hash of one object. The state's hash is the sum over all objects, so it does not depend on
 /// their order and is updated in O(1).
-pub(crate) fn fingerprint(key: &Key, entry: &Entry) -> u64 {
+pub(crate) fn fingerprint(key: &Key, entry: &ObjectEntry) -> u64 {
     let mut hasher = Xxh3::new();
     for part in [&key.resource, &key.namespace, &key.name] {
         hasher.update(&(part.len() as u64).to_le_bytes());

@@ -5,9 +5,9 @@
 //! structure (`imbl`). Cloning it is O(1), so snapshots, paged lists and readers each hold a clone.
 //!
 //! ```text
-//! Transaction ──► apply(&mut State, entry's term) ──► Reply
+//! Transaction ──► apply(&mut State, entry's term) ──► TransactionReply
 //!                      │
-//!                      ├─ objects:  resource ► (namespace, name) ► Entry (JSON bytes)
+//!                      ├─ objects:  resource ► (namespace, name) ► ObjectEntry (JSON bytes)
 //!                      ├─ rings:    resource ► the last events, bounded by bytes
 //!                      ├─ revision: +1 per mutation, the resourceVersion
 //!                      └─ hash:     of all objects, compared between replicas
@@ -28,8 +28,10 @@ pub use event_ring::{Compacted, Event, EventKind};
 pub use key::Key;
 pub use proposal_id::ProposalId;
 pub use snapshot::{SnapshotError, SnapshotReader, StateBuilder, encode_object};
-pub use state::{Entry, State};
-pub use transaction::{DecodeError, Operation, Precondition, Refusal, Reply, StateHash, Transaction};
+pub use state::{ObjectEntry, State};
+pub use transaction::{
+    DecodeError, Operation, Precondition, RefusalReason, StateHash, Transaction, TransactionReply,
+};
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,7 @@ use prost::Message;
 
 pub use self::reader::SnapshotReader;
 use crate::apply::fingerprint;
-use crate::{Entry, Key, State};
+use crate::{Key, ObjectEntry, State};
 
 const MAGIC: u32 = 0x5842_4543;
 /// The newest snapshot format that this binary reads and writes.
@@ -55,11 +55,11 @@ pub enum SnapshotError {
 
 /// Encodes an object for the disk.
 #[must_use]
-pub fn encode_object(key: &Key, entry: &Entry) -> Bytes {
+pub fn encode_object(key: &Key, entry: &ObjectEntry) -> Bytes {
     object(key, entry, Some(entry.value.clone())).encode_to_vec().into()
 }
 
-fn object(key: &Key, entry: &Entry, value: Option<Bytes>) -> wire::Object {
+fn object(key: &Key, entry: &ObjectEntry, value: Option<Bytes>) -> wire::Object {
     wire::Object {
         resource: key.resource.to_string(),
         namespace: key.namespace.to_string(),
@@ -82,7 +82,7 @@ impl StateBuilder {
         let record = wire::Object::decode(record)?;
         let value = record.value.ok_or(SnapshotError::Malformed("an object without a value"))?;
         let key = Key::new(&record.resource, &record.namespace, &record.name);
-        self.0.restore(key, Entry { value, revision: record.revision });
+        self.0.restore(key, ObjectEntry { value, revision: record.revision });
         Ok(())
     }
 
@@ -99,7 +99,7 @@ impl StateBuilder {
 
 impl State {
     /// All objects with their keys, in order.
-    pub fn objects(&self) -> impl Iterator<Item = (Key, &Entry)> {
+    pub fn objects(&self) -> impl Iterator<Item = (Key, &ObjectEntry)> {
         self.objects.iter().flat_map(|(resource, objects)| {
             objects.iter().map(move |((namespace, name), entry)| {
                 let key =
@@ -109,7 +109,7 @@ impl State {
         })
     }
 
-    fn restore(&mut self, key: Key, entry: Entry) {
+    fn restore(&mut self, key: Key, entry: ObjectEntry) {
         self.hash = self.hash.wrapping_add(fingerprint(&key, &entry));
         self.objects.entry(key.resource).or_default().insert((key.namespace, key.name), entry);
     }

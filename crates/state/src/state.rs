@@ -15,7 +15,7 @@ type NamespacedName = (Arc<str>, Arc<str>);
 /// The replicated state. Clones share memory, and a clone never changes.
 #[derive(Clone, Debug, Default)]
 pub struct State {
-    pub(crate) objects: OrdMap<Arc<str>, OrdMap<NamespacedName, Entry>>,
+    pub(crate) objects: OrdMap<Arc<str>, OrdMap<NamespacedName, ObjectEntry>>,
     pub(crate) rings: OrdMap<Arc<str>, EventRing>,
     pub(crate) revision: u64,
     pub(crate) hash: u64,
@@ -25,7 +25,7 @@ pub struct State {
 
 /// A stored object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub struct ObjectEntry {
     /// Canonical JSON without `metadata.resourceVersion`.
     pub value: Bytes,
     /// The revision of its last change, which is its `resourceVersion`.
@@ -48,7 +48,7 @@ impl State {
 
     /// Returns an object.
     #[must_use]
-    pub fn get(&self, key: &Key) -> Option<&Entry> {
+    pub fn get(&self, key: &Key) -> Option<&ObjectEntry> {
         self.objects.get(&key.resource)?.get(&(key.namespace.clone(), key.name.clone()))
     }
 
@@ -58,7 +58,7 @@ impl State {
         &'a self,
         resource: &str,
         namespace: Option<&'a str>,
-    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a Entry)> + use<'a> {
+    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
         self.list_after(resource, namespace, None)
     }
 
@@ -68,7 +68,7 @@ impl State {
         resource: &str,
         namespace: Option<&'a str>,
         after: Option<(&str, &str)>,
-    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a Entry)> + use<'a> {
+    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
         let from = match (after, namespace) {
             (Some((namespace, name)), _) => Bound::Excluded((namespace.into(), name.into())),
             (None, Some(namespace)) => Bound::Included((namespace.into(), "".into())),
@@ -126,9 +126,8 @@ impl State {
             let objects = past.objects.entry(event.key.resource).or_default();
             match event.kind {
                 EventKind::Added => objects.remove(&name),
-                EventKind::Modified | EventKind::Deleted => {
-                    objects.insert(name, Entry { value: event.previous, revision: event.previous_revision })
-                }
+                EventKind::Modified | EventKind::Deleted => objects
+                    .insert(name, ObjectEntry { value: event.previous, revision: event.previous_revision }),
             };
         }
         past.revision = revision.min(self.revision);

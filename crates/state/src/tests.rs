@@ -8,8 +8,8 @@ use proptest::prelude::*;
 
 use crate::event_ring::MAX_RING_BYTES;
 use crate::{
-    DecodeError, EventKind, Key, Operation, Precondition, ProposalId, Refusal, Reply, State, StateDivergence,
-    StateHash, Transaction,
+    DecodeError, EventKind, Key, Operation, Precondition, ProposalId, RefusalReason, State, StateDivergence,
+    StateHash, Transaction, TransactionReply,
 };
 
 /// Few keys, so that transactions often touch the same object.
@@ -81,9 +81,9 @@ struct ReferenceModel {
 }
 
 impl ReferenceModel {
-    fn apply(&mut self, transaction: &Transaction, term: u64) -> Reply {
+    fn apply(&mut self, transaction: &Transaction, term: u64) -> TransactionReply {
         if transaction.fence.is_some_and(|fence| fence != term) {
-            return Reply::Refused(Refusal::Fenced { term });
+            return TransactionReply::Refused(RefusalReason::Fenced { term });
         }
         for (index, precondition) in transaction.preconditions.iter().enumerate() {
             let (Precondition::Absent(key) | Precondition::Exists(key) | Precondition::AtRevision(key, _)) =
@@ -95,12 +95,12 @@ impl ReferenceModel {
                 Precondition::AtRevision(_, expected) => found == Some(*expected),
             };
             if !holds {
-                return Reply::Refused(Refusal::Precondition { index, found });
+                return TransactionReply::Refused(RefusalReason::Precondition { index, found });
             }
         }
         let revisions =
             transaction.operations.iter().map(|operation| self.apply_operation(operation)).collect();
-        Reply::Applied { revisions }
+        TransactionReply::Applied { revisions }
     }
 
     fn apply_operation(&mut self, operation: &Operation) -> u64 {
@@ -198,14 +198,14 @@ proptest! {
 
     #[test]
     fn replies_survive_their_encoding(reply in replies()) {
-        prop_assert_eq!(Reply::decode(reply.encode()).expect("encoding round-trips"), reply);
+        prop_assert_eq!(TransactionReply::decode(reply.encode()).expect("encoding round-trips"), reply);
     }
 
     #[test]
     fn decoding_arbitrary_bytes_never_panics(bytes in vec(any::<u8>(), 0..200)) {
         // Any result is acceptable, as long as nothing panics.
         let _ = Transaction::decode(bytes.clone().into());
-        let _ = Reply::decode(bytes.into());
+        let _ = TransactionReply::decode(bytes.into());
     }
 
     #[test]
@@ -220,12 +220,13 @@ proptest! {
     }
 }
 
-fn replies() -> impl Strategy<Value = Reply> {
+fn replies() -> impl Strategy<Value = TransactionReply> {
     prop_oneof![
-        vec(any::<u64>(), 0..5).prop_map(|revisions| Reply::Applied { revisions }),
-        (0..9_usize, prop::option::of(any::<u64>()))
-            .prop_map(|(index, found)| Reply::Refused(Refusal::Precondition { index, found })),
-        any::<u64>().prop_map(|term| Reply::Refused(Refusal::Fenced { term })),
+        vec(any::<u64>(), 0..5).prop_map(|revisions| TransactionReply::Applied { revisions }),
+        (0..9_usize, prop::option::of(any::<u64>())).prop_map(|(index, found)| TransactionReply::Refused(
+            RefusalReason::Precondition { index, found }
+        )),
+        any::<u64>().prop_map(|term| TransactionReply::Refused(RefusalReason::Fenced { term })),
     ]
 }
 
@@ -256,7 +257,7 @@ fn diverged_replica_stops_unchanged() {
     };
     assert_eq!(state.apply(&compare(1), 1), Err(StateDivergence { revision, expected: 1, found: hash }));
     assert_eq!((state.revision(), state.hash()), (revision, hash));
-    assert_eq!(state.apply(&compare(hash), 1), Ok(Reply::Applied { revisions: vec![2] }));
+    assert_eq!(state.apply(&compare(hash), 1), Ok(TransactionReply::Applied { revisions: vec![2] }));
 }
 
 #[test]

@@ -57,19 +57,19 @@ pub enum Operation {
 
 /// The result of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reply {
+pub enum TransactionReply {
     /// The transaction was applied. Contains the revision after each operation.
     Applied {
         /// One per operation.
         revisions: Vec<u64>,
     },
     /// The transaction was refused, and changed nothing.
-    Refused(Refusal),
+    Refused(RefusalReason),
 }
 
 /// Why a transaction was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum RefusalReason {
     /// A precondition was not met.
     Precondition {
         /// The index in [`Transaction::preconditions`].
@@ -132,27 +132,27 @@ impl Transaction {
     }
 }
 
-impl Reply {
+impl TransactionReply {
     /// Encodes the reply for a follower.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        wire::Reply::from(self).encode_to_vec().into()
+        wire::TransactionReply::from(self).encode_to_vec().into()
     }
 
-    /// Decodes the result of [`Reply::encode`].
+    /// Decodes the result of [`TransactionReply::encode`].
     ///
     /// # Errors
     /// [`DecodeError`].
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
-        let wire =
-            wire::Reply::decode(bytes).map_err(|source| DecodeError::Damaged { what: "reply", source })?;
+        let wire = wire::TransactionReply::decode(bytes)
+            .map_err(|source| DecodeError::Damaged { what: "reply", source })?;
         Ok(wire.into())
     }
 }
 
 /// The protobuf messages. Field numbers never change.
 mod wire {
-    use super::{Bytes, DecodeError, FORMAT, Refusal, StateHash};
+    use super::{Bytes, DecodeError, FORMAT, RefusalReason, StateHash};
     use crate::{Key, ProposalId};
 
     #[derive(Clone, PartialEq, prost::Message)]
@@ -211,7 +211,7 @@ mod wire {
     }
 
     #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct Reply {
+    pub(super) struct TransactionReply {
         #[prost(uint64, repeated, tag = "1")]
         revisions: Vec<u64>,
         /// 1 + the index of the precondition that did not hold.
@@ -322,29 +322,31 @@ mod wire {
         }
     }
 
-    impl From<&super::Reply> for Reply {
-        fn from(from: &super::Reply) -> Self {
+    impl From<&super::TransactionReply> for TransactionReply {
+        fn from(from: &super::TransactionReply) -> Self {
             let mut reply = Self::default();
             match from {
-                super::Reply::Applied { revisions } => reply.revisions.clone_from(revisions),
-                super::Reply::Refused(Refusal::Precondition { index, found }) => {
+                super::TransactionReply::Applied { revisions } => reply.revisions.clone_from(revisions),
+                super::TransactionReply::Refused(RefusalReason::Precondition { index, found }) => {
                     reply.refused_precondition = Some(*index as u64 + 1);
                     reply.found = *found;
                 }
-                super::Reply::Refused(Refusal::Fenced { term }) => reply.fenced_by = Some(*term),
+                super::TransactionReply::Refused(RefusalReason::Fenced { term }) => {
+                    reply.fenced_by = Some(*term)
+                }
             }
             reply
         }
     }
 
-    impl From<Reply> for super::Reply {
-        fn from(from: Reply) -> Self {
+    impl From<TransactionReply> for super::TransactionReply {
+        fn from(from: TransactionReply) -> Self {
             match (from.refused_precondition, from.fenced_by) {
-                (Some(index), _) => Self::Refused(Refusal::Precondition {
+                (Some(index), _) => Self::Refused(RefusalReason::Precondition {
                     index: usize::try_from(index.saturating_sub(1)).unwrap_or(usize::MAX),
                     found: from.found,
                 }),
-                (None, Some(term)) => Self::Refused(Refusal::Fenced { term }),
+                (None, Some(term)) => Self::Refused(RefusalReason::Fenced { term }),
                 (None, None) => Self::Applied { revisions: from.revisions },
             }
         }

@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use xebec_master::Config;
+use xebec_master::MasterConfig;
 
 /// The arguments of `xebec kubeconfig`.
 #[derive(clap::Args)]
@@ -24,7 +24,7 @@ pub(crate) struct KubeconfigArgs {
 /// Writes the kubeconfig and prints its path.
 pub(crate) async fn run(args: KubeconfigArgs) -> anyhow::Result<()> {
     let config = match (&args.config, &args.data_dir) {
-        (Some(path), _) => Config::load(path)?,
+        (Some(path), _) => MasterConfig::load(path)?,
         (None, Some(data_dir)) => crate::up::master_config(data_dir),
         (None, None) => anyhow::bail!("specify the configuration of this host's master with --config"),
     };

@@ -117,7 +117,7 @@ async fn run_master(config: PathBuf, stop: CancellationToken) -> anyhow::Result<
     // The store contains Secrets, and its library creates world-readable files.
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o077));
     raise_open_file_limit();
-    let config = xebec_master::Config::load(&config)?;
+    let config = xebec_master::MasterConfig::load(&config)?;
     // A system service may start before the host's network.
     if let Ok(address) = config.client_address.parse::<std::net::SocketAddr>()
         && stop.run_until_cancelled(host_address::wait_for_network(address.ip())).await.is_none()
@@ -137,17 +137,17 @@ fn environment_variable(name: &str) -> Option<String> {
 }
 
 async fn run_proxy(stop: CancellationToken) -> anyhow::Result<()> {
-    let config = xebec_proxy::Config::from_environment(environment_variable)?;
+    let config = xebec_proxy::ProxyConfig::from_environment(environment_variable)?;
     Ok(xebec_proxy::run(config, stop).await?)
 }
 
 async fn run_ingress(stop: CancellationToken) -> anyhow::Result<()> {
-    let config = xebec_ingress::Config::from_environment(environment_variable)?;
+    let config = xebec_ingress::IngressConfig::from_environment(environment_variable)?;
     Ok(xebec_ingress::run(config, stop).await?)
 }
 
 async fn run_dns(stop: CancellationToken) -> anyhow::Result<()> {
-    let config = xebec_dns::Config::from_environment(environment_variable)?;
+    let config = xebec_dns::DnsConfig::from_environment(environment_variable)?;
     Ok(xebec_dns::run(config, stop).await?)
 }
 

@@ -125,14 +125,14 @@ async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Resu
 }
 
 /// The configuration of the master that last ran with this data folder.
-pub(crate) fn master_config(data_dir: &Path) -> xebec_master::Config {
+pub(crate) fn master_config(data_dir: &Path) -> xebec_master::MasterConfig {
     let text = std::fs::read_to_string(data_dir.join(ADDRESS_FILE)).unwrap_or_default();
     // Earlier versions did not record the address, and used the one at their start.
     master_config_at(data_dir, text.trim().parse().unwrap_or_else(|_| host_address::current_address()))
 }
 
-fn master_config_at(data_dir: &Path, address: IpAddr) -> xebec_master::Config {
-    xebec_master::Config {
+fn master_config_at(data_dir: &Path, address: IpAddr) -> xebec_master::MasterConfig {
+    xebec_master::MasterConfig {
         name: "m1".to_owned(),
         data_dir: data_dir.join("master"),
         client_address: std::net::SocketAddr::new(address, CLIENT_PORT).to_string(),
@@ -141,7 +141,7 @@ fn master_config_at(data_dir: &Path, address: IpAddr) -> xebec_master::Config {
         join: Vec::new(),
         token_file: None,
         admin_kubeconfig: Some(kubeconfig_path(data_dir)),
-        cluster: xebec_master::config::Cluster::default(),
+        cluster: xebec_master::config::ClusterConfig::default(),
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use tonic::{ConnectError, Status, body::Body};
 use tower::ServiceExt as _;
 use xebec_api::error::{ApiError, Reason};
-use xebec_client::{Channel, Client, Kubeconfig, Settings};
+use xebec_client::{Channel, Client, ClientSettings, Kubeconfig};
 use xebec_rpc::error::{STATUS_TRAILER, from_status};
 use xebec_rpc::v1::resources_client::ResourcesClient;
 use xebec_rpc::v1::{self, Encoding};
@@ -105,11 +105,11 @@ impl MasterConnection {
 pub(crate) fn client(masters: &Masters, name: &str) -> Client {
     let credentials = Kubeconfig::read(&masters.kubeconfig()).expect("the file is readable").credentials;
     let server = masters.client_address(name).parse().expect("the address is valid");
-    let settings = Settings {
+    let settings = ClientSettings {
         // Short, so that the caller soon moves on to another master.
         deadline: Duration::from_secs(2),
         field_manager: FIELD_MANAGER.to_owned(),
-        ..Settings::default()
+        ..ClientSettings::default()
     };
     Client::new(vec![server], &credentials).expect("the credentials are valid").with_settings(settings)
 }

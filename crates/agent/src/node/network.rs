@@ -8,7 +8,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Client, Selection};
+use xebec_client::{Cache, CacheSelection, Client};
 use xebec_kinds::resource_table;
 use xebec_runtime::{NodeNetwork, Runtime};
 
@@ -25,7 +25,7 @@ impl NetworkSync {
     /// Watches the Nodes until the agent stops.
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         let nodes = resource_table::find("", "nodes").expect("a built-in kind");
-        let (cache, mut changes) = Cache::start(self.client.clone(), Selection::all(nodes));
+        let (cache, mut changes) = Cache::start(self.client.clone(), CacheSelection::all(nodes));
         let mut applied = NodeNetwork::default();
         loop {
             let range = self.cluster_cidr.borrow_and_update().clone();

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::fake::{Fake, client_of};
+use xebec_client::fake::{FakeMaster, client_for};
 use xebec_client::{Cache, Client};
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::FakeRuntime;
@@ -29,7 +29,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(1000);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct TestCluster {
-    pub(super) api: Fake,
+    pub(super) api: FakeMaster,
     pub(super) runtime: Arc<FakeRuntime>,
     pub(super) config: AgentConfig,
     /// The agent's cache of Services.
@@ -52,8 +52,8 @@ impl TestCluster {
 
     /// Starts an agent with these eviction thresholds.
     pub(super) async fn start_with(eviction: EvictionConfig) -> Self {
-        let api = Fake::start().await;
-        let client = client_of(&[&api]);
+        let api = FakeMaster::start().await;
+        let client = client_for(&[&api]);
         let dir = TempDir::new().expect("a folder");
         let config = AgentConfig {
             name: "n1".into(),
@@ -98,7 +98,7 @@ impl TestCluster {
     pub(super) async fn restart_with(&mut self, configure: impl FnOnce(&Self) -> AgentConfig) {
         self.stop_tasks().await;
         self.config = configure(self);
-        self.client = client_of(&[&self.api]);
+        self.client = client_for(&[&self.api]);
         self.services = run::watch_services(&self.client);
         self.stop = CancellationToken::new();
         let runtime: Arc<dyn Runtime> = self.runtime.clone();

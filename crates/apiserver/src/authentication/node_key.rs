@@ -22,7 +22,7 @@ pub const NODE_KEY: &str = "xebec.io/node-key";
 
 /// The value of the annotation for a public key (DER, the SubjectPublicKeyInfo of X.509).
 #[must_use]
-pub fn describe(public_key: &[u8]) -> String {
+pub fn fingerprint(public_key: &[u8]) -> String {
     format!("sha256:{}", xebec_rpc::pinned::hash(public_key))
 }
 
@@ -40,7 +40,7 @@ pub fn bound_to(node: &Object) -> Option<&str> {
 
 /// The message for an agent with another key.
 #[must_use]
-pub fn other_key(node: &str) -> String {
+pub fn key_mismatch_message(node: &str) -> String {
     format!(
         "node {node:?} is already registered with another key: if its host was reinstalled, delete the Node \
          (`xctl delete node {node}`) and let it join again; otherwise give this host another name"
@@ -49,7 +49,7 @@ pub fn other_key(node: &str) -> String {
 
 /// The [`User::extra`] fields of a client certificate.
 pub(crate) fn extra(public_key: &[u8]) -> BTreeMap<String, Vec<String>> {
-    BTreeMap::from([(NODE_KEY.to_owned(), vec![describe(public_key)])])
+    BTreeMap::from([(NODE_KEY.to_owned(), vec![fingerprint(public_key)])])
 }
 
 /// Rejects an agent whose Node is bound to another key.
@@ -57,7 +57,7 @@ pub(crate) fn check(user: &User, state: &State) -> Result<(), ApiError> {
     let (Some(name), Some(proven)) = (user.node(), proven_by(user)) else { return Ok(()) };
     let node = state.get(&Key::new("nodes", "", name)).and_then(|entry| codec::decode(entry).ok());
     match node.as_ref().and_then(bound_to) {
-        Some(bound) if bound != proven => Err(unauthorized(other_key(name))),
+        Some(bound) if bound != proven => Err(unauthorized(key_mismatch_message(name))),
         _ => Ok(()),
     }
 }

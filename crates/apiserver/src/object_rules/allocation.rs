@@ -12,7 +12,7 @@ use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_state::{Key, Operation, Precondition, State};
 
-use crate::Settings;
+use crate::ApiServerSettings;
 
 const CLUSTER_IPS: &str = "xebec/clusterips";
 const NODE_PORTS: &str = "xebec/nodeports";
@@ -31,7 +31,7 @@ pub(crate) struct Allocation {
 /// stored Service on an update or delete; `new` is `None` on a delete.
 pub(crate) fn plan(
     state: &State,
-    settings: &Settings,
+    settings: &ApiServerSettings,
     old: Option<&Object>,
     new: Option<&mut Object>,
     seed: u64,
@@ -131,7 +131,7 @@ impl NodePorts {
 
 struct AllocationPlanner<'a> {
     state: &'a State,
-    settings: &'a Settings,
+    settings: &'a ApiServerSettings,
     allocated: &'a BTreeSet<Key>,
     seed: u64,
     errors: Vec<FieldError>,

@@ -18,7 +18,7 @@
 use std::sync::Arc;
 
 use xebec_api::error::{ApiError, Reason};
-use xebec_state::{ProposalId, Refusal, Reply, State, Transaction};
+use xebec_state::{ProposalId, RefusalReason, State, Transaction, TransactionReply};
 
 use super::proposal_outcome::{ProposalOutcome, find_outcome};
 use crate::{ApiServer, RequestContext, StoreError};
@@ -126,9 +126,13 @@ impl ApiServer {
         let id = self.settings().ids.proposal();
         let transaction = Transaction { fence: ctx.fence, id: Some(id), ..decision.transaction };
         match self.store().propose(transaction.clone()).await {
-            Ok(Reply::Applied { revisions }) => Ok(ProposalResult::Done((decision.finish)(&revisions))),
-            Ok(Reply::Refused(Refusal::Fenced { term })) => Err(term_ended_error(term)),
-            Ok(Reply::Refused(Refusal::Precondition { .. })) => Ok(ProposalResult::StateChanged),
+            Ok(TransactionReply::Applied { revisions }) => {
+                Ok(ProposalResult::Done((decision.finish)(&revisions)))
+            }
+            Ok(TransactionReply::Refused(RefusalReason::Fenced { term })) => Err(term_ended_error(term)),
+            Ok(TransactionReply::Refused(RefusalReason::Precondition { .. })) => {
+                Ok(ProposalResult::StateChanged)
+            }
             Err(StoreError::Unknown(detail)) => Ok(ProposalResult::Unknown(
                 PendingProposal { transaction, id, base, finish: decision.finish },
                 detail,

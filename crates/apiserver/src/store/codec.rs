@@ -4,12 +4,12 @@
 use bytes::Bytes;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_state::{Entry, Key, Operation};
+use xebec_state::{Key, ObjectEntry, Operation};
 
 const RESOURCE_VERSION: &[&str] = &["metadata", "resourceVersion"];
 
 /// Decodes an entry.
-pub(crate) fn decode(entry: &Entry) -> Result<Object, ApiError> {
+pub(crate) fn decode(entry: &ObjectEntry) -> Result<Object, ApiError> {
     decode_at(&entry.value, entry.revision)
 }
 

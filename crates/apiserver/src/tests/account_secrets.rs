@@ -7,11 +7,11 @@ use xebec_api::object::Object;
 
 use super::tokens::{authenticate, with_keys};
 use super::{admin, object, target};
-use crate::fake::Fixture;
+use crate::fake::FakeApiServer;
 use crate::{DeleteOptions, Patch, RequestContext};
 
 /// A Secret as the leader's controller completes it.
-async fn complete(fixture: &Fixture, name: &str, uid: &str) -> Object {
+async fn complete(fixture: &FakeApiServer, name: &str, uid: &str) -> Object {
     let annotations =
         json!({"kubernetes.io/service-account.name": "bot", "kubernetes.io/service-account.uid": uid});
     let secret = object(json!({"metadata": {"name": name, "annotations": annotations},
@@ -20,7 +20,7 @@ async fn complete(fixture: &Fixture, name: &str, uid: &str) -> Object {
     fixture.server.create(&admin(), &target("secrets", ""), secret).await.expect("a secret")
 }
 
-async fn bot_uid(fixture: &Fixture) -> String {
+async fn bot_uid(fixture: &FakeApiServer) -> String {
     let account = fixture.server.get(&admin(), &target("serviceaccounts", "bot")).await.expect("an account");
     account.uid().to_owned()
 }

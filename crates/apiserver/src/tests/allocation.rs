@@ -9,8 +9,8 @@ use xebec_api::object::Object;
 use xebec_state::{Key, Operation, Precondition, Transaction};
 
 use super::{TestServer, admin, api, object, target};
-use crate::fake::{Fixture, SequentialIds};
-use crate::{ApiServer, DeleteOptions, Settings, Target};
+use crate::fake::{FakeApiServer, SequentialIds};
+use crate::{ApiServer, ApiServerSettings, DeleteOptions, Target};
 
 fn service(name: &str, spec: Value) -> Object {
     let mut service = object(json!({"metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}}));
@@ -124,11 +124,12 @@ async fn same_port_in_two_protocols_shares_a_node_port() {
 #[tokio::test]
 async fn concurrent_masters_allocate_without_collisions() {
     const EACH: u16 = 20;
-    let Fixture { store, clock, .. } = Fixture::new().await;
+    let FakeApiServer { store, clock, .. } = FakeApiServer::new().await;
     let master = |_| {
         let node_ports = 30_000..=30_000 + 3 * EACH - 1;
         let ids = Arc::new(SequentialIds::default());
-        let settings = Settings { clock: clock.clone(), ids, node_ports, ..Settings::default() };
+        let settings =
+            ApiServerSettings { clock: clock.clone(), ids, node_ports, ..ApiServerSettings::default() };
         Arc::new(ApiServer::new(store.clone(), settings))
     };
     let masters: [Arc<ApiServer>; 3] = std::array::from_fn(master);
@@ -155,7 +156,7 @@ async fn concurrent_masters_allocate_without_collisions() {
 
 #[tokio::test]
 async fn concurrent_masters_never_allocate_the_same_address() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     // Another master has just allocated the port that this one would try next.
     let dry = crate::RequestContext { dry_run: true, ..admin() };
     let services = target("services", "");
@@ -173,5 +174,5 @@ async fn concurrent_masters_never_allocate_the_same_address() {
     assert!(!(next..next + 50).contains(&address), "{created:?}");
     let key = Key::new("xebec/clusterips", "", created.text(&["spec", "clusterIP"]));
     let again = Transaction { preconditions: vec![Precondition::Absent(key)], ..Transaction::default() };
-    assert!(matches!(store.propose_elsewhere(&again), xebec_state::Reply::Refused(_)));
+    assert!(matches!(store.propose_elsewhere(&again), xebec_state::TransactionReply::Refused(_)));
 }

@@ -4,11 +4,11 @@ use expect_test::expect;
 use xebec_api::error::ApiError;
 
 use super::*;
-use crate::{PodSecurityDefaults, Settings};
+use crate::{ApiServerSettings, PodSecurityDefaults};
 
-async fn server(change: impl FnOnce(&mut Settings)) -> TestServer {
-    let Fixture { store, clock, .. } = Fixture::new().await;
-    let mut settings = Settings { clock, ..Settings::default() };
+async fn server(change: impl FnOnce(&mut ApiServerSettings)) -> TestServer {
+    let FakeApiServer { store, clock, .. } = FakeApiServer::new().await;
+    let mut settings = ApiServerSettings { clock, ..ApiServerSettings::default() };
     change(&mut settings);
     TestServer(Arc::new(ApiServer::new(store, settings)))
 }
@@ -25,7 +25,8 @@ fn reason(outcome: Result<Object, ApiError>) -> String {
 async fn external_ips_must_be_in_the_ranges_unless_they_exist() {
     let free = server(|_| ()).await;
     let range = |text: &str| text.parse().expect("a range");
-    let bound = |ranges: Vec<_>| move |settings: &mut Settings| settings.external_ip_ranges = Some(ranges);
+    let bound =
+        |ranges: Vec<_>| move |settings: &mut ApiServerSettings| settings.external_ip_ranges = Some(ranges);
     let some = server(bound(vec![range("203.0.113.0/24"), range("2001:db8::/32")])).await;
     let none = server(bound(Vec::new())).await;
     let mut output = String::new();
@@ -54,9 +55,10 @@ async fn external_ips_must_be_in_the_ranges_unless_they_exist() {
     .assert_eq(&output);
 
     // Addresses from before the setting may stay, but only those.
-    let Fixture { server: before, store, clock, .. } = Fixture::new().await;
+    let FakeApiServer { server: before, store, clock, .. } = FakeApiServer::new().await;
     TestServer(before).create("services", service("old", &["192.0.2.7", "192.0.2.8"])).await;
-    let settings = Settings { clock, external_ip_ranges: Some(Vec::new()), ..Settings::default() };
+    let settings =
+        ApiServerSettings { clock, external_ip_ranges: Some(Vec::new()), ..ApiServerSettings::default() };
     let now = TestServer(Arc::new(ApiServer::new(store, settings)));
     let old = target("services", "old");
     now.patch(&old, json!({"metadata": {"labels": {"a": "b"}}})).await;

@@ -8,8 +8,8 @@ use xebec_api::error::Reason;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::{admin, api, config_map, events, target};
-use crate::fake::Fixture;
-use crate::{ApiServer, DeleteOptions, ListOptions, Settings, Target, WatchKind, WatchOptions};
+use crate::fake::FakeApiServer;
+use crate::{ApiServer, ApiServerSettings, DeleteOptions, ListOptions, Target, WatchKind, WatchOptions};
 
 #[tokio::test]
 async fn pages_show_one_revision_during_writes() {
@@ -61,7 +61,7 @@ async fn selectors_do_not_shorten_pages() {
 }
 
 /// Lists the first two of three objects, then creates a fourth and changes one.
-async fn list_first_page(fixture: &Fixture) -> ListOptions {
+async fn list_first_page(fixture: &FakeApiServer) -> ListOptions {
     let (server, collection) = (&fixture.server, target("configmaps", ""));
     for name in ["a", "b", "c"] {
         server.create(&admin(), &collection, config_map(name, "1")).await.expect("created");
@@ -75,9 +75,9 @@ async fn list_first_page(fixture: &Fixture) -> ListOptions {
 
 #[tokio::test]
 async fn other_masters_continue_at_the_same_revision() {
-    let fixture = Fixture::new().await;
+    let fixture = FakeApiServer::new().await;
     let options = list_first_page(&fixture).await;
-    let other = ApiServer::new(fixture.store.clone(), Settings::default());
+    let other = ApiServer::new(fixture.store.clone(), ApiServerSettings::default());
     let rest = other.list(&admin(), &target("configmaps", ""), &options).await.expect("a page");
     let seen: Vec<_> = rest.items.iter().map(|item| (item.name(), item.text(&["data", "key"]))).collect();
     assert_eq!((seen, rest.continue_token.as_str()), (vec![("c", "1")], ""));
@@ -85,7 +85,7 @@ async fn other_masters_continue_at_the_same_revision() {
 
 #[tokio::test]
 async fn expired_continue_tokens_return_a_new_one() {
-    let fixture = Fixture::new().await;
+    let fixture = FakeApiServer::new().await;
     let (server, collection) = (&fixture.server, target("configmaps", ""));
     let options = list_first_page(&fixture).await;
     // The state is no longer kept, and too many events have happened to undo them.
@@ -152,7 +152,7 @@ async fn watches_without_a_revision_start_with_existing_objects() {
 
 #[tokio::test(start_paused = true)]
 async fn disconnected_masters_end_their_watches() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     for bookmarks in [true, false] {
         let options = WatchOptions { bookmarks, resource_version: "0".into(), ..WatchOptions::default() };
         let options = WatchOptions { initial_events: Some(false), ..options };

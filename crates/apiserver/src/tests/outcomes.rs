@@ -3,16 +3,16 @@
 
 use serde_json::json;
 use xebec_api::error::Reason;
-use xebec_state::{Key, Operation, Reply, Transaction};
+use xebec_state::{Key, Operation, Transaction, TransactionReply};
 
 use super::{admin, config_map, object, pod, target};
-use crate::fake::{Fixture, ProposalFault};
+use crate::fake::{FakeApiServer, ProposalFault};
 use crate::store::codec;
 use crate::{Binding, DeleteOptions, Patch, RequestContext};
 
 #[tokio::test]
 async fn writes_with_a_lost_response_are_not_repeated() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     store.inject(ProposalFault::AnswerLost);
     let before = store.latest().revision();
     let created =
@@ -32,7 +32,7 @@ async fn writes_with_a_lost_response_are_not_repeated() {
 
 #[tokio::test]
 async fn lost_proposals_are_repeated() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     store.inject(ProposalFault::ProposalLost);
     let created =
         server.create(&admin(), &target("configmaps", ""), config_map("a", "1")).await.expect("made again");
@@ -41,7 +41,7 @@ async fn lost_proposals_are_repeated() {
 
 #[tokio::test]
 async fn late_proposals_are_not_applied_twice() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     let before = store.latest().revision();
     store.inject(ProposalFault::Delayed);
     let created =
@@ -56,7 +56,7 @@ async fn late_proposals_are_not_applied_twice() {
 
 #[tokio::test]
 async fn late_proposals_with_a_generated_name_create_one_object() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     store.inject(ProposalFault::Delayed);
     let mut map = config_map("", "1");
     map.remove(&["metadata", "name"]);
@@ -70,7 +70,7 @@ async fn late_proposals_with_a_generated_name_create_one_object() {
 
 #[tokio::test]
 async fn identical_write_of_another_client_is_not_claimed() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     let (configmaps, a) = (target("configmaps", ""), target("configmaps", "a"));
     store.inject(ProposalFault::LostToTwin);
     let taken = server.create(&admin(), &configmaps, config_map("a", "1")).await;
@@ -89,7 +89,7 @@ async fn identical_write_of_another_client_is_not_claimed() {
 
 #[tokio::test]
 async fn writes_fail_without_a_leader() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     store.inject(ProposalFault::NoLeader);
     let error = server
         .create(&admin(), &target("configmaps", ""), config_map("a", "1"))
@@ -103,7 +103,7 @@ async fn writes_fail_without_a_leader() {
 
 #[tokio::test]
 async fn pending_proposals_are_reported_as_unknown() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     // The first proposal is still in flight when the leader that would receive the second one is gone.
     store.inject(ProposalFault::Delayed);
     store.inject(ProposalFault::NoLeader);
@@ -114,7 +114,7 @@ async fn pending_proposals_are_reported_as_unknown() {
 
 #[tokio::test]
 async fn fenced_writes_of_a_deposed_leader_fail() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     let context = RequestContext::system("deployment-controller", 1);
     server.create(&context, &target("configmaps", ""), config_map("a", "1")).await.expect("it leads");
     store.set_term(2);
@@ -130,10 +130,10 @@ async fn fenced_writes_of_a_deposed_leader_fail() {
 
 #[tokio::test]
 async fn stale_masters_catch_up_before_refusing() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     let elsewhere = |operations| {
         let reply = store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
-        assert!(matches!(reply, Reply::Applied { .. }));
+        assert!(matches!(reply, TransactionReply::Applied { .. }));
     };
     let mut created = config_map("a", "1");
     for (path, value) in [("name", "a"), ("namespace", "default"), ("uid", "1")] {
@@ -158,7 +158,7 @@ async fn stale_masters_catch_up_before_refusing() {
 
 #[tokio::test]
 async fn unchanged_updates_are_decided_on_the_latest_state() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     let (configmaps, a) = (target("configmaps", ""), target("configmaps", "a"));
     let old = server.create(&admin(), &configmaps, config_map("a", "3")).await.expect("create succeeds");
     let key = Key::new("configmaps", "default", "a");
@@ -201,7 +201,7 @@ async fn unchanged_updates_are_decided_on_the_latest_state() {
 
 #[tokio::test]
 async fn unbindable_pods_do_not_block_others() {
-    let Fixture { server, store, .. } = Fixture::new().await;
+    let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     server
         .create(&admin(), &target("nodes", ""), object(json!({"metadata": {"name": "n1"}})))
         .await

@@ -8,11 +8,11 @@ use xebec_api::object::Object;
 use super::{admin, object, pod, target, user};
 use crate::authentication::Credentials;
 use crate::authentication::service_account::TokenKeys;
-use crate::fake::Fixture;
+use crate::fake::FakeApiServer;
 use crate::{Binding, DeleteOptions, User};
 
-pub(super) async fn with_keys() -> Fixture {
-    let fixture = Fixture::new().await;
+pub(super) async fn with_keys() -> FakeApiServer {
+    let fixture = FakeApiServer::new().await;
     let key = TokenKeys::generate().expect("randomness");
     fixture.server.set_token_keys(TokenKeys::from_pkcs8(&key).expect("a key"));
     let account = object(json!({"metadata": {"name": "bot"}}));
@@ -21,14 +21,14 @@ pub(super) async fn with_keys() -> Fixture {
 }
 
 /// Requests a token as client-go does.
-async fn token(fixture: &Fixture, spec: Value) -> Object {
+async fn token(fixture: &FakeApiServer, spec: Value) -> Object {
     let empty = json!({"token": "", "expirationTimestamp": null});
     let request = object(json!({"spec": spec, "status": empty}));
     let target = target("serviceaccounts", "bot").subresource("token");
     fixture.server.create(&admin(), &target, request).await.expect("a token")
 }
 
-pub(super) fn authenticate(fixture: &Fixture, token: &str) -> Result<User, String> {
+pub(super) fn authenticate(fixture: &FakeApiServer, token: &str) -> Result<User, String> {
     let header = format!("Bearer {token}");
     let credentials = Credentials { authorization: Some(&header), ..Credentials::default() };
     let authenticated = fixture.server.authenticate(&credentials, None);
@@ -187,7 +187,7 @@ async fn keys_can_be_pem() {
 
 #[tokio::test]
 async fn a_certificate_names_its_user() {
-    let fixture = Fixture::new().await;
+    let fixture = FakeApiServer::new().await;
     let certificate = |parts: &[(DnType, &str)]| {
         let mut params = CertificateParams::default();
         params.distinguished_name = rcgen::DistinguishedName::new();

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 
-use super::{Cache, CacheTask, Selection};
+use super::{Cache, CacheSelection, CacheTask};
 use crate::client::Client;
 
 /// How long to collect changes after the first one. They come in bursts, as in a rollout or when a
@@ -35,7 +35,7 @@ impl Default for CacheGroup {
 
 impl CacheGroup {
     /// Starts a cache of whole objects in this group.
-    pub fn start(&mut self, client: &Client, selection: Selection) -> Arc<Cache> {
+    pub fn start(&mut self, client: &Client, selection: CacheSelection) -> Arc<Cache> {
         self.start_with(client, selection, |object| object)
     }
 
@@ -43,7 +43,7 @@ impl CacheGroup {
     pub fn start_with<T: PartialEq + Send + Sync + 'static>(
         &mut self,
         client: &Client,
-        selection: Selection,
+        selection: CacheSelection,
         extract: fn(Object) -> T,
     ) -> Arc<Cache<T>> {
         let (cache, _) = Cache::spawn(client.clone(), selection, extract, Some(self.signal.clone()));

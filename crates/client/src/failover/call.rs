@@ -123,7 +123,7 @@ impl Client {
         F: Future<Output = Result<T, Status>>,
     {
         let remaining = deadline.saturating_duration_since(Instant::now()).max(FIRST_WAIT);
-        let time_limit = remaining.min(self.settings.try_timeout);
+        let time_limit = remaining.min(self.settings.attempt_timeout);
         let channel = timeout(time_limit, self.pool.channel(server)).await;
         let channel = channel.unwrap_or_else(|_| Err(RequestFailure::connect_timed_out()))?;
         match timeout(time_limit, send(channel, time_limit)).await {

@@ -161,7 +161,7 @@ impl Cluster {
         let data = &self.certificate_authority_data;
         match pem(&field, data.as_deref(), self.certificate_authority.as_deref(), folder)? {
             Some(pem) => Ok(Trust::Ca(pem)),
-            None if servers.iter().all(Server::is_plain) => Ok(Trust::Nobody),
+            None if servers.iter().all(Server::is_plain) => Ok(Trust::None),
             None => Err(format!("{field}-data: missing")),
         }
     }
@@ -176,7 +176,7 @@ impl Cluster {
         };
         let ca = match &config.credentials.trust {
             Trust::Ca(pem) => Some(STANDARD.encode(pem)),
-            Trust::Nobody => None,
+            Trust::None => None,
         };
         Self {
             server,

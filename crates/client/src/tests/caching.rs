@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::fake::{Fake, client_of};
-use crate::{Cache, CacheGroup, Change, Selection};
+use crate::fake::{FakeMaster, client_for};
+use crate::{Cache, CacheGroup, CacheSelection, Change};
 
 async fn next(changes: &mut Receiver<Change>) -> String {
     let change =
@@ -22,11 +22,12 @@ async fn next(changes: &mut Receiver<Change>) -> String {
 
 #[tokio::test]
 async fn a_watch_resumes_with_another_master() {
-    let mut first = Fake::start().await;
-    let second = Fake::with_store(Arc::clone(&first.store)).await;
+    let mut first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(Arc::clone(&first.store)).await;
     let store = Arc::clone(&first.store);
     store.put(config_map("a", "1"));
-    let (cache, mut changes) = Cache::start(client_of(&[&first, &second]), Selection::all(config_maps()));
+    let (cache, mut changes) =
+        Cache::start(client_for(&[&first, &second]), CacheSelection::all(config_maps()));
     assert!(cache.synced().await);
     assert_eq!(next(&mut changes).await, "+a=1");
     store.put(config_map("a", "2"));
@@ -45,11 +46,12 @@ async fn a_watch_resumes_with_another_master() {
 
 #[tokio::test]
 async fn a_watch_leaves_a_master_that_lost_its_peers() {
-    let first = Fake::start().await;
-    let second = Fake::with_store(Arc::clone(&first.store)).await;
+    let first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(Arc::clone(&first.store)).await;
     let store = Arc::clone(&first.store);
     store.put(config_map("a", "1"));
-    let (cache, mut changes) = Cache::start(client_of(&[&first, &second]), Selection::all(config_maps()));
+    let (cache, mut changes) =
+        Cache::start(client_for(&[&first, &second]), CacheSelection::all(config_maps()));
     assert_eq!(next(&mut changes).await, "+a=1");
     first.cut_off();
     store.put(config_map("b", "1"));
@@ -60,11 +62,12 @@ async fn a_watch_leaves_a_master_that_lost_its_peers() {
 
 #[tokio::test]
 async fn a_compacted_revision_is_listed_again() {
-    let mut first = Fake::start().await;
-    let second = Fake::with_store(Arc::clone(&first.store)).await;
+    let mut first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(Arc::clone(&first.store)).await;
     let store = Arc::clone(&first.store);
     store.put(config_map("a", "1"));
-    let (cache, mut changes) = Cache::start(client_of(&[&first, &second]), Selection::all(config_maps()));
+    let (cache, mut changes) =
+        Cache::start(client_for(&[&first, &second]), CacheSelection::all(config_maps()));
     assert_eq!(next(&mut changes).await, "+a=1");
     first.stop().await;
     let _ = store.remove("configmaps", "default", "a");
@@ -77,12 +80,13 @@ async fn a_compacted_revision_is_listed_again() {
 
 #[tokio::test]
 async fn a_group_syncs_all_caches_and_reports_a_change_of_any() {
-    let master = Fake::start().await;
+    let master = FakeMaster::start().await;
     master.store.put(config_map("a", "1"));
-    let client = client_of(&[&master]);
+    let client = client_for(&[&master]);
     let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
-    let secrets = group.start(&client, Selection::all(("", "secrets")));
-    let names = group.start_with(&client, Selection::all(config_maps()), |object| object.name().to_owned());
+    let secrets = group.start(&client, CacheSelection::all(("", "secrets")));
+    let names =
+        group.start_with(&client, CacheSelection::all(config_maps()), |object| object.name().to_owned());
     assert!(group.synced(&cancel).await && secrets.is_synced());
     assert_eq!(names.list().len(), 1);
 

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use super::*;
-use crate::fake::{Fake, Fault, client_of};
-use crate::{DeleteParams, ListParams, Patch, Settings};
+use crate::fake::{FakeMaster, Fault, client_for};
+use crate::{ClientSettings, DeleteParams, ListParams, Patch};
 
-fn with_short_timeouts() -> Settings {
-    Settings {
+fn with_short_timeouts() -> ClientSettings {
+    ClientSettings {
         deadline: Duration::from_millis(900),
-        try_timeout: Duration::from_millis(200),
-        ..Settings::default()
+        attempt_timeout: Duration::from_millis(200),
+        ..ClientSettings::default()
     }
 }
 
 #[tokio::test]
 async fn objects_can_be_created_changed_and_deleted() {
-    let fake = Fake::start().await;
-    let client = client_of(&[&fake]);
+    let fake = FakeMaster::start().await;
+    let client = client_for(&[&fake]);
     let resource = config_maps();
     let created = client.create(resource, &config_map("a", "1")).await.expect("created");
     assert_eq!(created.resource_version(), "1");
@@ -37,20 +37,20 @@ async fn objects_can_be_created_changed_and_deleted() {
 
 #[tokio::test]
 async fn a_list_reads_all_pages() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     for number in 0..1100 {
         fake.store.put(config_map(&format!("m{number:04}"), ""));
     }
-    let list = client_of(&[&fake]).list(config_maps(), "", &ListParams::default()).await.expect("listed");
+    let list = client_for(&[&fake]).list(config_maps(), "", &ListParams::default()).await.expect("listed");
     assert_eq!((list.items.len(), list.resource_version.as_str()), (1100, "1100"));
     assert_eq!(fake.take_calls(), ["list configmaps /"; 3]);
 }
 
 #[tokio::test]
 async fn later_requests_skip_a_failed_master() {
-    let mut first = Fake::start().await;
-    let second = Fake::with_store(std::sync::Arc::clone(&first.store)).await;
-    let client = client_of(&[&first, &second]);
+    let mut first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(std::sync::Arc::clone(&first.store)).await;
+    let client = client_for(&[&first, &second]);
     client.create(config_maps(), &config_map("a", "1")).await.expect("created by the first");
     first.stop().await;
     client.get(config_maps(), "default", "a").await.expect("answered by the second");
@@ -61,9 +61,9 @@ async fn later_requests_skip_a_failed_master() {
 
 #[tokio::test]
 async fn not_found_does_not_cause_a_failover() {
-    let first = Fake::start().await;
-    let second = Fake::with_store(std::sync::Arc::clone(&first.store)).await;
-    let client = client_of(&[&first, &second]);
+    let first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(std::sync::Arc::clone(&first.store)).await;
+    let client = client_for(&[&first, &second]);
     for name in ["a", "b"] {
         assert_eq!(client.find(config_maps(), "default", name).await, Ok(None));
     }
@@ -73,9 +73,9 @@ async fn not_found_does_not_cause_a_failover() {
 
 #[tokio::test]
 async fn a_create_is_repeated_only_if_it_was_not_executed() {
-    let first = Fake::start().await;
-    let second = Fake::with_store(std::sync::Arc::clone(&first.store)).await;
-    let client = client_of(&[&first, &second]);
+    let first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(std::sync::Arc::clone(&first.store)).await;
+    let client = client_for(&[&first, &second]);
     first.fail_next(Fault::Refuse(no_leader()));
     client.create(config_maps(), &config_map("a", "1")).await.expect("created by the second");
     second.fail_next(Fault::DoThenFail(ApiError::new(Reason::Timeout, "no quorum in time")));
@@ -92,9 +92,9 @@ async fn a_create_is_repeated_only_if_it_was_not_executed() {
 
 #[tokio::test]
 async fn the_deadline_error_lists_all_masters() {
-    let mut first = Fake::start().await;
-    let second = Fake::start().await;
-    let client = client_of(&[&first, &second]).with_settings(with_short_timeouts());
+    let mut first = FakeMaster::start().await;
+    let second = FakeMaster::start().await;
+    let client = client_for(&[&first, &second]).with_settings(with_short_timeouts());
     first.stop().await;
     for _ in 0..20 {
         second.fail_next(Fault::Refuse(no_leader()));

@@ -4,18 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::*;
-use crate::fake::{Fake, Fault, client_of};
-use crate::{Client, DeleteParams, Patch, Settings};
+use crate::fake::{FakeMaster, Fault, client_for};
+use crate::{Client, ClientSettings, DeleteParams, Patch};
 
 /// Two masters that share a store with the ConfigMap `a`. The first master gets the first request.
-async fn two_masters() -> (Fake, Fake, Client, Object) {
-    let first = Fake::start().await;
-    let second = Fake::with_store(Arc::clone(&first.store)).await;
+async fn two_masters() -> (FakeMaster, FakeMaster, Client, Object) {
+    let first = FakeMaster::start().await;
+    let second = FakeMaster::with_store(Arc::clone(&first.store)).await;
     let stored = first.store.put(config_map("a", "1"));
-    let client = client_of(&[&first, &second]).with_settings(Settings {
+    let client = client_for(&[&first, &second]).with_settings(ClientSettings {
         deadline: Duration::from_secs(5),
-        try_timeout: Duration::from_millis(200),
-        ..Settings::default()
+        attempt_timeout: Duration::from_millis(200),
+        ..ClientSettings::default()
     });
     (first, second, client, stored)
 }
@@ -24,7 +24,7 @@ fn lost_response() -> Fault {
     Fault::DoThenFail(ApiError::new(Reason::Timeout, "no quorum in time"))
 }
 
-fn value(fake: &Fake) -> Option<String> {
+fn value(fake: &FakeMaster) -> Option<String> {
     let object = fake.store.get("configmaps", "default", "a");
     object.map(|object| object.text(&["data", "key"]).to_owned())
 }
@@ -111,7 +111,7 @@ async fn unbound_updates_and_deletes_are_not_repeated() {
 #[tokio::test]
 async fn a_dry_run_is_repeated() {
     let (first, second, client, _) = two_masters().await;
-    let settings = Settings { dry_run: true, ..client.settings().clone() };
+    let settings = ClientSettings { dry_run: true, ..client.settings().clone() };
     first.fail_next(Fault::Hang);
     let created = client.with_settings(settings).create(config_maps(), &config_map("b", "1")).await;
     assert_eq!(created.expect("the second master responds").name(), "b");
@@ -121,7 +121,7 @@ async fn a_dry_run_is_repeated() {
 /// A master that shuts down drops requests that it has not started.
 #[tokio::test]
 async fn requests_that_a_master_did_not_read_are_repeated() {
-    let second = Fake::start().await;
+    let second = FakeMaster::start().await;
     second.store.put(config_map("a", "1"));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let first = format!("http://{}", listener.local_addr().expect("bound"));
@@ -134,7 +134,7 @@ async fn requests_that_a_master_did_not_read_are_repeated() {
         }
     });
     let servers = vec![first.parse().expect("a server"), second.server()];
-    let anonymous = crate::Credentials { trust: crate::Trust::Nobody, identity: crate::Identity::Anonymous };
+    let anonymous = crate::Credentials { trust: crate::Trust::None, identity: crate::Identity::Anonymous };
     let client = Client::new(servers, &anonymous).expect("usable");
     client.patch(config_maps(), "default", "a", &set("2")).await.expect("the second master responds");
     assert_eq!(second.take_calls(), ["patch configmaps default/a"]);

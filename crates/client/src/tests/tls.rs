@@ -51,5 +51,5 @@ async fn only_the_right_authority_is_trusted() {
     // A certificate error fails at once, because a retry cannot succeed.
     let refused = Err(Reason::Unauthorized);
     assert_eq!(outcome(&address, Trust::Ca(foreign.pem.clone().into())).await, refused);
-    assert_eq!(outcome(&address, Trust::Nobody).await, refused);
+    assert_eq!(outcome(&address, Trust::None).await, refused);
 }

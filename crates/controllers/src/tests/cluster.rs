@@ -310,7 +310,7 @@ impl ClusterView for TestCluster {
         self.leading_since
     }
 
-    fn refusal(&self, key: &ObjectKey) -> Option<String> {
+    fn last_rejection(&self, key: &ObjectKey) -> Option<String> {
         self.rejections.get(key).cloned()
     }
 

@@ -3,7 +3,7 @@
 
 use clap::{Args, ValueEnum};
 use xebec_api::object::Object;
-use xebec_client::Settings;
+use xebec_client::ClientSettings;
 use xebec_kinds::resource::Resource;
 
 use crate::session::Session;
@@ -55,7 +55,7 @@ impl DryRunArgs {
     pub(crate) fn writing_session(self, session: &Session) -> Session {
         let mut session = session.clone();
         if self.dry_run == DryRunMode::Server {
-            let settings = Settings { dry_run: true, ..session.client.settings().clone() };
+            let settings = ClientSettings { dry_run: true, ..session.client.settings().clone() };
             session.client = session.client.with_settings(settings);
         }
         session

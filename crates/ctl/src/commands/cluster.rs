@@ -42,7 +42,7 @@ pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut O
 
 async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Result<()> {
     // Not retried: a second attempt could remove a master that has just joined under the same name.
-    let removed = session.client.ask(false, |channel| async move {
+    let removed = session.client.call_service(false, |channel| async move {
         ClusterClient::new(channel).remove_master(RemoveMasterRequest { name: name.to_owned() }).await
     });
     removed.await?;
@@ -53,7 +53,7 @@ async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Resul
 }
 
 async fn status(session: &Session, args: &StatusArgs, out: &mut Output) -> Result<()> {
-    let status = session.client.ask(true, |channel| async move {
+    let status = session.client.call_service(true, |channel| async move {
         Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
     });
     let status = status.await?;

@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow};
 use clap::{ArgAction, Args, ValueEnum};
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_client::{ApiError, Cache, DeleteParams, Propagation, Reason, Selection};
+use xebec_client::{ApiError, Cache, CacheSelection, DeleteParams, Propagation, Reason};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
@@ -196,10 +196,10 @@ pub(super) async fn wait_until_gone(
         Some(found) if found.uid() == object.uid() => {}
         _ => return Ok(()),
     }
-    let selection = Selection {
+    let selection = CacheSelection {
         namespace: object.namespace().to_owned(),
         field_selector: format!("metadata.name={}", object.name()),
-        ..Selection::all(resource)
+        ..CacheSelection::all(resource)
     };
     let (cache, mut changes) = Cache::start(session.client.clone(), selection);
     cache.synced().await;

@@ -4,7 +4,7 @@ use anyhow::{Result, anyhow};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change, ListParams, Selection};
+use xebec_client::{Cache, CacheSelection, Change, ListParams};
 use xebec_kinds::table_view;
 use xebec_why::event_time;
 
@@ -49,7 +49,8 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
     if !args.watch {
         return Ok(());
     }
-    let selection = Selection { namespace: namespace.to_owned(), field_selector, ..Selection::all(resource) };
+    let selection =
+        CacheSelection { namespace: namespace.to_owned(), field_selector, ..CacheSelection::all(resource) };
     let (cache, mut changes) = Cache::start(session.client.clone(), selection);
     cache.synced().await;
     loop {

@@ -186,7 +186,7 @@ pub(super) async fn request_logs(
     session: &Session,
     request: &LogsRequest,
 ) -> Result<Streaming<LogsResponse>, ApiError> {
-    let response = session.client.ask(true, |channel| async move {
+    let response = session.client.call_service(true, |channel| async move {
         Ok(PodsClient::new(channel).logs(request.clone()).await?.into_inner())
     });
     response.await

@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
-use xebec_client::{Cache, ListParams, Patch, Selection};
+use xebec_client::{Cache, CacheSelection, ListParams, Patch};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
@@ -197,10 +197,10 @@ async fn follow_status(
             progress::rollout_progress(&object);
         return Ok(out.line(text)?);
     }
-    let selection = Selection {
+    let selection = CacheSelection {
         namespace: session.namespace.clone(),
         field_selector: format!("metadata.name={name}"),
-        ..Selection::all(resource)
+        ..CacheSelection::all(resource)
     };
     let (cache, mut changes) = Cache::start(session.client.clone(), selection);
     cache.synced().await;

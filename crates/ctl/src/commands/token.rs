@@ -74,7 +74,7 @@ async fn create(session: &Session, args: &CreateTokenArgs, out: &mut Output) -> 
         uses: args.uses.unwrap_or_default(),
     };
     // Safe to retry: an unused duplicate token expires.
-    let response = session.client.ask(true, |channel| {
+    let response = session.client.call_service(true, |channel| {
         let request = request.clone();
         async move { Ok(ClusterClient::new(channel).create_token(request).await?.into_inner()) }
     });
@@ -82,7 +82,7 @@ async fn create(session: &Session, args: &CreateTokenArgs, out: &mut Output) -> 
 }
 
 async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Result<()> {
-    let response = session.client.ask(true, |channel| async move {
+    let response = session.client.call_service(true, |channel| async move {
         Ok(ClusterClient::new(channel).list_tokens(ListTokensRequest {}).await?.into_inner())
     });
     let tokens = response.await?.tokens;
@@ -112,7 +112,7 @@ async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Res
 async fn remove(session: &Session, args: &RemoveTokensArgs, out: &mut Output) -> Result<()> {
     for token in &args.tokens {
         let id = token_id(token);
-        let removed = session.client.ask(false, |channel| async move {
+        let removed = session.client.call_service(false, |channel| async move {
             ClusterClient::new(channel).delete_token(DeleteTokenRequest { id: id.to_owned() }).await
         });
         removed.await?;

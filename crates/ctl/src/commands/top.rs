@@ -97,7 +97,7 @@ fn millicores(usage: &Usage) -> u64 {
 
 async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) -> Result<()> {
     let name = args.name.clone().unwrap_or_default();
-    let response = session.client.ask(true, |channel| {
+    let response = session.client.call_service(true, |channel| {
         let request = NodeMetricsRequest { name: name.clone() };
         async move { Ok(MetricsClient::new(channel).nodes(request).await?.into_inner()) }
     });
@@ -138,7 +138,7 @@ async fn show_pods(session: &Session, args: &TopPodsArgs, out: &mut Output) -> R
         name: args.name.clone().unwrap_or_default(),
         label_selector: args.selector.clone(),
     };
-    let response = session.client.ask(true, |channel| {
+    let response = session.client.call_service(true, |channel| {
         let request = request.clone();
         async move { Ok(MetricsClient::new(channel).pods(request).await?.into_inner()) }
     });

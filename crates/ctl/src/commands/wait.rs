@@ -8,7 +8,7 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, timeout_at};
-use xebec_client::{Cache, Selection};
+use xebec_client::{Cache, CacheSelection};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
@@ -81,10 +81,10 @@ async fn wait_for_object(
             Into::into,
         ));
     }
-    let selection = Selection {
+    let selection = CacheSelection {
         namespace: namespace.to_owned(),
         field_selector: format!("metadata.name={name}"),
-        ..Selection::all(resource)
+        ..CacheSelection::all(resource)
     };
     let (cache, mut changes) = Cache::start(session.client.clone(), selection);
     let watch = async {

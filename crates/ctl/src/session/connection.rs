@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow};
-use xebec_client::{Client, Identity, Kubeconfig, Settings};
+use xebec_client::{Client, ClientSettings, Identity, Kubeconfig};
 
 use crate::cli::GlobalArgs;
 use crate::output;
@@ -26,10 +26,10 @@ pub(crate) fn open_session(global: &GlobalArgs) -> Result<Session> {
 pub(crate) fn open_session_with_warning(global: &GlobalArgs) -> Result<(Session, Option<String>)> {
     let path = kubeconfig_path(global)?;
     let config = Kubeconfig::read_context(&path, global.context.as_deref())?;
-    let settings = Settings {
+    let settings = ClientSettings {
         deadline: global.request_timeout,
         field_manager: FIELD_MANAGER.to_owned(),
-        ..Settings::default()
+        ..ClientSettings::default()
     };
     let client = Client::new(config.servers, &config.credentials)
         .with_context(|| format!("kubeconfig {}", path.display()))?

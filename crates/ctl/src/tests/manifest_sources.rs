@@ -6,7 +6,7 @@ use expect_test::expect;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-use xebec_client::fake::Fake;
+use xebec_client::fake::FakeMaster;
 
 use super::{object, xctl};
 
@@ -40,7 +40,7 @@ fn manifests(directory: &Path) -> Vec<PathBuf> {
 
 #[tokio::test]
 async fn reads_the_examples_in_every_encoding() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     let examples = manifests(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples"));
     assert!(examples.len() >= 18, "{examples:?}");
     let directory = tempfile::tempdir().expect("directory is accessible");
@@ -60,7 +60,7 @@ async fn reads_the_examples_in_every_encoding() {
 
 #[tokio::test]
 async fn errors_about_unreadable_files_contain_a_hint() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     let directory = tempfile::tempdir().expect("directory is accessible");
     let start = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  ";
     let mut output = String::new();
@@ -101,7 +101,7 @@ async fn errors_about_unreadable_files_contain_a_hint() {
 
 #[tokio::test]
 async fn reads_the_output_of_get_back() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     let data = json!({"a": "x\u{7f}y", "b": "one\u{85}two", "c": "three \u{2028} four", "d": "no", "e": "010",
         "f": "🎉\r\n", "g": "\u{1b}[1m", "h": "2020-01-01", "i": "1_000", "j": " \n\n x\n"});
     fake.store.put(object(&json!({"apiVersion": "v1", "kind": "ConfigMap",
@@ -119,7 +119,7 @@ async fn reads_the_output_of_get_back() {
 
 #[tokio::test]
 async fn reads_patches_and_env_files_in_every_encoding() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     fake.store.put(object(&json!({"apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": "paint", "namespace": "default"}, "data": {}})));
     let directory = tempfile::tempdir().expect("directory is accessible");
@@ -151,7 +151,7 @@ async fn reads_patches_and_env_files_in_every_encoding() {
 
 #[tokio::test]
 async fn prints_changed_objects_through_templates() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     assert_eq!(xctl(&fake, "create cm a --from-literal=b=c -o go-template={{.data.b}}").await, "c");
     let words = r#"patch cm a --type merge -p {"data":{"b":"d"}} -o jsonpath={.data.b}"#;
     assert_eq!(xctl(&fake, words).await, "d");
@@ -159,7 +159,7 @@ async fn prints_changed_objects_through_templates() {
 
 #[tokio::test]
 async fn reads_manifests_from_urls() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = format!("http://{}/maps.yaml", listener.local_addr().expect("listener is bound"));
     let server = tokio::spawn(async move {

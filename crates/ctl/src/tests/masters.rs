@@ -105,7 +105,7 @@ async fn start_masters(masters: FakeMasters) -> (Client, String) {
     let server = format!("http://{}", listener.local_addr().expect("listener is bound"));
     let services = TonicServer::builder().add_service(ClusterServer::new(masters));
     tokio::spawn(services.serve_with_incoming(TcpListenerStream::new(listener)));
-    let anonymous = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
+    let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
     let client = Client::new(vec![server.parse().expect("valid server URL")], &anonymous)
         .expect("valid client settings");
     (client, server)

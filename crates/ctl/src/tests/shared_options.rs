@@ -1,7 +1,7 @@
 //! Options and errors that several commands share: selectors, `-f`, `--dry-run` and hints.
 
 use expect_test::expect;
-use xebec_client::fake::Fake;
+use xebec_client::fake::FakeMaster;
 
 use crate::tests::check;
 use crate::tests::test_cluster::{BASE_MANIFEST, TestCluster};
@@ -183,7 +183,7 @@ async fn a_dry_run_changes_nothing() {
 
 #[tokio::test]
 async fn errors_about_missing_objects_contain_a_hint() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     check(
         &fake,
         "get pods web db",

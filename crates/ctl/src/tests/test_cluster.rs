@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rcgen::{CertificateParams, DnType, KeyPair};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{CertificateDer, Server as TonicServer};
-use xebec_apiserver::fake::Fixture;
+use xebec_apiserver::fake::FakeApiServer;
 use xebec_apiserver::grpc::{PeerCertificates, ResourcesService};
 use xebec_client::{Client, Credentials, Identity, Trust};
 use xebec_rpc::v1::pods_server::PodsServer;
@@ -67,7 +67,7 @@ pub(super) async fn start_api_server() -> Client {
 
 /// Like `start_api_server`, with a server for the streams of pods.
 pub(super) async fn start_api_server_with(agent: Option<FakeAgent>) -> Client {
-    let fixture = Fixture::new().await;
+    let fixture = FakeApiServer::new().await;
     let chain: PeerCertificates = Arc::new(vec![admin_certificate()]);
     let service = ResourcesServer::with_interceptor(
         ResourcesService::new(fixture.server),
@@ -83,7 +83,7 @@ pub(super) async fn start_api_server_with(agent: Option<FakeAgent>) -> Client {
     let services =
         TonicServer::builder().add_service(service).add_optional_service(agent.map(PodsServer::new));
     tokio::spawn(services.serve_with_incoming(TcpListenerStream::new(listener)));
-    let anonymous = Credentials { trust: Trust::Nobody, identity: Identity::Anonymous };
+    let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
     Client::new(vec![server], &anonymous).expect("valid client settings")
 }
 

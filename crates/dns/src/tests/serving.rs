@@ -5,26 +5,26 @@ use std::net::{Ipv4Addr, SocketAddrV4, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use xebec_client::fake::{Fake, client_of};
+use xebec_client::fake::{FakeMaster, client_for};
 
 use super::*;
-use crate::config::Config;
+use crate::config::DnsConfig;
 use crate::server::serve;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Addresses that only this process and test use.
-fn config(test: u8) -> Config {
+fn config(test: u8) -> DnsConfig {
     let [.., high, low] = std::process::id().to_be_bytes();
     let address = Ipv4Addr::new(127, 53 + test, high, low);
-    let config = Config::from_environment(|key| match key {
+    let config = DnsConfig::from_environment(|key| match key {
         "XEBEC_SERVERS" => Some("unused:1".to_owned()),
         "XEBEC_DNS_LISTEN" => Some(format!("{address}:5300")),
         "XEBEC_DNS_HEALTH" => Some(format!("{address}:5380")),
         "XEBEC_DNS_RESOLV_CONF" => Some("/nowhere".to_owned()),
         _ => None,
     });
-    Config { drain: Duration::ZERO, ..config.expect("a valid configuration") }
+    DnsConfig { drain: Duration::ZERO, ..config.expect("a valid configuration") }
 }
 
 fn service(name: &str, address: &str) -> Object {
@@ -64,7 +64,7 @@ fn query_tcp(server: SocketAddrV4, questions: &[&str]) -> std::io::Result<Vec<St
     Ok(answers)
 }
 
-fn is_healthy(config: &Config, path: &str) -> bool {
+fn is_healthy(config: &DnsConfig, path: &str) -> bool {
     let Ok(mut stream) = TcpStream::connect(config.health) else { return false };
     let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("sent");
@@ -87,10 +87,10 @@ async fn wait_until(what: &'static str, condition: impl Fn() -> bool + Send + 's
 
 #[tokio::test(flavor = "multi_thread")]
 async fn it_follows_changes_and_survives_without_masters() {
-    let mut master = Fake::start().await;
+    let mut master = FakeMaster::start().await;
     master.store.put(service("web", "10.43.0.5"));
     let (config, stop) = (config(0), CancellationToken::new());
-    let server = tokio::spawn(serve(client_of(&[&master]), config.clone(), stop.clone()));
+    let server = tokio::spawn(serve(client_for(&[&master]), config.clone(), stop.clone()));
     let address = config.listen;
     let answers = move |name: &str, part: &'static str| {
         let question = format!("A {name}.default.svc.cluster.local.");
@@ -121,8 +121,8 @@ async fn it_follows_changes_and_survives_without_masters() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_complete_list_it_is_alive_but_not_ready() {
-    let mut master = Fake::start().await;
-    let client = client_of(&[&master]);
+    let mut master = FakeMaster::start().await;
+    let client = client_for(&[&master]);
     master.stop().await;
     let (config, stop) = (config(1), CancellationToken::new());
     let server = tokio::spawn(serve(client, config.clone(), stop.clone()));
@@ -143,10 +143,10 @@ async fn without_a_complete_list_it_is_alive_but_not_ready() {
 /// Slow, invalid and numerous TCP clients do not block other clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_tcp_clients_are_closed() {
-    let master = Fake::start().await;
+    let master = FakeMaster::start().await;
     master.store.put(service("web", "10.43.0.5"));
     let (config, stop) = (config(2), CancellationToken::new());
-    let server = tokio::spawn(serve(client_of(&[&master]), config.clone(), stop.clone()));
+    let server = tokio::spawn(serve(client_for(&[&master]), config.clone(), stop.clone()));
     let address = config.listen;
     let resolves = move || {
         query_tcp(address, &["A web.default.svc.cluster.local."])

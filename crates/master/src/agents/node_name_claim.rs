@@ -5,14 +5,14 @@
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::User;
-use xebec_apiserver::node_key::{bound_to, other_key, proven_by};
+use xebec_apiserver::node_key::{bound_to, key_mismatch_message, proven_by};
 
 /// A host that claims a node's name.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeNameClaim<'a> {
     /// The name.
     pub name: &'a str,
-    /// The key that the host has proved to hold, as [`xebec_apiserver::node_key::describe`] writes
+    /// The key that the host has proved to hold, as [`xebec_apiserver::node_key::fingerprint`] writes
     /// it.
     pub key: &'a str,
 }
@@ -37,7 +37,11 @@ pub(crate) fn check_join(
             earlier.is_some_and(is_same_host) || !was_reported(node)
         }
     };
-    if is_allowed { Ok(()) } else { Err(ApiError::new(Reason::AlreadyExists, other_key(claim.name))) }
+    if is_allowed {
+        Ok(())
+    } else {
+        Err(ApiError::new(Reason::AlreadyExists, key_mismatch_message(claim.name)))
+    }
 }
 
 /// Checks whether a node may renew its certificate.
@@ -63,7 +67,9 @@ pub(crate) fn check_renewal(
         return Err(ApiError::new(Reason::Forbidden, why));
     };
     match bound_to(node) {
-        Some(bound) if bound != claim.key => Err(ApiError::new(Reason::Forbidden, other_key(name))),
+        Some(bound) if bound != claim.key => {
+            Err(ApiError::new(Reason::Forbidden, key_mismatch_message(name)))
+        }
         _ => Ok(()),
     }
 }

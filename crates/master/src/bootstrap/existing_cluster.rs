@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::net::TcpStream;
 
-use crate::config::Config;
+use crate::config::MasterConfig;
 use crate::error::MasterError;
 
 /// How long another master may take to accept a connection. A first start waits for this only if
@@ -17,7 +17,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Looks for traces of an existing cluster, and describes the first one. `was_interrupted` means that an
 /// earlier start was interrupted: it may have written the kubeconfig itself, so the kubeconfig is ignored.
-pub(crate) async fn find_existing_cluster(config: &Config, was_interrupted: bool) -> Option<String> {
+pub(crate) async fn find_existing_cluster(config: &MasterConfig, was_interrupted: bool) -> Option<String> {
     let kubeconfig = config.admin_kubeconfig.as_ref().filter(|path| !was_interrupted && path.exists());
     if let Some(path) = kubeconfig {
         return Some(format!("its admin_kubeconfig exists at {}", path.display()));
@@ -35,12 +35,12 @@ async fn probe(address: &str) -> Option<&str> {
 }
 
 /// Whether the configuration allows this master to join the existing cluster.
-pub(crate) fn can_join_existing(config: &Config) -> bool {
+pub(crate) fn can_join_existing(config: &MasterConfig) -> bool {
     !config.join.is_empty() && config.token_file.as_ref().is_some_and(|path| path.exists())
 }
 
 /// The error for a bootstrap master of an existing cluster, with the possible solutions.
-pub(crate) fn second_cluster_error(config: &Config, evidence: &str) -> MasterError {
+pub(crate) fn second_cluster_error(config: &MasterConfig, evidence: &str) -> MasterError {
     let (dir, name) = (config.data_dir.display(), &config.name);
     MasterError::Refused(format!(
         "data_dir = {dir} contains no master data, but a cluster already exists ({evidence}): bootstrap \
@@ -55,12 +55,12 @@ pub(crate) fn second_cluster_error(config: &Config, evidence: &str) -> MasterErr
 mod tests {
     use super::*;
 
-    fn config(extra_lines: &str) -> Config {
+    fn config(extra_lines: &str) -> MasterConfig {
         let text = format!(
             "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"127.0.0.1:1\"\npeer_address = \
              \"127.0.0.1:2\"\nbootstrap = true\n{extra_lines}"
         );
-        Config::parse(&text, &|_| None).expect("valid")
+        MasterConfig::parse(&text, &|_| None).expect("valid")
     }
 
     #[tokio::test]

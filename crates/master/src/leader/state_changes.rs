@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_state::{Entry, Event, EventKind, State};
+use xebec_state::{Event, EventKind, ObjectEntry, State};
 
 /// The prefix of internal resources, which are not API objects.
 const INTERNAL_PREFIX: &str = "xebec/";
@@ -60,7 +60,7 @@ fn object_change(event: Event) -> Option<ObjectChange> {
 }
 
 /// The API object of a store entry, with its resourceVersion.
-pub(crate) fn object_from_entry(entry: &Entry) -> Option<Object> {
+pub(crate) fn object_from_entry(entry: &ObjectEntry) -> Option<Object> {
     parse_object(&entry.value, entry.revision)
 }
 

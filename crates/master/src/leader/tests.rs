@@ -14,7 +14,7 @@ use xebec_api::error::Reason;
 use xebec_api::object::Object;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::fake::{MemoryStore, ProposalFault};
-use xebec_apiserver::{ApiServer, DeleteOptions, RequestContext, Settings, Target, system_objects};
+use xebec_apiserver::{ApiServer, ApiServerSettings, DeleteOptions, RequestContext, Target, system_objects};
 use xebec_controllers::{Action, ClusterSettings, ClusterView, Controller, ObjectKey, Plan};
 use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
@@ -59,7 +59,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
 impl TestCluster {
     async fn start() -> Self {
         let store = Arc::new(MemoryStore::default());
-        let api = Arc::new(ApiServer::new(store.clone(), Settings::default()));
+        let api = Arc::new(ApiServer::new(store.clone(), ApiServerSettings::default()));
         let (leadership, receiver) = watch::channel(leading(None));
         let stop = CancellationToken::new();
         let loops = tokio::spawn(lead(leader_context(&api), receiver, stop.clone()));

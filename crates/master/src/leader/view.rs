@@ -98,7 +98,7 @@ impl ClusterView for StateView {
         time_before(self.term.context.clock.now(), self.term.since.elapsed())
     }
 
-    fn refusal(&self, key: &ObjectKey) -> Option<String> {
+    fn last_rejection(&self, key: &ObjectKey) -> Option<String> {
         self.refusals.get(&(self.controller_index, key.clone())).cloned()
     }
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use xebec_apiserver::store::{Store, StoreError};
 use xebec_raft::{ProposeError, RaftNode};
-use xebec_state::{Reply, State, Transaction};
+use xebec_state::{State, Transaction, TransactionReply};
 
 /// The Raft node as the API server's store.
 pub(crate) struct RaftStore(pub Arc<RaftNode>);
 
 #[tonic::async_trait]
 impl Store for RaftStore {
-    async fn propose(&self, transaction: Transaction) -> Result<Reply, StoreError> {
+    async fn propose(&self, transaction: Transaction) -> Result<TransactionReply, StoreError> {
         self.0.propose(&transaction).await.map_err(store_error)
     }
 

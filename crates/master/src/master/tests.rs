@@ -52,8 +52,8 @@ impl TestMaster {
     }
 }
 
-fn config(dir: &TempDir) -> Config {
-    Config {
+fn config(dir: &TempDir) -> MasterConfig {
+    MasterConfig {
         name: "m1".to_owned(),
         data_dir: dir.path().join("data"),
         client_address: "127.0.0.1:0".to_owned(),
@@ -62,7 +62,7 @@ fn config(dir: &TempDir) -> Config {
         join: Vec::new(),
         token_file: None,
         admin_kubeconfig: None,
-        cluster: crate::config::Cluster::default(),
+        cluster: crate::config::ClusterConfig::default(),
     }
 }
 
@@ -174,7 +174,7 @@ async fn sole_master_updates_its_address() {
     shared.stop.cancel();
     stop_tasks(shared, tasks).await;
     let [client_address, peer_address] = ["127.0.0.2:0", "127.0.0.3:0"].map(str::to_owned);
-    let moved = Config { client_address, peer_address, ..config(&dir) };
+    let moved = MasterConfig { client_address, peer_address, ..config(&dir) };
     let (shared, tasks) =
         Box::pin(start(moved.clone(), CancellationToken::new())).await.expect("master starts");
     let members = shared.node.members();

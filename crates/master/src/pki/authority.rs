@@ -366,7 +366,7 @@ mod tests {
         let key = KeyPair::from_pem(&key).expect("reads back").subject_public_key_info();
         assert_eq!(requested_key(&csr).expect("a request"), key);
         let proven = xebec_apiserver::node_key::proven_by(&user);
-        assert_eq!((user.node(), proven), (Some("n1"), Some(&*xebec_apiserver::node_key::describe(&key))));
+        assert_eq!((user.node(), proven), (Some("n1"), Some(&*xebec_apiserver::node_key::fingerprint(&key))));
         assert_eq!(foreign.user_ignoring_expiry(&pem), None);
         assert_eq!(ours.user_ignoring_expiry("nothing"), None);
     }

@@ -6,7 +6,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_apiserver::clock::rfc3339;
 use xebec_rpc::v1;
 use xebec_rpc::v1::create_token_request::Use as ProtoUse;
-use xebec_state::{Operation, Precondition, Reply, Transaction};
+use xebec_state::{Operation, Precondition, Transaction, TransactionReply};
 
 use crate::master::MasterContext;
 use crate::services::cluster::api_error;
@@ -43,7 +43,7 @@ impl MasterContext {
         operations.push(Operation::Put(token.key(), record.encode().into()));
         let preconditions = vec![Precondition::Absent(token.key())];
         let transaction = Transaction { preconditions, operations, ..Transaction::default() };
-        if let Reply::Refused(_) = self.node.propose(&transaction).await.map_err(api_error)? {
+        if let TransactionReply::Refused(_) = self.node.propose(&transaction).await.map_err(api_error)? {
             return Err(ApiError::new(Reason::Conflict, "another token has the same id: try again"));
         }
         tracing::info!(user, id = token.id, ?r#use, uses, "created a join token");
@@ -66,8 +66,8 @@ impl MasterContext {
             ..Transaction::default()
         };
         match self.node.propose(&transaction).await.map_err(api_error)? {
-            Reply::Applied { .. } => Ok(()),
-            Reply::Refused(_) => {
+            TransactionReply::Applied { .. } => Ok(()),
+            TransactionReply::Refused(_) => {
                 let why = format!("there is no join token {id:?}: `xctl token ls` lists the existing ones");
                 Err(ApiError::new(Reason::NotFound, why))
             }
@@ -101,7 +101,9 @@ impl MasterContext {
         for _ in 0..COUNT_ATTEMPTS {
             let counted = token.count_use(r#use, holder, &self.node.state(), now).map_err(unauthorized)?;
             let Some(transaction) = counted else { return Ok(()) };
-            if let Reply::Applied { .. } = self.node.propose(&transaction).await.map_err(api_error)? {
+            if let TransactionReply::Applied { .. } =
+                self.node.propose(&transaction).await.map_err(api_error)?
+            {
                 return Ok(());
             }
             self.node.barrier().await.map_err(api_error)?;

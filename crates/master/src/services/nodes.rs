@@ -134,7 +134,7 @@ impl MasterContext {
         xebec_api::name::dns_subdomain(name)
             .map_err(|why| bad_request(format!("node_name = {name:?}: {why}")))?;
         let key = requested_key(&request.csr).map_err(|error| bad_request(error.to_string()))?;
-        let key = node_key::describe(&key);
+        let key = node_key::fingerprint(&key);
         let earlier = self.keys.authority.user_ignoring_expiry(&request.certificate);
         let claim = NodeNameClaim { name, key: &key };
         node_name_claim::check_join(claim, earlier.as_ref(), self.get_node(name).await?.as_ref())?;
@@ -149,7 +149,7 @@ impl MasterContext {
         csr: &str,
     ) -> Result<v1::JoinNodeResponse, ApiError> {
         let key = requested_key(csr).map_err(|error| bad_request(error.to_string()))?;
-        let key = node_key::describe(&key);
+        let key = node_key::fingerprint(&key);
         let node = self.get_node(name).await?;
         node_name_claim::check_renewal(NodeNameClaim { name, key: &key }, current_key, node.as_ref())?;
         self.bind(name, &key).await?;
@@ -171,7 +171,9 @@ impl MasterContext {
             let Some(node) = self.get_node(name).await? else { return Ok(()) };
             match node_key::bound_to(&node) {
                 Some(bound) if bound == key => return Ok(()),
-                Some(_) => return Err(ApiError::new(Reason::Forbidden, node_key::other_key(name))),
+                Some(_) => {
+                    return Err(ApiError::new(Reason::Forbidden, node_key::key_mismatch_message(name)));
+                }
                 None => {}
             }
             // The resourceVersion makes concurrent writers conflict, whether agents or

@@ -19,7 +19,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
-use xebec_state::Reply;
+use xebec_state::TransactionReply;
 
 use crate::log::store::LogObserver;
 use crate::node::leadership::{Leadership, has_lost_quorum};
@@ -92,7 +92,7 @@ pub(crate) struct RaftHandle {
 
 impl RaftHandle {
     /// Proposes locally or to the leader. Retries as long as nothing was written.
-    pub(crate) async fn propose(&self, bytes: Bytes) -> Result<Reply, ProposeError> {
+    pub(crate) async fn propose(&self, bytes: Bytes) -> Result<TransactionReply, ProposeError> {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
             let outcome = match self.propose_as_leader(bytes.clone()).await {
@@ -112,7 +112,7 @@ impl RaftHandle {
     }
 
     /// Proposes on this master. Fails if it is not the leader.
-    pub(crate) async fn propose_with_fence(&self, bytes: Bytes) -> Result<Reply, ProposeError> {
+    pub(crate) async fn propose_with_fence(&self, bytes: Bytes) -> Result<TransactionReply, ProposeError> {
         self.propose_as_leader(bytes).await.map(|(reply, _)| reply).map_err(|error| match error {
             LocalProposeError::ForwardTo(..) | LocalProposeError::NoLeader => ProposeError::NotLeading,
             LocalProposeError::Failed(error) => error,
@@ -120,7 +120,10 @@ impl RaftHandle {
     }
 
     /// Proposes on this master. Returns the reply and the index at which the entry was applied.
-    pub(crate) async fn propose_as_leader(&self, bytes: Bytes) -> Result<(Reply, u64), LocalProposeError> {
+    pub(crate) async fn propose_as_leader(
+        &self,
+        bytes: Bytes,
+    ) -> Result<(TransactionReply, u64), LocalProposeError> {
         let failed = |error| Err(LocalProposeError::Failed(error));
         if bytes.len() > MAX_TRANSACTION_BYTES {
             let why =
@@ -149,7 +152,12 @@ impl RaftHandle {
         }
     }
 
-    async fn propose_to_leader(&self, id: u64, leader: &Member, bytes: Bytes) -> Result<Reply, ProposeError> {
+    async fn propose_to_leader(
+        &self,
+        id: u64,
+        leader: &Member,
+        bytes: Bytes,
+    ) -> Result<TransactionReply, ProposeError> {
         let request = v1::ProposeRequest { envelope: self.peers.envelope(id), transaction: bytes };
         let mut client = self.peer_client(leader, TrafficClass::Data)?;
         let response = timeout(2 * PROPOSE_TIMEOUT, client.propose(request)).await;
@@ -160,7 +168,7 @@ impl RaftHandle {
         // The transaction is committed, even if this master lags.
         let local = self.wait_applied(response.applied_index).await;
         local.map_err(|error| ProposeError::Unknown(error.to_string()))?;
-        Reply::decode(response.reply).map_err(|error| ProposeError::Unknown(error.to_string()))
+        TransactionReply::decode(response.reply).map_err(|error| ProposeError::Unknown(error.to_string()))
     }
 
     /// Makes a linearizable read possible: asks the leader for a read index, then waits until this

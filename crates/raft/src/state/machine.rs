@@ -11,7 +11,7 @@ use futures::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
-use xebec_state::{Key, Operation, Reply, State, Transaction};
+use xebec_state::{Key, Operation, State, Transaction, TransactionReply};
 
 use crate::state::store::{AppliedState, StateStore};
 use crate::types::{Command, DisplayReply, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
@@ -66,7 +66,11 @@ impl StateMachine {
         Self { applied, published, store: Arc::new(store) }
     }
 
-    fn apply_entry(&mut self, entry: &Entry, dirty: &mut BTreeSet<Key>) -> io::Result<Option<Reply>> {
+    fn apply_entry(
+        &mut self,
+        entry: &Entry,
+        dirty: &mut BTreeSet<Key>,
+    ) -> io::Result<Option<TransactionReply>> {
         let reply = match &entry.payload {
             EntryPayload::Blank => None,
             EntryPayload::Membership(membership) => {
@@ -88,12 +92,12 @@ impl StateMachine {
         command: &Command,
         id: LogId,
         dirty: &mut BTreeSet<Key>,
-    ) -> io::Result<Reply> {
+    ) -> io::Result<TransactionReply> {
         let halt = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("entry {id}: {why}"));
         let transaction = Transaction::decode(command.0.clone()).map_err(|error| halt(error.to_string()))?;
         let term = id.leader_id.term;
         let reply = self.applied.state.apply(&transaction, term).map_err(|error| halt(error.to_string()))?;
-        if matches!(reply, Reply::Applied { .. }) {
+        if matches!(reply, TransactionReply::Applied { .. }) {
             dirty.extend(transaction.operations.into_iter().map(|operation| match operation {
                 Operation::Put(key, _) | Operation::Delete(key) => key,
             }));

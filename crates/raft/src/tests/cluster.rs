@@ -14,7 +14,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use xebec_state::{Key, Operation, Precondition, Refusal, Reply, Transaction};
+use xebec_state::{Key, Operation, Precondition, RefusalReason, Transaction, TransactionReply};
 
 use crate::{Member, RaftNode, RaftNodeOptions, RaftTimings, StartError};
 

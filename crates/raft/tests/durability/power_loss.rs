@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use crash_image::SeededRandom;
-use xebec_state::Reply;
+use xebec_state::TransactionReply;
 
 use crate::{child_process, single_node};
 
@@ -45,7 +45,7 @@ async fn write_forever(node: Arc<xebec_raft::RaftNode>, writer: u64, base: u64) 
             if number % 2 == 0 { format!("hot-{writer}") } else { format!("w-{writer}-{base}-{number}") };
         let bytes = if number % 97 == 7 { 150_000 } else { 200 + (number % 1_000) as usize };
         let reply = node.propose(&single_node::put(&name, bytes)).await.expect("accepted");
-        let Reply::Applied { revisions } = reply else { panic!("{reply:?}") };
+        let TransactionReply::Applied { revisions } = reply else { panic!("{reply:?}") };
         child_process::report(&format!("answered {name} {bytes} {}", revisions[0]));
     }
 }

@@ -10,7 +10,7 @@ use super::wire::{self, Record};
 use super::{FORMAT, FRAME_HEADER_BYTES, MAGIC, MAX_FRAME_BYTES, SnapshotError};
 use crate::event_records::decode_event_kind;
 use crate::event_ring::{Event, EventRing};
-use crate::{Entry, Key, ProposalId, State};
+use crate::{Key, ObjectEntry, ProposalId, State};
 
 /// Decodes a snapshot from chunks of any size.
 #[derive(Default)]
@@ -139,7 +139,7 @@ impl SnapshotReader {
         let key = Key::new(&object.resource, &object.namespace, &object.name);
         let value = object.value.or_else(|| self.received.get(&key).cloned());
         let value = value.ok_or(SnapshotError::Malformed("an object shares a value that was not sent"))?;
-        self.state.restore(key, Entry { value, revision: object.revision });
+        self.state.restore(key, ObjectEntry { value, revision: object.revision });
         Ok(())
     }
 }

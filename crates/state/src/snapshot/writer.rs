@@ -10,7 +10,7 @@ use prost::Message;
 use super::wire::{self, Record};
 use super::{FORMAT, FRAME_HEADER_BYTES, MAGIC, object};
 use crate::event_ring::Event;
-use crate::{Entry, Key, ProposalId, State};
+use crate::{Key, ObjectEntry, ProposalId, State};
 
 impl State {
     /// Encodes this state as chunks of about `chunk_bytes`. A chunk with a large object is larger.
@@ -134,7 +134,7 @@ impl SnapshotRecords {
         }
     }
 
-    fn object_after(&self, after: Option<&Key>) -> Option<(Key, Entry)> {
+    fn object_after(&self, after: Option<&Key>) -> Option<(Key, ObjectEntry)> {
         let Some(after) = after else {
             return self.state.objects().next().map(|(key, entry)| (key, entry.clone()));
         };
@@ -151,7 +151,7 @@ impl SnapshotRecords {
         Some((key, entry.clone()))
     }
 
-    fn object(&mut self, key: &Key, entry: &Entry) -> wire::Object {
+    fn object(&mut self, key: &Key, entry: &ObjectEntry) -> wire::Object {
         self.objects += 1;
         let shared = self.sent.get(key) == Some(&entry.value);
         object(key, entry, (!shared).then(|| entry.value.clone()))

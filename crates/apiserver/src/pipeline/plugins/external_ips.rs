@@ -9,7 +9,7 @@ use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
-use crate::Settings;
+use crate::ApiServerSettings;
 use crate::pipeline::{AdmissionContext, forbidden};
 
 /// Refuses a Service with a new external address that is not allowed.
@@ -36,7 +36,7 @@ fn addresses(service: &Object) -> impl Iterator<Item = IpAddr> {
     all.filter_map(|address| address.as_str()?.parse().ok())
 }
 
-fn refusal(settings: &Settings, address: IpAddr) -> Option<String> {
+fn refusal(settings: &ApiServerSettings, address: IpAddr) -> Option<String> {
     if settings.pod_cidr.contains(address) || settings.service_cidr.contains(address) {
         return Some(format!("spec.externalIPs: {address} is in the cluster's pod or Service range"));
     }

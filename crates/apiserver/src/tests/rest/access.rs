@@ -75,7 +75,7 @@ async fn roles_grant_access_to_paths() {
 
 #[tokio::test]
 async fn masters_without_a_quorum_ask_clients_to_retry() {
-    let fixture = crate::fake::Fixture::new().await;
+    let fixture = crate::fake::FakeApiServer::new().await;
     let router = crate::rest::router(fixture.server.clone());
     let rest = RestFixture { api: super::TestServer(fixture.server.clone()), router };
     fixture.store.inject(ProposalFault::NoLeader);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Result, anyhow, bail};
 use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change, ListParams, Selection};
+use xebec_client::{Cache, CacheSelection, Change, ListParams};
 use xebec_kinds::resource::Resource;
 
 use super::print::{cells, column_cells, full_value, headers, headings};
@@ -33,7 +33,7 @@ pub(super) async fn run(
     let params = ListParams { label_selector: args.selector.clone(), field_selector: field_selector.clone() };
     // Report permanent errors now: the cache would retry them forever.
     session.client.list(arg.resource, namespace, &params).await?;
-    let selection = Selection {
+    let selection = CacheSelection {
         resource: arg.resource.into(),
         namespace: namespace.to_owned(),
         label_selector: args.selector.clone(),

@@ -1,7 +1,7 @@
 //! `apply`: each document has its own result.
 
 use expect_test::expect;
-use xebec_client::fake::Fake;
+use xebec_client::fake::FakeMaster;
 
 use crate::tests::test_cluster::start_api_server;
 use crate::tests::{run_xctl, xctl};
@@ -28,7 +28,7 @@ stringData: {password: three-masts}
 
 #[tokio::test]
 async fn apply_reports_every_document() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     let directory = tempfile::tempdir().expect("directory is accessible");
     let path = directory.path().join("all.yaml");
     std::fs::write(&path, MANIFEST).expect("file is written");

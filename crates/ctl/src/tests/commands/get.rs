@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_client::fake::Fake;
+use xebec_client::fake::FakeMaster;
 
 use crate::tests::test_cluster::TestCluster;
 use crate::tests::{check, object, xctl};
@@ -76,7 +76,7 @@ fn secret() -> Object {
 
 #[tokio::test]
 async fn only_get_prints_the_values_of_secrets() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     fake.store.put(secret());
     for words in ["get secrets", "get secrets -o wide", "get secret redis -o name", "describe secret redis"] {
         let text = xctl(&fake, words).await;

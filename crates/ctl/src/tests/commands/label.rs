@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
-use xebec_client::fake::Fake;
+use xebec_client::fake::FakeMaster;
 
 use crate::tests::check;
 use crate::tests::test_cluster::TestCluster;
@@ -56,7 +56,7 @@ async fn sets_replaces_and_removes_values() {
 
 #[tokio::test]
 async fn creates_labels_and_lists_objects() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     check(
         &fake,
         "create configmap settings --from-literal a=1 --from-literal b=x=y",

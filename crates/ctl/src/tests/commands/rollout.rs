@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_client::Patch;
-use xebec_client::fake::Fake;
+use xebec_client::fake::FakeMaster;
 
 use crate::selection::resource_arg;
 use crate::tests::test_cluster::{TestCluster, apply_manifest, start_api_server};
@@ -65,7 +65,7 @@ async fn restarts_a_deployment_and_follows_its_rollout() {
 
 #[tokio::test]
 async fn scales_restarts_and_follows_deployments() {
-    let fake = Fake::start().await;
+    let fake = FakeMaster::start().await;
     fake.store.put(object(&json!({"apiVersion": "apps/v1", "kind": "Deployment",
         "metadata": {"name": "web", "namespace": "default", "generation": 1},
         "spec": {"replicas": 2, "template": {}},

@@ -3,7 +3,7 @@
 use rcgen::PublicKeyData as _;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_apiserver::node_key::{NODE_KEY, bound_to, describe};
+use xebec_apiserver::node_key::{NODE_KEY, bound_to, fingerprint};
 use xebec_apiserver::{DeleteOptions, Target};
 use xebec_kinds::resource_table;
 use xebec_rpc::v1::cluster_server::Cluster as _;
@@ -42,7 +42,7 @@ impl JoiningHost {
     }
 
     fn key(&self) -> String {
-        describe(&self.0.subject_public_key_info())
+        fingerprint(&self.0.subject_public_key_info())
     }
 
     /// Joins with a token and returns the issued certificate.

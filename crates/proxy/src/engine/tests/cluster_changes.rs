@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::fake::{Fake, Store, client_of};
+use xebec_client::fake::{FakeMaster, Store, client_for};
 
 use super::*;
-use crate::config::Config;
+use crate::config::ProxyConfig;
 use crate::service_watch::watch_and_serve;
 
 fn put(store: &Store, object: &Value) {
@@ -33,9 +33,10 @@ fn changes_of_services_and_endpoints_take_effect() {
     let (cancel, master_store) = (CancellationToken::new(), Arc::clone(&store));
     let stop = cancel.clone();
     let proxy = net.start_on_node(move || async move {
-        let mut master = Fake::with_store(master_store).await;
-        let config = Config::from_environment(|key| (key == "XEBEC_SERVERS").then(|| "unused".to_owned()));
-        watch_and_serve(client_of(&[&master]), &config.expect("a valid configuration"), &stop)
+        let mut master = FakeMaster::with_store(master_store).await;
+        let config =
+            ProxyConfig::from_environment(|key| (key == "XEBEC_SERVERS").then(|| "unused".to_owned()));
+        watch_and_serve(client_for(&[&master]), &config.expect("a valid configuration"), &stop)
             .await
             .expect("served");
         master.stop().await;

@@ -15,7 +15,7 @@ async fn leader_change_keeps_writes_and_invalidates_the_fence() {
     let fenced = Transaction { fence: Some(term), ..create("fenced", 10) };
     assert!(matches!(
         members[leader].node.propose(&fenced).await.expect("fence matches the term"),
-        Reply::Applied { .. }
+        TransactionReply::Applied { .. }
     ));
     members.remove(leader).stop().await;
     let next = wait_for_leader(&members).await;
@@ -24,7 +24,7 @@ async fn leader_change_keeps_writes_and_invalidates_the_fence() {
     assert!(state.get(&key("fenced")).is_some() && state.get(&key("after")).is_some());
     let late = Transaction { fence: Some(term), ..create("late", 10) };
     let refused = members[next].node.propose(&late).await.expect("answered");
-    assert!(matches!(refused, Reply::Refused(Refusal::Fenced { .. })), "{refused:?}");
+    assert!(matches!(refused, TransactionReply::Refused(RefusalReason::Fenced { .. })), "{refused:?}");
     for member in members {
         member.stop().await;
     }
@@ -106,7 +106,10 @@ async fn isolated_leader_commits_nothing() {
     assert!(state.get(&key("ahead")).is_some() && state.get(&key("fenced")).is_none());
     let late = members[leader].node.propose(&Transaction { fence: Some(term), ..create("late", 10) }).await;
     assert!(
-        matches!(late, Err(ProposeError::NotLeading) | Ok(Reply::Refused(Refusal::Fenced { .. }))),
+        matches!(
+            late,
+            Err(ProposeError::NotLeading) | Ok(TransactionReply::Refused(RefusalReason::Fenced { .. }))
+        ),
         "{late:?}"
     );
     for member in members {

@@ -31,7 +31,7 @@ async fn leader_can_be_removed_from_another_master() {
     // The removed leader can no longer commit.
     let late = Transaction { fence: Some(1), ..create("late", 10) };
     let outcome = removed.node.propose(&late).await;
-    assert!(!matches!(outcome, Ok(Reply::Applied { .. })), "{outcome:?}");
+    assert!(!matches!(outcome, Ok(TransactionReply::Applied { .. })), "{outcome:?}");
     for member in members.into_iter().chain([removed]) {
         member.stop().await;
     }

@@ -9,10 +9,10 @@ async fn every_member_serves_writes_and_linearizable_reads() {
     for (index, member) in members.iter().enumerate() {
         let name = format!("from-{index}");
         let reply = member.node.propose(&create(&name, 10)).await.expect("accepted");
-        assert!(matches!(reply, Reply::Applied { .. }));
+        assert!(matches!(reply, TransactionReply::Applied { .. }));
         assert!(member.node.state().get(&key(&name)).is_some(), "an acknowledged write is visible locally");
         let again = member.node.propose(&create(&name, 10)).await.expect("answered");
-        assert!(matches!(again, Reply::Refused(Refusal::Precondition { index: 0, .. })));
+        assert!(matches!(again, TransactionReply::Refused(RefusalReason::Precondition { index: 0, .. })));
         for reader in &members {
             reader.node.barrier().await.expect("read barrier passes");
             assert!(reader.node.state().get(&key(&name)).is_some());
