@@ -1,8 +1,8 @@
 # A variable from a key that its ConfigMap does not have.
 #
 # $ xctl why pod/greeter
-# Pod greeter cannot start its container greeter: its variable GREETING is to come from the key greeting of the
-# ConfigMap greeter, which has greetings and language; correct the key to greetings in the pod's manifest, or add
+# Pod greeter cannot start its container greeter: its environment variable GREETING refers to the key greeting of the
+# ConfigMap greeter, which only has greetings and language; change the key to greetings in the pod's manifest, or add
 # greeting to the ConfigMap.
 apiVersion: v1
 kind: ConfigMap

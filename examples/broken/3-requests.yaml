@@ -1,8 +1,8 @@
 # Requests that no node has room for.
 #
 # $ xctl why pod/giant
-# Pod giant has been Pending for <age>: it asks for 1000 CPUs, and <node> has <free> free of <all>; write cpu: 1000m if
-# thousandths of a CPU are meant. Have its containers ask for at most <all> CPUs together, or add a larger node.
+# Pod giant has been Pending for <age>: it requests 1000 CPUs, but <node> has <free> of <all> free; write cpu: 1000m if
+# you meant millicores. Lower its total requests to at most <all> CPUs, or add a larger node.
 apiVersion: v1
 kind: Pod
 metadata: {name: giant}

@@ -2,8 +2,7 @@
 #
 # $ xctl why service/catalog
 # Service catalog has no endpoints: its selector app=catalogue matches no pod in namespace default; set spec.selector of
-# the Service to app=catalog, which catalog-<id> and catalog-<id> have, or label the pods that are meant with
-# app=catalogue.
+# the Service to app=catalog, which catalog-<id> and catalog-<id> have, or label the intended pods with app=catalogue.
 apiVersion: v1
 kind: Service
 metadata: {name: catalog}

@@ -104,12 +104,12 @@ fn invalid_documents_are_reported_and_valid_ones_applied() {
         error: configmap/Bad_Name: ConfigMap "Bad_Name" is invalid: metadata.name: Invalid value: "Bad_Name": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')
         error: configmap/bad-label: ConfigMap "bad-label" is invalid: metadata.labels: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]'); metadata.labels: Invalid value: "c d": a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')
         error: pod/no-image: Pod "no-image" is invalid: spec.containers[0].image: Required value
-        error: configmap/lost: namespaces "nowhere" not found; `xctl get namespaces` shows what there is
-        error: DIR/all.yaml: document 9 (line 47): there is no kind "Confgmap" in "v1": `xctl api-resources` lists the kinds there are
-        error: DIR/all.yaml: document 10 (line 51): there is no kind "ConfigMap" in "v2": its apiVersion is v1
-        error: configmap/: metadata.name: missing: `xctl create` takes generateName
+        error: configmap/lost: namespaces "nowhere" not found; `xctl get namespaces` lists the existing ones
+        error: DIR/all.yaml: document 9 (line 47): unknown kind "Confgmap" in "v1": `xctl api-resources` lists all kinds
+        error: DIR/all.yaml: document 10 (line 51): unknown kind "ConfigMap" in "v2": its apiVersion is v1
+        error: configmap/: metadata.name: missing: use `xctl create` for generateName
         error: DIR/all.yaml: document 12 (line 58): apiVersion: missing
-        error: DIR/all.yaml: document 13 (line 61): expected an object with apiVersion and kind, found a text
+        error: DIR/all.yaml: document 13 (line 61): expected an object with apiVersion and kind, found a string
         error: DIR/all.yaml: document 14 (line 64): did not find expected ',' or ']'
         error: pod/two-mistakes: Pod "two-mistakes" is invalid: spec.containers[0].imagePullPolicy: Unsupported value: "Maybe": supported values: "Always", "IfNotPresent", "Never"; spec.containers[0].ports[0].containerPort: Invalid value: 99999: must be between 1 and 65535, inclusive
     "#]].assert_eq(&redact_dir(&masters, &output.stderr));
@@ -166,16 +166,16 @@ fn empty_binary_and_oversized_manifests_are_rejected() {
         errors.push('\n');
     }
     expect![[r#"
-        error: there is no object in DIR/empty.yaml
-        error: there is no object in DIR/only-comments.yaml
-        error: configmap/large: the manifest has 3000104 bytes, more than the 262144 that `xctl apply` can keep in an annotation for the next time: use `xctl create -f`
+        error: no objects found in DIR/empty.yaml
+        error: no objects found in DIR/only-comments.yaml
+        error: configmap/large: the manifest has 3000104 bytes, more than the 262144 that `xctl apply` can store in its last-applied annotation: use `xctl create -f`
         error: configmap/deep: ConfigMap "deep" is invalid: data[a]: invalid type: map, expected a string
-        error: configmap/deep: the object has more than 100 lists and maps within each other
-        error: DIR/deeper.yaml: document 1 (line 4): more than 128 lists and maps within each other
+        error: configmap/deep: the object is nested more than 100 levels deep
+        error: DIR/deeper.yaml: document 1 (line 4): more than 128 levels of nested lists and maps
         error: DIR/noise.yaml: line 2 is not UTF-8 (byte 0x80): save the file as UTF-8, or convert it, as in `iconv -f WINDOWS-1252 -t UTF-8 FILE`
-        error: configmap/large: the object has 3000104 bytes; 1572864 are the limit
-        error: read DIR/nowhere.yaml: No such file or directory (os error 2)
-        error: there is no kind "podz" (did you mean "pods"?): `xctl api-resources` lists them
+        error: configmap/large: the object has 3000104 bytes; the limit is 1572864
+        error: cannot read DIR/nowhere.yaml: No such file or directory (os error 2)
+        error: unknown kind "podz" (did you mean "pods"?): `xctl api-resources` lists all kinds
     "#]].assert_eq(&errors);
     assert_master_is_healthy(&masters);
 }
@@ -221,8 +221,8 @@ fn small_requests_that_expand_beyond_the_limits_are_rejected() {
     expect![[r#"
         413 Request entity too large: as JSON it has more than 3145728 bytes
         413 the JSON patch copies and moves more than 33554432 bytes: send the values themselves, or several patches
-        400 the object has more than 100 lists and maps within each other
-        400 the object has more than 100 lists and maps within each other
+        400 the object is nested more than 100 levels deep
+        400 the object is nested more than 100 levels deep
     "#]]
     .assert_eq(&responses);
     let settings = masters.xctl().json(&["get", "configmap", "settings"]).expect("the object exists");
@@ -300,19 +300,19 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
         errors.replace(&dir.path().display().to_string(), "DIR").replace(&occupied.to_string(), "TAKEN");
     expect![[r#"
         error: DIR/config.toml: line 5 (boostrap = true): unknown field `boostrap`, expected one of `name`, `data_dir`, `client_address`, `peer_address`, `bootstrap`, `join`, `token_file`, `admin_kubeconfig`, `cluster`
-        error: DIR/config.toml: cluster.service_cidr = "10.43.0.0/24": write a /16, such as "10.43.0.0/16"
-        error: DIR/config.toml: peer_address = "localhost": write an IP address and a port, such as "10.0.0.1:6443"
+        error: DIR/config.toml: cluster.service_cidr = "10.43.0.0/24": expected a /16, such as "10.43.0.0/16"
+        error: DIR/config.toml: peer_address = "localhost": expected an IP address and a port, such as "10.0.0.1:6443"
         error: DIR/config.toml: missing field `name`
         error: DIR/config.toml: line 1 (name = 1): invalid type: integer `1`, expected a string
         error: DIR/config.toml: line 5 (join = [): unclosed array, expected `]`
-        error: DIR/config.toml: ${NOWHERE}: the environment has no NOWHERE
-        error: client_address = "TAKEN": Address already in use (os error 98): choose a free port of this host, or stop what listens there
-        error: client_address = "192.0.2.1:6443": Cannot assign requested address (os error 99): choose a free port of this host, or stop what listens there
-        error: this master has no data yet: set bootstrap = true on the one that makes the cluster, or join = ["host:port"] and token_file on every other
+        error: DIR/config.toml: ${NOWHERE}: environment variable NOWHERE is not set
+        error: client_address = "TAKEN": Address already in use (os error 98): choose a free port on this host, or stop the process using it
+        error: client_address = "192.0.2.1:6443": Cannot assign requested address (os error 99): choose a free port on this host, or stop the process using it
+        error: this master has no data yet: set bootstrap = true on the master that creates the cluster, or join = ["host:port"] and token_file on all others
         error: DIR/config.toml: line 5 (lables = {}): unknown field `lables`, expected one of `name`, `data_dir`, `address`, `masters`, `token_file`, `images_dir`, `labels`, `eviction`, `pod_pids_limit`
-        error: DIR/config.toml: masters: name at least one, such as ["10.0.0.1:6443"]
+        error: DIR/config.toml: masters: list at least one, such as ["10.0.0.1:6443"]
         error: DIR/config.toml: line 3 (address = "here"): invalid IP address syntax
-        error: join: token_file: name a file with a node token (`xctl token create`)
+        error: join: token_file: specify a file with a node token (`xctl token create`)
         error: /nowhere/token: No such file or directory (os error 2)
         error: DIR/nowhere.toml: No such file or directory (os error 2)
         error: DIR: Is a directory (os error 21)

@@ -72,10 +72,10 @@ fn scripts_print_their_usage() {
     let (succeeded, text) = run("up.sh", "--singel");
     assert_eq!(
         (succeeded, text.as_str()),
-        (false, "error: up.sh takes nothing, or --single: not --singel\n")
+        (false, "error: unexpected argument --singel: the only option is --single\n")
     );
     let (succeeded, text) = run("down.sh", "--help");
-    assert!(succeeded && text.starts_with("Ends what up.sh began."), "{text}");
+    assert!(succeeded && text.starts_with("Stops the demo cluster of up.sh."), "{text}");
 }
 
 /// Presses Tab at an interactive prompt.
@@ -145,7 +145,7 @@ fn edit_applies_valid_changes_and_saves_invalid_ones() {
     let error = edit("sed -i s/^data:/dta:/");
     assert!(error.contains("dta: unknown field (did you mean \"data\"?)"), "{error}");
     let saved_path =
-        error.trim_end().rsplit_once("your text is kept in ").expect("the error names the saved file").1;
+        error.trim_end().rsplit_once("your changes are saved in ").expect("the error names the saved file").1;
     assert!(
         std::fs::read_to_string(saved_path).expect("the file is accessible").contains("\ndta:"),
         "{error}"

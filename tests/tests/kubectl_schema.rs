@@ -169,8 +169,8 @@ fn explain_describes_fields(masters: &Masters) {
     for expected in [
         "KIND:       Pod\nVERSION:    v1\n\nFIELD: ports <[]ContainerPort>\n",
         "    A port that a container listens on.\n",
-        "  containerPort\t<integer> -required-\n    Its number within the pod.\n",
-        "  protocol\t<string>\n  enum: SCTP, TCP, UDP\n    TCP unless said otherwise.\n",
+        "  containerPort\t<integer> -required-\n    The port number on the pod's IP address.\n",
+        "  protocol\t<string>\n  enum: SCTP, TCP, UDP\n    The port's protocol. Defaults to TCP.\n",
     ] {
         assert!(port.contains(expected), "{expected} is not in\n{port}");
     }

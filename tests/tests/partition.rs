@@ -67,7 +67,8 @@ fn isolated_leader_commits_nothing(masters: &Masters) {
         assert!(start.elapsed() < Duration::from_secs(5), "the error took {:?}", start.elapsed());
         // The isolated leader needs a moment to notice its lost quorum, so the outcome of the first write
         // may be unknown.
-        let is_explained = error.contains(NO_MAJORITY) || (write == 0 && error.contains("not known whether"));
+        let is_explained =
+            error.contains(NO_MAJORITY) || (write == 0 && error.contains("may or may not have taken effect"));
         assert!(is_explained, "{error}");
         majority.run(&["create", "configmap", &format!("kept-{write}")]).expect("the majority takes writes");
     }

@@ -18,7 +18,7 @@ fn the_readmes_commands_work_in_their_order() {
     assert_eq!(boot, "scripts/up.sh\n");
 
     let stdout = demo.run_documented_commands(look_around).expect("each command works");
-    for expected in ["kube-dns-", "leader", "hello", "Guestbook", "Deployment guestbook is well"] {
+    for expected in ["kube-dns-", "leader", "hello", "Guestbook", "Deployment guestbook is healthy"] {
         assert!(stdout.contains(expected), "{expected:?} is missing in:\n{stdout}");
     }
     let stdout = demo.run_documented_commands(cut_power).expect("each command works");

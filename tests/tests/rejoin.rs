@@ -78,7 +78,7 @@ fn damage_and_rejoin(masters: &mut Masters, marker: &str, damage: fn(&Path)) {
     damage(&data);
     let message = startup_error(masters, "m2");
     assert!(message.contains(&data.display().to_string()), "{marker}: {message}");
-    assert!(message.contains("to rejoin: take the old member out"), "{marker}: {message}");
+    assert!(message.contains("to rejoin: remove the old member"), "{marker}: {message}");
     write_marker(masters, marker);
     assert_unsafe_removals_are_refused(masters);
     assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2", "xctl token create --master"]);
@@ -103,7 +103,7 @@ fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
     masters.kill("m2");
     fs::remove_dir_all(masters.master_dir("m2").join("data")).expect("the directory is removed");
     let message = startup_error(masters, "m2");
-    assert!(message.contains("a master named \"m2\" is a member already: take it out first"), "{message}");
+    assert!(message.contains("a master named \"m2\" is already a member: remove it first"), "{message}");
     write_marker(masters, "empty-folder");
     assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2"]);
     run_suggested_commands(masters, "m2", &message);
@@ -116,13 +116,13 @@ fn bootstrap_master_rejoins_without_creating_a_second_cluster(masters: &mut Mast
     masters.kill("m1");
     fs::remove_dir_all(masters.master_dir("m1").join("data")).expect("the directory is removed");
     let message = startup_error(masters, "m1");
-    assert!(message.contains("a cluster was made before (its admin_kubeconfig is there, "), "{message}");
+    assert!(message.contains("a cluster already exists (its admin_kubeconfig exists at "), "{message}");
     let (kubeconfig, moved) = (masters.kubeconfig(), masters.dir().join("away.kubeconfig"));
     fs::rename(&kubeconfig, &moved).expect("the rename succeeds");
     let without_kubeconfig = startup_error(masters, "m1");
     fs::rename(&moved, &kubeconfig).expect("the rename succeeds");
     assert!(
-        without_kubeconfig.contains("a cluster was made before (a master answers at "),
+        without_kubeconfig.contains("a cluster already exists (a master answers at "),
         "{without_kubeconfig}"
     );
     write_marker(masters, "m1-is-lost");
@@ -159,8 +159,8 @@ fn remove_and_rejoin(masters: &mut Masters, name: &str, marker: &str) {
     let message = last_error(masters, name);
     let data = masters.master_dir(name).join("data");
     let prefix = format!(
-        "error: master {name} was taken out of the cluster, and takes no part any more; to join anew: move {} \
-         aside, make a master token",
+        "error: master {name} was removed from the cluster; to join again: move {} \
+         aside, save a master token",
         data.display()
     );
     assert!(message.starts_with(&prefix), "{message}");

@@ -53,25 +53,25 @@ fn join_without_a_valid_token_is_refused() {
         .map(|(case, role, token)| format!("{case}, {role}: {}", join_error(&masters, role, token)))
         .collect();
     expect![[r#"
-        a wrong secret, node: error: join: MASTER: the token is not known here: make a new one with `xctl token create`
-        a wrong secret, master: error: join: MASTER: the token is not known here: make a new one with `xctl token create`
+        a wrong secret, node: error: join: MASTER: the token is unknown: create a new one with `xctl token create`
+        a wrong secret, master: error: join: MASTER: the token is unknown: create a new one with `xctl token create`
         a token for nodes, master: error: join: MASTER: this is a node token, but a master token is needed
         a token for masters, node: error: join: MASTER: this is a master token, but a node token is needed
-        another cluster's, node: error: join: MASTER: this is another cluster than the token's: its CA has another hash
-        another cluster's, master: error: join: MASTER: this is another cluster than the token's: its CA has another hash
-        no token, node: error: join: DIR/token: a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it
-        no token, master: error: join: DIR/token: a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole of it
-        expired, node: error: join: MASTER: the token has expired: make a new one with `xctl token create`
-        expired, master: error: join: MASTER: the token has expired: make a new one with `xctl token create`
+        another cluster's, node: error: join: MASTER: the token belongs to a different cluster: the CA hash does not match
+        another cluster's, master: error: join: MASTER: the token belongs to a different cluster: the CA hash does not match
+        no token, node: error: join: DIR/token: a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole token
+        no token, master: error: join: DIR/token: a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole token
+        expired, node: error: join: MASTER: the token has expired: create a new one with `xctl token create`
+        expired, master: error: join: MASTER: the token has expired: create a new one with `xctl token create`
     "#]].assert_eq(&stderr.concat());
     expect![[r#"
-        refused a joining node: the token is not known here: make a new one with `xctl token create` from=Some(CLIENT node="x1"
-        refused a joining master: the token is not known here: make a new one with `xctl token create` from=Some(CLIENT name="x1"
+        refused a joining node: the token is unknown: create a new one with `xctl token create` from=Some(CLIENT node="x1"
+        refused a joining master: the token is unknown: create a new one with `xctl token create` from=Some(CLIENT name="x1"
         refused a joining master: this is a node token, but a master token is needed from=Some(CLIENT name="x1"
         refused a joining node: this is a master token, but a node token is needed from=Some(CLIENT node="x1"
         refused: the TLS handshake failed from=CLIENT error=received fatal alert: HandshakeFailure
-        refused a joining node: the token has expired: make a new one with `xctl token create` from=Some(CLIENT node="x1"
-        refused a joining master: the token has expired: make a new one with `xctl token create` from=Some(CLIENT name="x1"
+        refused a joining node: the token has expired: create a new one with `xctl token create` from=Some(CLIENT node="x1"
+        refused a joining master: the token has expired: create a new one with `xctl token create` from=Some(CLIENT name="x1"
     "#]].assert_eq(&refusals_in_the_log(&masters));
     assert_eq!(membership(&masters), before, "no host joined and nothing was written");
 }
@@ -126,17 +126,17 @@ fn unauthenticated_client_is_refused() {
         })
         .collect();
     expect![[r#"
-        another CA's certificate: error: the server turned this client's certificate down: connection error: received fatal alert: UnknownCA; use a kubeconfig of this cluster, with a certificate or token that is still valid
-        no certificate: error: Unauthorized: no credentials: present a client certificate of this cluster's CA, or a bearer token; use a kubeconfig of this cluster, with a certificate or token that is still valid
-        no token of ours: error: Unauthorized: the bearer token was refused: it is no JWT; use a kubeconfig of this cluster, with a certificate or token that is still valid
-        another cluster's token: error: Unauthorized: the bearer token was refused: it was not signed by this cluster; use a kubeconfig of this cluster, with a certificate or token that is still valid
+        another CA's certificate: error: the server rejected the client certificate: connection error: received fatal alert: UnknownCA; use a kubeconfig for this cluster with a valid certificate or token
+        no certificate: error: Unauthorized: no credentials: present a client certificate of this cluster's CA, or a bearer token; use a kubeconfig for this cluster with a valid certificate or token
+        no token of ours: error: Unauthorized: invalid bearer token: it is not a JWT; use a kubeconfig for this cluster with a valid certificate or token
+        another cluster's token: error: Unauthorized: invalid bearer token: it was not signed by this cluster; use a kubeconfig for this cluster with a valid certificate or token
     "#]].assert_eq(&stderr.concat());
     let log = refusals_in_the_log(&masters);
     for line in [
         "refused: the TLS handshake failed from=CLIENT error=invalid peer certificate: UnknownIssuer\n",
         "refused: not authenticated peer=\"CLIENT error=Unauthorized: no credentials: ",
-        "refused: not authenticated peer=\"CLIENT error=Unauthorized: the bearer token was refused: it is no JWT\n",
-        "the bearer token was refused: it was not signed by this cluster\n",
+        "refused: not authenticated peer=\"CLIENT error=Unauthorized: invalid bearer token: it is not a JWT\n",
+        "invalid bearer token: it was not signed by this cluster\n",
     ] {
         assert!(log.contains(line), "{line}is not in:\n{log}");
     }
@@ -158,19 +158,19 @@ fn unauthorized_user_gets_the_kubernetes_error() {
     .map(|args| format!("{}\n", unprivileged.expect_failure(args)))
     .collect();
     expect![[r#"
-        error: pods is forbidden: User "system:serviceaccount:default:poor" cannot list resource "pods" in API group "" in the namespace "default"; ask who administers the cluster for a role binding, or use --kubeconfig of another user
-        error: secrets is forbidden: User "system:serviceaccount:default:poor" cannot list resource "secrets" in API group "" at the cluster scope; ask who administers the cluster for a role binding, or use --kubeconfig of another user
-        error: configmaps is forbidden: User "system:serviceaccount:default:poor" cannot create resource "configmaps" in API group "" in the namespace "default"; ask who administers the cluster for a role binding, or use --kubeconfig of another user
-        error: namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot delete resource "namespaces" in API group "" in the namespace "default"; ask who administers the cluster for a role binding, or use --kubeconfig of another user
-        error: User "system:serviceaccount:default:poor" may not make join tokens: only members of system:masters may; ask who administers the cluster for a role binding, or use --kubeconfig of another user
+        error: pods is forbidden: User "system:serviceaccount:default:poor" cannot list resource "pods" in API group "" in the namespace "default"; ask the cluster administrator for a role binding, or use another user's --kubeconfig
+        error: secrets is forbidden: User "system:serviceaccount:default:poor" cannot list resource "secrets" in API group "" at the cluster scope; ask the cluster administrator for a role binding, or use another user's --kubeconfig
+        error: configmaps is forbidden: User "system:serviceaccount:default:poor" cannot create resource "configmaps" in API group "" in the namespace "default"; ask the cluster administrator for a role binding, or use another user's --kubeconfig
+        error: namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot delete resource "namespaces" in API group "" in the namespace "default"; ask the cluster administrator for a role binding, or use another user's --kubeconfig
+        error: User "system:serviceaccount:default:poor" may not create join tokens: only members of system:masters may; ask the cluster administrator for a role binding, or use another user's --kubeconfig
     "#]].assert_eq(&stderr.concat());
     expect![[r#"
-        refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" pods is forbidden: User "system:serviceaccount:default:poor" cannot list resource "pods" in API group "" in the namespace "default"
-        refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" secrets is forbidden: User "system:serviceaccount:default:poor" cannot list resource "secrets" in API group "" at the cluster scope
-        refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" configmaps is forbidden: User "system:serviceaccount:default:poor" cannot create resource "configmaps" in API group "" in the namespace "default"
-        refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot get resource "namespaces" in API group "" in the namespace "default"
-        refused: not authorised audit_id=ID user="system:serviceaccount:default:poor" namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot delete resource "namespaces" in API group "" in the namespace "default"
-        refused: User "system:serviceaccount:default:poor" may not make join tokens: only members of system:masters may
+        refused: not authorized audit_id=ID user="system:serviceaccount:default:poor" pods is forbidden: User "system:serviceaccount:default:poor" cannot list resource "pods" in API group "" in the namespace "default"
+        refused: not authorized audit_id=ID user="system:serviceaccount:default:poor" secrets is forbidden: User "system:serviceaccount:default:poor" cannot list resource "secrets" in API group "" at the cluster scope
+        refused: not authorized audit_id=ID user="system:serviceaccount:default:poor" configmaps is forbidden: User "system:serviceaccount:default:poor" cannot create resource "configmaps" in API group "" in the namespace "default"
+        refused: not authorized audit_id=ID user="system:serviceaccount:default:poor" namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot get resource "namespaces" in API group "" in the namespace "default"
+        refused: not authorized audit_id=ID user="system:serviceaccount:default:poor" namespaces "default" is forbidden: User "system:serviceaccount:default:poor" cannot delete resource "namespaces" in API group "" in the namespace "default"
+        refused: User "system:serviceaccount:default:poor" may not create join tokens: only members of system:masters may
     "#]].assert_eq(&refusals_in_the_log(&masters));
     assert_config_map_absent(&masters, "mine");
 }
@@ -236,7 +236,7 @@ fn running_master_issues_a_new_admin_kubeconfig() {
     masters.kill("m1");
     let stderr = expect_failure(&mut kubeconfig_command());
     assert!(stderr.contains("error: the master m1 issued no certificate at peer_address = "), "{stderr}");
-    assert!(stderr.contains(": it must run, on this host"), "{stderr}");
+    assert!(stderr.contains(": check that it is running on this host"), "{stderr}");
     assert_eq!(fs::read_to_string(&next).expect("the file exists"), text);
 }
 

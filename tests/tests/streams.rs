@@ -257,10 +257,11 @@ fn files_are_copied_both_ways(demo: &Demo) {
         Xctl::new(&demo.kubeconfig()).expect_failure(&["cp", "-c", "server", from, to])
     };
     let missing = cp_error("box:/tmp/none", &destination);
-    assert!(missing.starts_with("error: tar in pod box ended with 1: tar: /tmp/none: "), "{missing}");
+    assert!(missing.starts_with("error: tar in pod box exited with code 1: tar: /tmp/none: "), "{missing}");
     let missing_destination = cp_error(&source, "box:/none/where/to");
     assert!(
-        missing_destination.starts_with("error: tar in pod box ended with 1: tar: can't change directory"),
+        missing_destination
+            .starts_with("error: tar in pod box exited with code 1: tar: can't change directory"),
         "{missing_destination}"
     );
     let missing_source = cp_error("./none", "box:/tmp");

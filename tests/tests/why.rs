@@ -78,11 +78,11 @@ fn healthy_objects_are_reported_as_healthy(demo: &Demo) {
     for (object, expected) in [
         (
             "deployment/guestbook",
-            "Deployment guestbook is well: 2 of 2 replicas are available, as they have been for <age>",
+            "Deployment guestbook is healthy: 2 of 2 replicas have been available for <age>",
         ),
         (
             "service/website",
-            "Service website is well: <address> on port 80, and port 30081 of every node, reach 1 ready pod of 1.",
+            "Service website is healthy: it routes <address> port 80 and node port 30081 to its ready pods (1 of 1).",
         ),
     ] {
         eventually(object, TIMEOUT, || check_matches(expected, &demo.xctl(&["why", object])?));
@@ -93,7 +93,7 @@ fn misspelled_name_gets_a_suggestion(demo: &Demo) {
     let unknown = demo.xctl_output(&["why", "service/webste"]).expect("the command succeeds");
     assert!(!unknown.status.success());
     let actual = String::from_utf8_lossy(&unknown.stderr).into_owned();
-    assert!(actual.contains("There is one named website."), "{actual}");
+    assert!(actual.contains("Did you mean website?"), "{actual}");
 }
 
 fn json_output_has_reasons_and_fixes(demo: &Demo) {

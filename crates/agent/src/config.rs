@@ -110,7 +110,7 @@ mod tests {
             (format!("{valid}labels = {{ zone = \"a b\" }}\n"), "\"zone\" = \"a b\": a valid label must"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"much\"\n"),
-                "line 6 (\"memory.available\" = \"much\"): \"much\" is no quantity",
+                "line 6 (\"memory.available\" = \"much\"): \"much\" is not a valid quantity",
             ),
             (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: set the maximum"),
             (

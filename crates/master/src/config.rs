@@ -179,7 +179,7 @@ mod tests {
     fn variables_are_expanded() {
         assert_eq!(parse(VALID).expect("valid").data_dir, Path::new("/data/m1"));
         let error = parse(&VALID.replace("BASE", "NOWHERE")).expect_err("not set");
-        assert_eq!(error, "${NOWHERE}: the environment has no NOWHERE");
+        assert_eq!(error, "${NOWHERE}: environment variable NOWHERE is not set");
     }
 
     #[test]

@@ -252,7 +252,7 @@ mod tests {
             unknown variant `memory.free`, expected one of `memory.available`, `nodefs.available`, `nodefs.inodesFree`, `imagefs.available`, `imagefs.inodesFree`, `pid.available`
             unknown variant `memory`, expected one of `memory.available`, `nodefs.available`, `nodefs.inodesFree`, `imagefs.available`, `imagefs.inodesFree`, `pid.available`
             invalid type: integer `100`, expected a string
-            "lots" is no quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi
+            "lots" is not a valid quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi
             "-1Mi" is negative: use an amount such as "100Mi"
             eviction.hard: an amount must be positive; "0%" disables a signal
             "101%" is not a valid percentage: use a value from "0%" to "100%", such as "10%"

@@ -254,7 +254,7 @@ async fn a_strategic_patch_merges_lists_by_their_keys() {
     assert_eq!(error.reason, Reason::BadRequest);
     assert_eq!(
         error.message,
-        "the patch cannot be applied: spec.containers[0]: name: Required value: it tells the items of this list apart"
+        "the patch cannot be applied: spec.containers[0]: name: Required value: it is the merge key of this list"
     );
     let unknown = json!({"spec": {"contianers": [{"name": "a"}]}});
     let error = strategic(&target("pods", "web"), unknown).await.expect_err("misspelled");

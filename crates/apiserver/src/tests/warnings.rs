@@ -43,14 +43,14 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     }
     expect![[r#"
         create
-        spec.template.spec.containers[0].env[1]: "A" is set twice: the last value counts, and kubectl apply may drop one of them
-        spec.template.spec.containers[0].ports[0].hostPort has no effect: the node does not listen there; use a Service of type NodePort
+        spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
+        spec.template.spec.containers[0].ports[0].hostPort has no effect: the node does not listen on this port; use a Service of type NodePort
         {"metadata":{"labels":{"a":"b"}}}
 
         {"spec":{"replicas":2}}
-        spec.template.spec.containers[0].env[1]: "A" is set twice: the last value counts, and kubectl apply may drop one of them
+        spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
         {"spec":{"template":{"spec":{"setHostnameAsFQDN":true}}}}
-        spec.template.spec.containers[0].env[1]: "A" is set twice: the last value counts, and kubectl apply may drop one of them
+        spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
         spec.template.spec.setHostnameAsFQDN has no effect: the pod's host name has no domain
     "#]].assert_eq(&warnings);
 }
@@ -59,7 +59,7 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
 async fn system_components_and_status_writes_get_no_warnings() {
     let api = api().await;
     let pods = target("pods", "");
-    let expected = ["spec.shareProcessNamespace has no effect: each container has process IDs of its own"];
+    let expected = ["spec.shareProcessNamespace has no effect: each container has its own PID namespace"];
     assert_eq!(create_warnings(&api, &admin(), &pods, sharing_pod("a")).await, expected);
     let leader = RequestContext::system("replicaset-controller", 1);
     assert_eq!(create_warnings(&api, &leader, &pods, sharing_pod("b")).await, [""; 0]);

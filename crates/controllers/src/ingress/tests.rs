@@ -82,7 +82,7 @@ fn each_problem_is_reported_once_for_its_ingress() {
     let event = recorded.expect("an event is recorded");
     assert_eq!(
         event.message,
-        "host \"broken.com\" path \"/\" (Prefix): service \"gone\" does not exist in namespace \"default\": create it, or name another"
+        "host \"broken.com\" path \"/\" (Prefix): service \"gone\" does not exist in namespace \"default\": create it, or specify another"
     );
     cluster
         .put(json!({"apiVersion": "v1", "kind": "Event", "metadata": {"namespace": "default", "name": "e"},

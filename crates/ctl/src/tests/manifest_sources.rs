@@ -83,9 +83,9 @@ async fn errors_about_unreadable_files_contain_a_hint() {
     expect![[r#"
         error: latin.yaml: line 5 is not UTF-8 (byte 0xfc): save the file as UTF-8, or convert it, as in `iconv -f WINDOWS-1252 -t UTF-8 FILE`
         [failed]
-        error: space.yaml: document 1 (line 4): "name:\u{a0}web" is one word: it has a non-breaking space (U+00A0): write a space
+        error: space.yaml: document 1 (line 4): "name:\u{a0}web" is parsed as a single string: it has a non-breaking space (U+00A0): write a space
         [failed]
-        error: tab.yaml: document 1 (line 5): found a tab character that violates indentation: indent by spaces, not by tabs
+        error: tab.yaml: document 1 (line 5): found a tab character that violates indentation: indent with spaces, not tabs
         [failed]
         error: page.yaml: document 1 (line 1): this is a web page, not a manifest: use the URL of the raw file
         [failed]

@@ -123,7 +123,7 @@ async fn removes_a_master_once_and_explains_how_it_rejoins() {
     ];
     expect![[r#"
         m2 was removed from the cluster; to add it again, stop it, move its data directory aside, write a token from `xctl token create --master` to its token_file, and start it
-        error: SERVER: no answer from the leader: it is not known whether the request took effect, look before trying again
+        error: SERVER: no answer from the leader: the request may or may not have taken effect; check before retrying
         [failed]
         error: there is no master "m9": the masters are m1, m2, m3
         [failed]

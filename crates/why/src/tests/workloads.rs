@@ -129,7 +129,7 @@ fn job(status: &Value) -> Value {
 
 #[test]
 fn job_refers_to_its_pod_or_has_no_controller() {
-    Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup has no effect in this version: no pods are made from it; create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to completion."]);
+    Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup has no effect in this version: no pods are created from it; create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to completion."]);
     let complete =
         json!({"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": CREATED_AT}]});
     Situation::default()
@@ -141,7 +141,7 @@ fn job_refers_to_its_pod_or_has_no_controller() {
         .check("Job/backup", &expect!["Pod backup-x cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Job backup has not completed."]);
     let cron_job = json!({"kind": "CronJob", "metadata": {"name": "nightly", "namespace": "default"},
         "spec": {"schedule": "0 3 * * *"}});
-    Situation::default().with(cron_job.clone()).check("CronJob/nightly", &expect!["CronJob nightly has no effect in this version: no Jobs are made from it; create a Pod from its template whenever a run is due."]);
+    Situation::default().with(cron_job.clone()).check("CronJob/nightly", &expect!["CronJob nightly has no effect in this version: no Jobs are created from it; create a Pod from its template whenever a run is due."]);
     Situation::default()
         .with(cron_job)
         .with(owned_by(job(&complete), "CronJob/nightly"))
@@ -152,7 +152,7 @@ fn job_refers_to_its_pod_or_has_no_controller() {
 fn unsupported_kinds_are_not_healthy() {
     let policy =
         json!({"kind": "NetworkPolicy", "metadata": {"name": "closed", "namespace": "default"}, "spec": {}});
-    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: all traffic passes, whatever it says; see docs/compatibility.md for the supported features."]);
+    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: it is not enforced, so all traffic is allowed; see docs/compatibility.md for the supported features."]);
 }
 
 #[test]
@@ -164,6 +164,6 @@ fn unsupported_stateful_set() {
     Situation::default()
         .with(set)
         .with(service)
-        .check("StatefulSet/db", &expect!["StatefulSet db has no effect in this version: no pods are made from it; use a Deployment with one replica and the same template."])
-        .check("Service/db", &expect!["StatefulSet db has no effect in this version: no pods are made from it; use a Deployment with one replica and the same template. As a result, Service db has no endpoints: its selector app=db matches no pod in namespace default."]);
+        .check("StatefulSet/db", &expect!["StatefulSet db has no effect in this version: no pods are created from it; use a Deployment with one replica and the same template."])
+        .check("Service/db", &expect!["StatefulSet db has no effect in this version: no pods are created from it; use a Deployment with one replica and the same template. As a result, Service db has no endpoints: its selector app=db matches no pod in namespace default."]);
 }

@@ -18,7 +18,7 @@ async fn complete_manifests_apply_with_warnings() {
     let path = "/apis/apps/v1/namespaces/default/statefulsets";
     let created = rest.send("POST", path, &json!({"metadata": {"name": "db"}, "spec": spec})).await;
     assert_eq!(created.code, 201);
-    assert_eq!(headers(&created), [r#"299 - "StatefulSet has no effect: no pods are made from it""#]);
+    assert_eq!(headers(&created), [r#"299 - "StatefulSet has no effect: no pods are created from it""#]);
 }
 
 #[tokio::test]
@@ -30,6 +30,7 @@ async fn user_input_in_warnings_is_escaped() {
     let pod = json!({"metadata": {"name": "a"}, "spec": spec});
     let created = rest.send("POST", "/api/v1/namespaces/default/pods", &pod).await;
     assert_eq!(created.code, 201, "{}", created.text());
-    let expected = r#"299 - "spec.volumes[0].configMap: two files have the path \"Größe\\\"\", and only the last one is there""#;
+    let expected =
+        r#"299 - "spec.volumes[0].configMap: two files have the path \"Größe\\\"\", and the last one wins""#;
     assert_eq!(headers(&created), [expected]);
 }

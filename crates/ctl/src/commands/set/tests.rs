@@ -54,7 +54,7 @@ fn sets_and_removes_resources() {
     };
     expect![[r#"{"containers":[{"env":[{"name":"A","value":"1"},{"name":"B","value":"2"}],"image":"web:1","name":"web","resources":{"limits":{"memory":"128Mi"},"requests":{"cpu":"500m","memory":"64Mi"}}},{"image":"log:1","name":"log"}],"initContainers":[{"image":"setup:1","name":"setup"}]}"#]].assert_eq(&set("cpu=500m,memory=64Mi", "memory=128Mi"));
     expect![[r#"{"containers":[{"env":[{"name":"A","value":"1"},{"name":"B","value":"2"}],"image":"web:1","name":"web","resources":{}},{"image":"log:1","name":"log"}],"initContainers":[{"image":"setup:1","name":"setup"}]}"#]].assert_eq(&set("cpu=0", ""));
-    expect![[r#"--requests cpu: "much" is no quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi"#]].assert_eq(&set("cpu=much", ""));
+    expect![[r#"--requests cpu: "much" is not a valid quantity: write a number with an optional suffix, such as 500m, 2, 128Mi or 1Gi"#]].assert_eq(&set("cpu=much", ""));
     expect!["you must specify an update to requests or limits (in the form of --requests/--limits)"]
         .assert_eq(&set("", ""));
 }

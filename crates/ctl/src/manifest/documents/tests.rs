@@ -107,7 +107,7 @@ fn recognizes_markdown_and_templates() {
         [
             "f: document 1 (line 1): error: found character that cannot start any token: lines that begin \
              with ``` are Markdown: remove them",
-            "f: document 2 (line 5): error: a key is a list or a map: expected a text: {{…}} is template \
+            "f: document 2 (line 5): error: a key must be a string, not a list or a map: {{…}} is template \
              syntax: render the file first, for example with `helm template`",
             "f: document 3 (line 7): error: did not find expected node content: {{…}} is template syntax: \
              render the file first, for example with `helm template`",

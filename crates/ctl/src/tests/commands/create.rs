@@ -68,7 +68,7 @@ async fn creates_a_tls_secret() {
         error: --key DIR/other.key: the key does not match the certificate: use the matching key, and put the server's certificate first in --cert
         [failed]
         $ xctl create secret tls other --cert DIR/shop.crt --key DIR/cut.key
-        error: --key DIR/cut.key: a block has no end: copy the file again from its source
+        error: --key DIR/cut.key: a PEM block has no END line: copy the file again from its source
         [failed]
         $ xctl create secret tls other --cert DIR/none.crt --key DIR/shop.key
         error: --cert DIR/none.crt: cannot read the file: No such file or directory (os error 2)

@@ -92,8 +92,8 @@ async fn token_does_not_permit_another_hosts_name() {
     let refused = other.join(&master, &token, "n1", "").await.expect_err("name belongs to another host");
     assert_eq!(
         refused,
-        "AlreadyExists: node \"n1\" is in the cluster already, with another key: if its host was installed \
-         anew, delete the Node (`xctl delete node n1`) and let it join again; else give this host another \
+        "AlreadyExists: node \"n1\" is already registered with another key: if its host was reinstalled, \
+         delete the Node (`xctl delete node n1`) and let it join again; otherwise give this host another \
          name"
     );
     host.join(&master, &token, "n1", "").await.expect("the same host, whose answer was lost");
@@ -109,10 +109,7 @@ async fn token_does_not_permit_another_hosts_name() {
     let second = other.join(&master, &token, "n1", "").await.expect("name is free");
     register(&master, &second).await;
     let late = host.renew(&master, &first).await.expect_err("name belongs to another host");
-    assert!(
-        late.starts_with("Unauthenticated: Unauthorized: node \"n1\" is in the cluster already"),
-        "{late}"
-    );
+    assert!(late.starts_with("Unauthenticated: Unauthorized: node \"n1\" is already registered"), "{late}");
     other.renew(&master, &second).await.expect("renewed");
     master.stop().await;
 }
