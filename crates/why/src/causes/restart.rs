@@ -140,10 +140,16 @@ fn describe_termination(termination: &Value) -> String {
     }
 }
 
+/// The signals of Linux on x86-64, starting at number 1.
+const LINUX_SIGNALS: [&str; 31] = [
+    "HUP", "INT", "QUIT", "ILL", "TRAP", "ABRT", "BUS", "FPE", "KILL", "USR1", "SEGV", "USR2", "PIPE",
+    "ALRM", "TERM", "STKFLT", "CHLD", "CONT", "STOP", "TSTP", "TTIN", "TTOU", "URG", "XCPU", "XFSZ",
+    "VTALRM", "PROF", "WINCH", "IO", "PWR", "SYS",
+];
+
 fn signal_name(number: i64) -> String {
-    let signal =
-        i32::try_from(number).ok().and_then(|number| nix::sys::signal::Signal::try_from(number).ok());
-    signal.map_or_else(|| format!("signal {number}"), |signal| signal.as_str().to_owned())
+    let signal = (1..).zip(LINUX_SIGNALS).find(|(candidate, _)| *candidate == number);
+    signal.map_or_else(|| format!("signal {number}"), |(_, name)| format!("SIG{name}"))
 }
 
 /// Formats the history as `Its container web was restarted 3 times and last ran for 2s, ending 30s
