@@ -1,38 +1,35 @@
-//! `cargo xtask`: what a contributor runs beside cargo itself.
+//! `cargo xtask`: development tasks that cargo does not have.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
 mod bench;
 mod facts;
-mod headers;
-mod layering;
-mod licences;
 mod verify;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 
-/// The project's own chores.
+/// Development tasks of Xebec.
 #[derive(Parser)]
-enum Chore {
-    /// Format, clippy, layering, file headers, licences, docs. Changes nothing.
+enum Task {
+    /// Check format, source layout, dependencies, licenses, clippy and docs. Changes nothing.
     Verify,
-    /// Write the table of facts about Kubernetes' objects anew. Needs `go` and the network.
+    /// Regenerate the table of Kubernetes' types and fields. Needs `go` and the network.
     Facts,
     /// Measure speed and size of the release binary, beside its peers. Needs root.
     Bench {
-        /// What `xebec-bench` takes: subjects, --rounds, --seconds.
+        /// Arguments of `xebec-bench`: subjects, --rounds, --seconds.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },
 }
 
 fn main() -> ExitCode {
-    let outcome = match Chore::parse() {
-        Chore::Verify => verify::run(),
-        Chore::Facts => facts::run(),
-        Chore::Bench { args } => bench::run(&args),
+    let outcome = match Task::parse() {
+        Task::Verify => verify::run(),
+        Task::Facts => facts::run(),
+        Task::Bench { args } => bench::run(&args),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

@@ -1,5 +1,11 @@
-//! One read-only command that says whether a change may land. Every check runs even
-//! when an earlier one failed, so that one run shows everything there is to mend.
+//! `cargo xtask verify`: all static checks. It changes no file, and it continues after a failed
+//! check, so that one run shows every problem.
+
+mod folder_scheme;
+mod layering;
+mod licenses;
+mod source_files;
+mod unused_dependencies;
 
 use std::process::Command;
 use std::time::Instant;
@@ -7,16 +13,15 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{Metadata, MetadataCommand};
 
-use crate::{headers, layering, licences};
-
 type Check = fn(&Metadata) -> Result<()>;
 
 const CHECKS: &[(&str, Check)] = &[
     ("format", |_| cargo(&["fmt", "--all", "--check"], &[])),
-    ("file headers", headers::check),
+    ("file headers and folder scheme", folder_scheme::check),
+    ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
-    ("licences", licences::check),
-    ("cargo-deny", |_| deny()),
+    ("licenses", licenses::check),
+    ("cargo-deny", |_| cargo_deny()),
     ("clippy", |_| {
         cargo(&["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"], &[])
     }),
@@ -46,6 +51,11 @@ pub(crate) fn run() -> Result<()> {
     Ok(())
 }
 
+/// Turns the violations that a check found into its result.
+fn fail_if_any(violations: Vec<String>) -> Result<()> {
+    if violations.is_empty() { Ok(()) } else { bail!("{}", violations.join("\n")) }
+}
+
 fn cargo(args: &[&str], env: &[(&str, &str)]) -> Result<()> {
     let status = Command::new("cargo")
         .args(args)
@@ -53,17 +63,16 @@ fn cargo(args: &[&str], env: &[(&str, &str)]) -> Result<()> {
         .status()
         .with_context(|| format!("cargo {}", args.join(" ")))?;
     if !status.success() {
-        bail!("cargo {} says no", args.join(" "));
+        bail!("cargo {} failed", args.join(" "));
     }
     Ok(())
 }
 
-/// cargo-deny needs its advisory database from the network, so it runs where somebody
-/// installed it; the licences are checked without it as well.
-fn deny() -> Result<()> {
+/// cargo-deny needs its advisory database from the network, so it is optional.
+fn cargo_deny() -> Result<()> {
     let present = Command::new("cargo").args(["deny", "--version"]).output()?.status.success();
     if !present {
-        println!("verify: cargo-deny is not installed here; licences are checked by `licences`");
+        println!("verify: cargo-deny is not installed; skipping it");
         return Ok(());
     }
     cargo(&["deny", "check", "licenses", "bans", "sources"], &[])

@@ -1,4 +1,4 @@
-//! Go modules by Go's own client, which checks their sums and keeps them in its cache.
+//! Downloads Go modules with `go`, which verifies and caches them.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -6,20 +6,20 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// The folder of a module, downloaded unless it is there.
+/// Returns the folder of a module, after downloading it if necessary.
 ///
 /// # Errors
-/// With what Go says.
+/// When `go` is missing or reports an error.
 pub(crate) fn download(module: &str, version: &str) -> Result<PathBuf> {
-    let wanted = format!("{module}@{version}");
+    let query = format!("{module}@{version}");
     let mut go = Command::new("go");
-    // Outside of any module, so that nothing of it is resolved.
-    go.args(["mod", "download", "-json", &wanted]).current_dir(std::env::temp_dir());
-    let output = go.output().context("go, which fetches modules (package golang-go)")?;
-    let told: Value = serde_json::from_slice(&output.stdout)
-        .with_context(|| format!("go mod download {wanted}: {}", String::from_utf8_lossy(&output.stderr)))?;
-    match (told["Dir"].as_str(), told["Error"].as_str()) {
+    // Run outside any module, so that no `go.mod` affects the version.
+    go.args(["mod", "download", "-json", &query]).current_dir(std::env::temp_dir());
+    let output = go.output().context("cannot run go: install the package golang-go")?;
+    let response: Value = serde_json::from_slice(&output.stdout)
+        .with_context(|| format!("go mod download {query}: {}", String::from_utf8_lossy(&output.stderr)))?;
+    match (response["Dir"].as_str(), response["Error"].as_str()) {
         (Some(dir), None) => Ok(PathBuf::from(dir)),
-        (_, why) => bail!("go mod download {wanted}: {}", why.unwrap_or("no folder")),
+        (_, error) => bail!("go mod download {query}: {}", error.unwrap_or("no folder")),
     }
 }

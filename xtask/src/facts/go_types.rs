@@ -1,7 +1,7 @@
-//! What only the Go structs say: protobuf numbers, which structs stand inside others
-//! without a name in JSON, and the values of enumerations.
+//! Reads from Go sources what OpenAPI lacks: protobuf field numbers, inlined structs and the values
+//! of enumerations.
 //!
-//! Reads Go as gofmt leaves it, line by line: a struct's field is one line with its tag.
+//! The parser relies on gofmt's layout, where a struct field and its tag take one line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,37 +11,37 @@ use anyhow::{Context, Result};
 use walkdir::WalkDir;
 
 /// A type: its package (`api.core.v1`) and its name.
-type Name = (String, String);
+type TypeName = (String, String);
 
 /// Structs and enumerations of all libraries.
 #[derive(Debug, Default)]
 pub(crate) struct GoTypes {
-    structs: BTreeMap<Name, Vec<GoField>>,
-    enumerations: BTreeSet<Name>,
-    values: BTreeMap<Name, BTreeSet<String>>,
+    structs: BTreeMap<TypeName, Vec<GoField>>,
+    enumerations: BTreeSet<TypeName>,
+    values: BTreeMap<TypeName, BTreeSet<String>>,
 }
 
 #[derive(Debug)]
 struct GoField {
     json: String,
-    /// Its fields are in JSON those of the struct around it.
+    /// In JSON, its fields appear in the enclosing struct.
     inline: bool,
     number: Option<u32>,
-    /// It may be missing, so that its zero is a value.
+    /// A pointer distinguishes an absent field from its zero value.
     pointer: bool,
-    /// A list that protobuf has in a message of its own, as field 1.
+    /// A list that protobuf wraps in a message, as field 1.
     wrapped: bool,
-    of: Name,
+    type_name: TypeName,
 }
 
-/// What Go knows of a field of JSON's.
+/// The facts about a JSON field that come from its Go declaration.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Known {
-    /// The numbers to go by from message to message; empty when protobuf leaves it out.
+pub(crate) struct GoFieldFacts {
+    /// The path of protobuf field numbers. Empty if protobuf omits the field.
     pub(crate) numbers: Vec<u32>,
-    /// Its zero is a value of its own.
+    /// Whether the zero value differs from an absent field.
     pub(crate) pointer: bool,
-    /// The values that it may have, when they are known.
+    /// The allowed values, if the type is an enumeration.
     pub(crate) values: Vec<String>,
 }
 
@@ -57,67 +57,77 @@ impl GoTypes {
             if !name.ends_with(".go") || name.ends_with("_test.go") || name.ends_with(".pb.go") {
                 continue;
             }
-            let inside = entry.path().parent().context("a file lies in a folder")?.strip_prefix(folder)?;
+            let relative =
+                entry.path().parent().context("file has no parent folder")?.strip_prefix(folder)?;
             let text = fs::read_to_string(entry.path())?;
-            self.read_file(&package(&format!("{module}/{}", inside.display())), &text);
+            self.read_file(&package(&format!("{module}/{}", relative.display())), &text);
         }
         Ok(())
     }
 
     fn read_file(&mut self, package: &str, text: &str) {
-        let mut file = File { package, imports: BTreeMap::new() };
-        let mut open: Option<(Name, Vec<GoField>)> = None;
-        let mut said_enum = false;
+        let mut file = FileScope { package, imports: BTreeMap::new() };
+        let mut current_struct: Option<(TypeName, Vec<GoField>)> = None;
+        let mut has_enum_marker = false;
         for line in text.lines() {
             let words: Vec<&str> = line.split_whitespace().collect();
             match words.as_slice() {
-                ["//", "+enum", ..] => said_enum = true,
-                ["type", name, "struct", "{"] => open = Some((file.local(name), Vec::new())),
-                ["type", name, "string", ..] if said_enum => {
+                ["//", "+enum", ..] => has_enum_marker = true,
+                ["type", name, "struct", "{"] => current_struct = Some((file.local(name), Vec::new())),
+                ["type", name, "string", ..] if has_enum_marker => {
                     self.enumerations.insert(file.local(name));
                 }
-                ["}"] => self.structs.extend(open.take()),
+                ["}"] => self.structs.extend(current_struct.take()),
                 ["import", path] | [path] if path.starts_with('"') => file.import(None, path),
                 ["import", alias, path] | [alias, path] if path.starts_with('"') => {
                     file.import(Some(alias), path);
                 }
-                ["const", _, of, "=", value, ..] | [_, of, "=", value, ..] if value.starts_with('"') => {
-                    let values = self.values.entry(file.local(of)).or_default();
+                ["const", _, type_name, "=", value, ..] | [_, type_name, "=", value, ..]
+                    if value.starts_with('"') =>
+                {
+                    let values = self.values.entry(file.local(type_name)).or_default();
                     values.insert(value.trim_matches('"').to_owned());
                 }
                 _ => {
-                    if let Some((_, fields)) = &mut open {
-                        fields.extend(file.field(line));
+                    if let Some((_, fields)) = &mut current_struct {
+                        fields.extend(file.parse_field(line));
                     }
                 }
             }
-            said_enum &= line.starts_with("//");
+            has_enum_marker &= line.starts_with("//");
         }
     }
 
-    /// What is known of the fields of a type, by their names in JSON.
-    pub(crate) fn fields(&self, of: &str) -> BTreeMap<String, Known> {
-        let mut known = BTreeMap::new();
-        if let Some((package, name)) = of.rsplit_once('.') {
-            self.gather(&(package.to_owned(), name.to_owned()), &[], true, &mut known);
+    /// The facts about a type's fields, by JSON name.
+    pub(crate) fn fields(&self, type_name: &str) -> BTreeMap<String, GoFieldFacts> {
+        let mut facts = BTreeMap::new();
+        if let Some((package, name)) = type_name.rsplit_once('.') {
+            self.collect_fields(&(package.to_owned(), name.to_owned()), &[], true, &mut facts);
         }
-        known
+        facts
     }
 
-    fn gather(&self, of: &Name, way: &[u32], numbered: bool, known: &mut BTreeMap<String, Known>) {
-        for field in self.structs.get(of).into_iter().flatten() {
+    fn collect_fields(
+        &self,
+        type_name: &TypeName,
+        prefix: &[u32],
+        numbered: bool,
+        facts: &mut BTreeMap<String, GoFieldFacts>,
+    ) {
+        for field in self.structs.get(type_name).into_iter().flatten() {
             let numbered = numbered && field.number.is_some();
-            let mut numbers = way.to_vec();
+            let mut numbers = prefix.to_vec();
             numbers.extend(field.number);
             if field.inline {
-                self.gather(&field.of, &numbers, numbered, known);
+                self.collect_fields(&field.type_name, &numbers, numbered, facts);
                 continue;
             }
             numbers.extend(field.wrapped.then_some(1));
-            let values = self.values.get(&field.of).filter(|_| self.enumerations.contains(&field.of));
+            let values =
+                self.values.get(&field.type_name).filter(|_| self.enumerations.contains(&field.type_name));
             let values = values.into_iter().flatten().cloned().collect();
             let numbers = if numbered { numbers } else { Vec::new() };
-            known.insert(field.json.clone(), Known { numbers, pointer: field.pointer, values });
+            facts.insert(field.json.clone(), GoFieldFacts { numbers, pointer: field.pointer, values });
         }
     }
 }
@@ -127,25 +137,25 @@ fn package(path: &str) -> String {
     path.trim_start_matches("k8s.io/").trim_end_matches('/').replace('/', ".")
 }
 
-/// What a file's types are called by.
-struct File<'a> {
+/// The package and imports of a Go file, which resolve its type names.
+struct FileScope<'a> {
     package: &'a str,
     imports: BTreeMap<String, String>,
 }
 
-impl File<'_> {
+impl FileScope<'_> {
     fn import(&mut self, alias: Option<&&str>, path: &str) {
         let path = path.trim_matches('"');
         let last = path.rsplit('/').next().unwrap_or(path);
         self.imports.insert(alias.map_or(last, |alias| alias).to_owned(), package(path));
     }
 
-    fn local(&self, name: &str) -> Name {
+    fn local(&self, name: &str) -> TypeName {
         (self.package.to_owned(), name.to_owned())
     }
 
     /// The type at the end of `*v1.Thing`, `[]Thing` or `map[string]Thing`.
-    fn resolve(&self, go: &str) -> Name {
+    fn resolve(&self, go: &str) -> TypeName {
         let name = go.rsplit([']', '*']).next().unwrap_or(go);
         match name.split_once('.') {
             Some((alias, name)) => (self.imports.get(alias).cloned().unwrap_or_default(), name.to_owned()),
@@ -153,22 +163,22 @@ impl File<'_> {
         }
     }
 
-    /// A line such as `Name string` with its tag between backquotes.
-    fn field(&self, line: &str) -> Option<GoField> {
+    /// Parses a field declaration with its tag.
+    fn parse_field(&self, line: &str) -> Option<GoField> {
         let (declaration, tags) = line.split_once('`')?;
         let go = declaration.split_whitespace().last()?;
         let json = tag(tags, "json")?;
         let (name, options) = json.split_once(',').unwrap_or((json, ""));
         let protobuf: Vec<&str> =
             tag(tags, "protobuf").map(|tag| tag.split(',').collect()).unwrap_or_default();
-        let of = self.resolve(go);
+        let type_name = self.resolve(go);
         Some(GoField {
             json: name.to_owned(),
             inline: options.contains("inline"),
             number: protobuf.get(1).and_then(|number| number.parse().ok()),
             pointer: go.starts_with('*'),
-            wrapped: of.1 == "Verbs" && protobuf.get(2) == Some(&"opt"),
-            of,
+            wrapped: type_name.1 == "Verbs" && protobuf.get(2) == Some(&"opt"),
+            type_name,
         })
     }
 }
@@ -211,26 +221,26 @@ type Thing struct {
 "#;
 
     #[test]
-    fn numbers_lead_through_structs_without_a_name() {
+    fn fields_of_inlined_structs_get_a_path_of_numbers() {
         let mut go = GoTypes::default();
         go.read_file("api.core.v1", SOURCE);
         go.read_file(
             "apimachinery.pkg.apis.meta.v1",
             "type TypeMeta struct {\n\tKind string `json:\"kind\" protobuf:\"bytes,1,opt,name=kind\"`\n}\n",
         );
-        let known = |numbers: &[u32], values: &[&str]| Known {
+        let facts = |numbers: &[u32], values: &[&str]| GoFieldFacts {
             numbers: numbers.to_vec(),
             pointer: false,
             values: values.iter().map(|value| (*value).to_owned()).collect(),
         };
-        let wanted = [
-            ("$schema", known(&[7], &[])),
-            ("kind", known(&[], &[])),
-            ("modes", known(&[1], &["Fast", "Slow"])),
-            ("path", Known { pointer: true, ..known(&[2, 3], &[]) }),
+        let expected = [
+            ("$schema", facts(&[7], &[])),
+            ("kind", facts(&[], &[])),
+            ("modes", facts(&[1], &["Fast", "Slow"])),
+            ("path", GoFieldFacts { pointer: true, ..facts(&[2, 3], &[]) }),
         ];
-        let wanted: BTreeMap<String, Known> =
-            wanted.into_iter().map(|(name, known)| (name.to_owned(), known)).collect();
-        assert_eq!(go.fields("api.core.v1.Thing"), wanted);
+        let expected: BTreeMap<String, GoFieldFacts> =
+            expected.into_iter().map(|(name, facts)| (name.to_owned(), facts)).collect();
+        assert_eq!(go.fields("api.core.v1.Thing"), expected);
     }
 }

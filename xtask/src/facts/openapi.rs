@@ -1,4 +1,4 @@
-//! The published API description: every type, its fields and what is said about them.
+//! Reads types and fields from Kubernetes' OpenAPI v3 description.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -7,39 +7,39 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// What every name begins with; left out of the table.
+/// The prefix of all type names. The table omits it.
 const PREFIX: &str = "io.k8s.";
 
-/// A type.
+/// The schema of a named type.
 #[derive(Debug)]
-pub(crate) struct Schema {
-    pub(crate) kinds: Vec<Kind>,
-    /// The scalar that it is, when it is no struct.
-    pub(crate) scalar: Option<Shape>,
+pub(crate) struct TypeSchema {
+    pub(crate) kinds: Vec<GroupVersionKind>,
+    /// Set if the type is a scalar instead of a struct.
+    pub(crate) scalar: Option<ValueShape>,
     /// Applied as a whole, never field by field.
     pub(crate) atomic: bool,
-    pub(crate) fields: Vec<Field>,
+    pub(crate) fields: Vec<FieldSchema>,
 }
 
 /// A group, version and kind that a type is sent as.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Kind {
+pub(crate) struct GroupVersionKind {
     pub(crate) group: String,
     pub(crate) version: String,
     pub(crate) kind: String,
 }
 
-impl Kind {
+impl GroupVersionKind {
     pub(crate) fn is_stable(&self) -> bool {
         !self.version.contains("alpha") && !self.version.contains("beta")
     }
 }
 
-/// A field.
+/// The schema of a struct field.
 #[derive(Debug)]
-pub(crate) struct Field {
+pub(crate) struct FieldSchema {
     pub(crate) name: String,
-    pub(crate) shape: Shape,
+    pub(crate) shape: ValueShape,
     pub(crate) required: bool,
     /// As JSON; zero values are left out.
     pub(crate) default: Option<String>,
@@ -50,19 +50,19 @@ pub(crate) struct Field {
     pub(crate) map_type: Option<String>,
 }
 
-/// What a value looks like.
+/// The type of a value.
 #[derive(Debug)]
-pub(crate) enum Shape {
+pub(crate) enum ValueShape {
     /// `string`, `bool`, `int32`, `int64`, `double`, `bytes`, `object` or `any`.
     Scalar(&'static str),
     /// Another type, without the common prefix.
     Type(String),
-    List(Box<Shape>),
-    Map(Box<Shape>),
+    List(Box<ValueShape>),
+    Map(Box<ValueShape>),
 }
 
-impl Shape {
-    /// The type that it leads to.
+impl ValueShape {
+    /// The named type of the value or of its elements.
     pub(crate) fn reference(&self) -> Option<&str> {
         match self {
             Self::Scalar(_) => None,
@@ -72,30 +72,30 @@ impl Shape {
     }
 }
 
-/// All types of a folder of descriptions, one file a group and version.
+/// Reads all types from a folder with one file per group version.
 ///
 /// # Errors
-/// When a file is not of the form that is known.
-pub(crate) fn read(folder: &Path) -> Result<BTreeMap<String, Schema>> {
+/// When a file has an unexpected format.
+pub(crate) fn read(folder: &Path) -> Result<BTreeMap<String, TypeSchema>> {
     let mut schemas = BTreeMap::new();
     for file in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path = file?.path();
         let document: Value = serde_json::from_slice(&fs::read(&path)?)?;
         let types = document["components"]["schemas"].as_object();
         for (name, value) in types.into_iter().flatten() {
-            let schema = schema(value).with_context(|| format!("{name} in {}", path.display()))?;
-            schemas.insert(short(name).to_owned(), schema);
+            let schema = parse_type(value).with_context(|| format!("{name} in {}", path.display()))?;
+            schemas.insert(short_name(name).to_owned(), schema);
         }
     }
     Ok(schemas)
 }
 
-fn short(name: &str) -> &str {
+fn short_name(name: &str) -> &str {
     name.strip_prefix(PREFIX).unwrap_or(name)
 }
 
-fn schema(value: &Value) -> Result<Schema> {
-    let kinds = items(value, "x-kubernetes-group-version-kind").map(|kind| Kind {
+fn parse_type(value: &Value) -> Result<TypeSchema> {
+    let kinds = items(value, "x-kubernetes-group-version-kind").map(|kind| GroupVersionKind {
         group: text(kind, "group").unwrap_or_default(),
         version: text(kind, "version").unwrap_or_default(),
         kind: text(kind, "kind").unwrap_or_default(),
@@ -103,20 +103,20 @@ fn schema(value: &Value) -> Result<Schema> {
     let required: Vec<&str> = items(value, "required").filter_map(Value::as_str).collect();
     let properties = value["properties"].as_object();
     let fields = properties.into_iter().flatten().map(|(name, property)| {
-        field(name, property, required.contains(&name.as_str())).with_context(|| name.clone())
+        parse_field(name, property, required.contains(&name.as_str())).with_context(|| name.clone())
     });
-    Ok(Schema {
+    Ok(TypeSchema {
         kinds: kinds.collect(),
-        scalar: if properties.is_some() { None } else { Some(shape(value)?) },
+        scalar: if properties.is_some() { None } else { Some(parse_shape(value)?) },
         atomic: value["x-kubernetes-map-type"] == "atomic",
         fields: fields.collect::<Result<_>>()?,
     })
 }
 
-fn field(name: &str, value: &Value, required: bool) -> Result<Field> {
-    Ok(Field {
+fn parse_field(name: &str, value: &Value, required: bool) -> Result<FieldSchema> {
+    Ok(FieldSchema {
         name: name.to_owned(),
-        shape: shape(value)?,
+        shape: parse_shape(value)?,
         required,
         default: value.get("default").filter(|value| !is_zero(value)).map(Value::to_string),
         patch_strategy: text(value, "x-kubernetes-patch-strategy"),
@@ -130,32 +130,32 @@ fn field(name: &str, value: &Value, required: bool) -> Result<Field> {
     })
 }
 
-/// The generator of the description gives one to every field that Go never leaves out.
+/// The description has a zero default for every field without `omitempty`. These are not real defaults.
 fn is_zero(value: &Value) -> bool {
     *value == "" || *value == 0 || *value == false || value.as_object().is_some_and(|map| map.is_empty())
 }
 
-fn shape(value: &Value) -> Result<Shape> {
-    let inside = &value["allOf"][0];
-    if let Some(reference) = text(value, "$ref").or_else(|| text(inside, "$ref")) {
-        let (_, name) = reference.rsplit_once('/').context("a reference to a type")?;
-        return Ok(Shape::Type(short(name).to_owned()));
+fn parse_shape(value: &Value) -> Result<ValueShape> {
+    let all_of = &value["allOf"][0];
+    if let Some(reference) = text(value, "$ref").or_else(|| text(all_of, "$ref")) {
+        let (_, name) = reference.rsplit_once('/').context("malformed $ref")?;
+        return Ok(ValueShape::Type(short_name(name).to_owned()));
     }
     let (kind, format) = (value["type"].as_str(), value["format"].as_str());
     Ok(match (kind, format) {
-        (Some("array"), _) => Shape::List(Box::new(shape(&value["items"])?)),
+        (Some("array"), _) => ValueShape::List(Box::new(parse_shape(&value["items"])?)),
         (Some("object"), _) if value["additionalProperties"].is_object() => {
-            Shape::Map(Box::new(shape(&value["additionalProperties"])?))
+            ValueShape::Map(Box::new(parse_shape(&value["additionalProperties"])?))
         }
-        (Some("object"), _) => Shape::Scalar("object"),
-        (Some("string"), Some("byte")) => Shape::Scalar("bytes"),
-        (Some("string"), _) => Shape::Scalar("string"),
-        (Some("boolean"), _) => Shape::Scalar("bool"),
-        (Some("integer"), Some("int32")) => Shape::Scalar("int32"),
-        (Some("integer"), _) => Shape::Scalar("int64"),
-        (Some("number"), _) => Shape::Scalar("double"),
-        (None, _) => Shape::Scalar("any"),
-        other => bail!("a type that is not known: {other:?}"),
+        (Some("object"), _) => ValueShape::Scalar("object"),
+        (Some("string"), Some("byte")) => ValueShape::Scalar("bytes"),
+        (Some("string"), _) => ValueShape::Scalar("string"),
+        (Some("boolean"), _) => ValueShape::Scalar("bool"),
+        (Some("integer"), Some("int32")) => ValueShape::Scalar("int32"),
+        (Some("integer"), _) => ValueShape::Scalar("int64"),
+        (Some("number"), _) => ValueShape::Scalar("double"),
+        (None, _) => ValueShape::Scalar("any"),
+        other => bail!("unknown type: {other:?}"),
     })
 }
 

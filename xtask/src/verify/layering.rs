@@ -1,0 +1,77 @@
+//! Checks the layers of ARCHITECTURE.md: dependencies point down, pure crates do no I/O, and no
+//! product code depends on a fake.
+
+use anyhow::Result;
+use cargo_metadata::{Dependency, DependencyKind, Metadata};
+
+use super::fail_if_any;
+
+/// Each library, and the libraries that it may depend on. Names omit the prefix `xebec-`.
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
+    ("api", &[]),
+    ("schema", &["api"]),
+    ("kinds", &["api", "schema"]),
+    ("state", &[]),
+    ("scheduler", &["api"]),
+    ("dataplane", &["api"]),
+    ("controllers", &["api", "dataplane", "kinds"]),
+    ("why", &["api", "kinds", "scheduler"]),
+    ("rpc", &["api"]),
+    ("client", &["api", "kinds", "rpc"]),
+    ("datagram", &[]),
+    ("raft", &["rpc", "state"]),
+    ("runtime", &["api"]),
+    ("apiserver", &["api", "kinds", "rpc", "schema", "state"]),
+    ("master", &["api", "apiserver", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
+    ("agent", &["api", "client", "kinds", "rpc", "runtime"]),
+    ("proxy", &["api", "client", "datagram", "dataplane"]),
+    ("ingress", &["api", "client", "dataplane"]),
+    ("dns", &["api", "client", "datagram", "dataplane"]),
+    ("ctl", &["api", "client", "kinds", "rpc", "schema", "why"]),
+];
+
+/// Crates that take time, IDs and randomness as arguments and do no I/O.
+const PURE_CRATES: &[&str] =
+    &["api", "schema", "kinds", "state", "scheduler", "controllers", "dataplane", "why"];
+
+/// Third-party crates that a pure crate must not depend on.
+const IMPURE_CRATES: &[&str] =
+    &["tokio", "tonic", "sled", "rand", "openraft", "libcontainer", "nix", "libc", "uuid"];
+
+/// Crates above all layers.
+const TOOLING_CRATES: &[&str] = &["bench", "tests"];
+
+/// Checks the normal dependencies of every library.
+///
+/// # Errors
+/// Lists each forbidden dependency, and each library without a layer.
+pub(super) fn check(metadata: &Metadata) -> Result<()> {
+    let mut violations = Vec::new();
+    for package in metadata.workspace_packages() {
+        let Some(name) = package.name.strip_prefix("xebec-").filter(|name| !TOOLING_CRATES.contains(name))
+        else {
+            continue;
+        };
+        let Some((_, allowed)) = ALLOWED_DEPENDENCIES.iter().find(|(library, _)| *library == name) else {
+            violations.push(format!("{name} has no layer: add it to {}", file!()));
+            continue;
+        };
+        let dependencies =
+            package.dependencies.iter().filter(|dependency| dependency.kind == DependencyKind::Normal);
+        violations.extend(dependencies.filter_map(|dependency| find_violation(name, allowed, dependency)));
+    }
+    fail_if_any(violations)
+}
+
+fn find_violation(library: &str, allowed: &[&str], dependency: &Dependency) -> Option<String> {
+    let name = dependency.name.as_str();
+    if name.strip_prefix("xebec-").is_some_and(|name| !allowed.contains(&name)) {
+        Some(format!("{library} must not depend on {name}"))
+    } else if PURE_CRATES.contains(&library) && IMPURE_CRATES.contains(&name) {
+        Some(format!("{library} is pure and must not depend on {name}"))
+    } else if dependency.features.iter().any(|feature| feature == "fake") {
+        Some(format!("{library} enables the fake of {name}: do that in [dev-dependencies] only"))
+    } else {
+        None
+    }
+}
