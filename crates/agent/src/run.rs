@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -48,7 +49,13 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// The node cannot use its data folder, join the cluster or open its runtime.
-pub async fn run(config: AgentConfig, stop: CancellationToken) -> Result<(), AgentError> {
+pub fn run(config: AgentConfig, stop: CancellationToken) -> BoxFuture<'static, Result<(), AgentError>> {
+    // A future is compiled in the crate that polls it. The box keeps that work in this crate, which
+    // has already instantiated the generic code that it needs.
+    Box::pin(run_agent(config, stop))
+}
+
+async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), AgentError> {
     let clock = Clock::wall();
     let pki = NodePki::open(&config.data_dir)?;
     let _lock = DataDirLock::acquire(&config.data_dir).await?;

@@ -14,6 +14,7 @@ mod store_adapter;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -90,7 +91,13 @@ impl MasterContext {
 ///
 /// # Errors
 /// [`MasterError`]. The message says what to do.
-pub async fn run(config: MasterConfig, shutdown: CancellationToken) -> Result<(), MasterError> {
+pub fn run(config: MasterConfig, shutdown: CancellationToken) -> BoxFuture<'static, Result<(), MasterError>> {
+    // A future is compiled in the crate that polls it. The box keeps that work in this crate, which
+    // has already instantiated the generic code that it needs.
+    Box::pin(run_master(config, shutdown))
+}
+
+async fn run_master(config: MasterConfig, shutdown: CancellationToken) -> Result<(), MasterError> {
     // Canceled after the leadership transfer, and whenever this function returns.
     let stop = CancellationToken::new();
     let _stopped = stop.clone().drop_guard();

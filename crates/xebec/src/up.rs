@@ -112,7 +112,7 @@ async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Resu
         master_stop.cancel();
         outcome
     };
-    let mut master = Box::pin(xebec_master::run(master, master_stop.clone()));
+    let mut master = xebec_master::run(master, master_stop.clone());
     let mut node = Box::pin(node);
     tokio::select! {
         // The master ended without being stopped, so it failed.
