@@ -21,6 +21,7 @@ pub mod port_forward;
 pub mod processes;
 pub mod program_image;
 pub mod programs;
+pub mod registry;
 pub mod skips;
 pub mod standalone_master;
 pub mod stop_flag;
