@@ -5,6 +5,7 @@
 //! logs every call that changes state, so that tests can assert the whole sequence. It uses tokio's
 //! clock, which tests can pause.
 
+mod pulls;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use tokio::sync::{broadcast, mpsc};
 use tokio::time::Instant;
 
 use self::state::FakeState;
+use crate::image::{Credentials, PullError};
 use crate::{
     ContainerPhase, ContainerSpec, ContainerUsage, ExecEvent, ExecHandle, ExecInput, ExecOptions, ImageInfo,
     NodeNetwork, PodUsage, Runtime, RuntimeError, RuntimeEvent, Sandbox, SandboxSpec,
@@ -76,9 +78,11 @@ impl FakeRuntime {
         }
     }
 
-    /// Adds an image with this behavior. Adding it again affects only containers that start later.
+    /// Adds a pinned image with this behavior. Adding it again affects only containers that start later.
     pub fn add_image(&self, name: &str, behavior: Behavior) {
-        self.lock().images.insert(name.to_owned(), behavior);
+        let mut state = self.lock();
+        state.images.insert(name.to_owned(), behavior);
+        state.registry.pulled.remove(name);
     }
 
     /// Removes an image.
@@ -295,11 +299,21 @@ impl Runtime for FakeRuntime {
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
-        Ok(self.lock().images.contains_key(image).then(|| state::image_info(image)))
+        Ok(self.lock().image_info(image))
+    }
+
+    async fn pull_image(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError> {
+        self.pull(image, credentials).await
+    }
+
+    async fn collect_images(&self, wanted: &[String]) -> Result<Vec<ImageInfo>, RuntimeError> {
+        self.lock().registry.wanted = Some(wanted.to_vec());
+        Ok(Vec::new())
     }
 
     async fn list_images(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
-        Ok(self.lock().images.keys().map(|name| state::image_info(name)).collect())
+        let state = self.lock();
+        Ok(state.images.keys().filter_map(|name| state.image_info(name)).collect())
     }
 
     async fn usage(&self) -> Result<Vec<ContainerUsage>, RuntimeError> {

@@ -1,4 +1,4 @@
-//! Images: packing a directory into an image, importing archives, and the node's image store.
+//! Images: packing, importing and pulling them, and the node's image store.
 //!
 //! The store keeps manifests and configs as blobs named by their SHA-256 digest, and each layer
 //! unpacked in a directory named by its diff id. It does not keep compressed layers. Everything is
@@ -9,11 +9,17 @@ mod archive;
 mod decode;
 mod digest;
 mod encode;
+mod gc;
 mod import;
 mod layer;
 mod name;
 mod pack;
 mod process_config;
+mod pull;
+mod pull_dir;
+mod pull_error;
+mod references;
+mod registry;
 mod rooted_dir;
 mod store;
 mod system;
@@ -24,6 +30,9 @@ pub use digest::Digest;
 pub use name::{ImageName, NameError};
 pub use pack::{PackOptions, pack};
 pub use process_config::ProcessConfig;
+pub use pull::ImagePuller;
+pub use pull_error::{PullError, PullErrorKind};
+pub use registry::{Credentials, K3S_REGISTRIES_FILE, Mirror, RegistriesConfig, RegistryConfig};
 pub(crate) use rooted_dir::{RootedDir, c_string, openat2};
 pub(crate) use store::private_dir;
 pub use store::{Image, ImageStore};

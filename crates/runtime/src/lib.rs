@@ -5,6 +5,7 @@
 //! the agent translates a pod to a [`SandboxSpec`] and several [`ContainerSpec`]s in which all
 //! references are resolved.
 
+mod blocking;
 mod cgroup;
 mod disk;
 mod durable;

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use jiff::Timestamp;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
@@ -24,8 +25,9 @@ use tokio_util::task::TaskTracker;
 
 use self::client::ShimClient;
 use self::sandboxes::SandboxEntry;
+use crate::blocking::run_blocking;
 use crate::cgroup::CgroupHierarchies;
-use crate::image::{ImageStore, private_dir};
+use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesConfig, private_dir};
 use crate::network::PodNetwork;
 use crate::shim::protocol::{Request, Response};
 use crate::{
@@ -33,7 +35,7 @@ use crate::{
     Sandbox, SandboxSpec, disk_usage,
 };
 
-/// The paths of a node's runtime.
+/// The settings of a node's runtime.
 #[derive(Debug, Clone)]
 pub struct RuntimeConfig {
     /// The directory for images and writable layers. Its file system must support overlayfs.
@@ -44,6 +46,8 @@ pub struct RuntimeConfig {
     pub cgroup_root: String,
     /// If set, this executable is stored as the system image of that version.
     pub system_version: Option<String>,
+    /// Mirrors, credentials and TLS settings for pulls.
+    pub registries: RegistriesConfig,
 }
 
 /// The real [`Runtime`]. Clones share their state.
@@ -55,6 +59,7 @@ pub struct NodeRuntime {
 struct SharedState {
     config: RuntimeConfig,
     store: ImageStore,
+    puller: ImagePuller,
     network: PodNetwork,
     hierarchies: CgroupHierarchies,
     sandboxes: Mutex<BTreeMap<String, SandboxEntry>>,
@@ -90,6 +95,7 @@ impl NodeRuntime {
         let runtime = NodeRuntime {
             shared: Arc::new(SharedState {
                 network: PodNetwork::open(&config.data_dir),
+                puller: ImagePuller::new(store.clone(), config.registries.clone()),
                 config,
                 store,
                 hierarchies: CgroupHierarchies::detect(),
@@ -286,12 +292,16 @@ impl Runtime for NodeRuntime {
 
     async fn image_status(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
         let (store, name) = (self.shared.store.clone(), image.to_owned());
-        let found = run_blocking(move || store.find(&name)).await?;
-        Ok(found.map(|found| ImageInfo {
-            names: vec![image.to_owned()],
-            digest: found.digest.to_string(),
-            size_bytes: found.size_bytes,
-        }))
+        run_blocking(move || store.status(&name)).await
+    }
+
+    async fn pull_image(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError> {
+        self.shared.puller.pull(image, credentials).await
+    }
+
+    async fn collect_images(&self, wanted: &[String]) -> Result<Vec<ImageInfo>, RuntimeError> {
+        let (store, wanted) = (self.shared.store.clone(), wanted.to_vec());
+        run_blocking(move || store.collect(&wanted, Timestamp::now())).await
     }
 
     async fn list_images(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
@@ -349,7 +359,11 @@ impl Runtime for NodeRuntime {
 
     async fn reclaim_images(&self) -> Result<bool, RuntimeError> {
         let store = self.shared.store.clone();
-        run_blocking(move || store.reclaim()).await
+        run_blocking(move || {
+            let had_unnamed = store.reclaim()?;
+            Ok(!store.prune_idle(Timestamp::now())?.is_empty() || had_unnamed)
+        })
+        .await
     }
 }
 
@@ -386,15 +400,6 @@ fn check_cgroup(root: &str) -> Result<(), RuntimeError> {
 fn absolute(path: &Path) -> Result<PathBuf, RuntimeError> {
     std::fs::canonicalize(path)
         .map_err(|error| RuntimeError::io(format!("resolving {}", path.display()), error))
-}
-
-/// Runs blocking I/O outside of the async tasks.
-async fn run_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, RuntimeError> + Send + 'static,
-) -> Result<T, RuntimeError> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .unwrap_or_else(|error| Err(RuntimeError::io("a blocking task", std::io::Error::other(error))))
 }
 
 #[cfg(test)]

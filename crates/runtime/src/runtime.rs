@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 use tokio::sync::{broadcast, mpsc};
 
+use crate::image::{Credentials, PullError};
 use crate::{ContainerSpec, ImageInfo, RuntimeError, Sandbox, SandboxSpec};
 
 /// The maximum output of [`Runtime::exec_sync`]. The rest is dropped.
@@ -76,6 +77,16 @@ pub trait Runtime: Send + Sync + 'static {
     /// Finds an image by name. `None` if it is not on this node.
     async fn image_status(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError>;
 
+    /// Asks the mirrors and the registry for an image, and downloads what is missing. A pinned image
+    /// is returned without a request. `credentials` are tried in order, before the node's own.
+    /// Dropping the future cancels the pull and keeps the finished layers.
+    async fn pull_image(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError>;
+
+    /// Records which images are in use, so call it about once a minute. If the disk is over 85% full,
+    /// removes images down to 80%, the longest unused first, and returns them. Keeps images that are
+    /// pinned, named in `wanted`, or were used in the last two minutes.
+    async fn collect_images(&self, wanted: &[String]) -> Result<Vec<ImageInfo>, RuntimeError>;
+
     /// All images on this node.
     async fn list_images(&self) -> Result<Vec<ImageInfo>, RuntimeError>;
 
@@ -95,8 +106,8 @@ pub trait Runtime: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Deletes unnamed images that no container uses. Returns whether there were any. Named images
-    /// are kept, since nodes cannot pull them again.
+    /// Relieves disk pressure: deletes unnamed images, and pulled ones that were not used in the last
+    /// two minutes. Returns whether there were any.
     async fn reclaim_images(&self) -> Result<bool, RuntimeError> {
         Ok(false)
     }

@@ -62,7 +62,7 @@ pub enum ContainerPhase {
 }
 
 /// An image on this node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageInfo {
     /// Its normalized names, sorted.
     pub names: Vec<String>,
@@ -70,4 +70,8 @@ pub struct ImageInfo {
     pub digest: String,
     /// Its compressed size in bytes.
     pub size_bytes: u64,
+    /// Whether it was imported. Pulls do not replace such an image, and garbage collection keeps it.
+    pub pinned: bool,
+    /// When it was last stored, pulled or used by a pod.
+    pub last_used: Option<Timestamp>,
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::Behavior;
+use super::pulls::FakeRegistry;
 use crate::{
     CgroupUsage, ContainerPhase, ContainerSpec, ContainerState, ContainerUsage, ImageInfo, NodeNetwork,
     RuntimeError, Sandbox, SandboxSpec,
@@ -18,6 +19,7 @@ const DIGEST: &str = "sha256:000000000000000000000000000000000000000000000000000
 #[derive(Debug, Default)]
 pub(super) struct FakeState {
     pub(super) images: BTreeMap<String, Behavior>,
+    pub(super) registry: FakeRegistry,
     pub(super) execs: BTreeMap<String, (i32, String)>,
     pub(super) fail_sandboxes: Option<String>,
     pub(super) sandboxes: BTreeMap<String, FakeSandbox>,
@@ -209,8 +211,14 @@ impl FakeState {
             self.end(&uid, &id, code, None, false, at);
         }
     }
-}
 
-pub(super) fn image_info(name: &str) -> ImageInfo {
-    ImageInfo { names: vec![name.to_owned()], digest: DIGEST.into(), size_bytes: 1024 }
+    pub(super) fn image_info(&self, name: &str) -> Option<ImageInfo> {
+        self.images.contains_key(name).then(|| ImageInfo {
+            names: vec![name.to_owned()],
+            digest: DIGEST.into(),
+            size_bytes: 1024,
+            pinned: !self.registry.pulled.contains(name),
+            last_used: None,
+        })
+    }
 }

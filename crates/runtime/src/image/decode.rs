@@ -39,6 +39,12 @@ const DESCRIPTOR: JsonShape = Object(&[
     ("annotations", StringMap),
 ]);
 const INDEX: JsonShape = Object(&[("schemaVersion", Any), ("manifests", List(&DESCRIPTOR))]);
+const DESCRIPTOR_WITH_VARIANT: JsonShape = Object(&[
+    ("mediaType", StringOrEmpty),
+    ("digest", Any),
+    ("size", Any),
+    ("platform", Object(&[("architecture", Any), ("os", Any), ("variant", Any)])),
+]);
 const MANIFEST: JsonShape = Object(&[
     ("schemaVersion", Any),
     ("mediaType", StringOrEmpty),
@@ -62,6 +68,11 @@ const CONFIG: JsonShape = Object(&[
 
 pub(super) fn index(bytes: &[u8]) -> io::Result<ImageIndex> {
     parse(bytes, &INDEX)
+}
+
+/// An index with what a pull needs: CPU variants, but no annotations.
+pub(super) fn index_with_variants(bytes: &[u8]) -> io::Result<ImageIndex> {
+    parse(bytes, &Object(&[("schemaVersion", Any), ("manifests", List(&DESCRIPTOR_WITH_VARIANT))]))
 }
 
 pub(super) fn manifest(bytes: &[u8]) -> io::Result<ImageManifest> {

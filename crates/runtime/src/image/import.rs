@@ -9,14 +9,13 @@ use serde::Deserialize;
 
 use super::archive::Archive;
 use super::encode::ANNOTATION_IMAGE_NAME;
-use super::layer::unpack;
+use super::layer::{publish_layer, unpack};
 use super::pack::blob_path;
 use super::{Digest, ImageName, ImageStore, decode, encode};
 use crate::RuntimeError;
-use crate::durable::rename_durably;
 
 /// The maximum nesting of indexes.
-const MAX_INDEX_DEPTH: usize = 4;
+pub(super) const MAX_INDEX_DEPTH: usize = 4;
 /// Docker's media type of an index.
 const DOCKER_MANIFEST_LIST: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 
@@ -93,18 +92,8 @@ impl ImageStore {
             let found = unpacked.diff_id;
             return Err(io::Error::other(format!("layer {} unpacks to {found}, not {diff_id}", layer.file)));
         }
-        sync_file_system(&partial)?;
-        rename_durably(&partial, &target)
+        publish_layer(&partial, &target)
     }
-}
-
-/// Syncs the file system that contains the path, so that its data survives a power failure.
-#[allow(unsafe_code, reason = "nix has no syncfs")]
-pub(super) fn sync_file_system(path: &Path) -> io::Result<()> {
-    use std::os::fd::AsRawFd;
-    let dir = fs::File::open(path)?;
-    // SAFETY: the descriptor is open.
-    if unsafe { libc::syncfs(dir.as_raw_fd()) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// An image in an archive.

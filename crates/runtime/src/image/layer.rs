@@ -22,6 +22,7 @@ use tar::{Entry, EntryType};
 use super::digest::HashingStream;
 use super::rooted_dir::{RootedDir, c_string, clean, set_xattr};
 use super::{Digest, rooted_dir};
+use crate::durable::rename_durably;
 
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..wh..opq";
@@ -48,6 +49,27 @@ pub(super) fn unpack(source: impl Read, dir: &Path) -> io::Result<UnpackedLayer>
     };
     io::copy(&mut compressed, &mut io::sink())?;
     Ok(UnpackedLayer { digest: compressed.finish().1, diff_id })
+}
+
+/// Moves a verified layer into the store. If a concurrent pull or import was faster, its copy stays,
+/// since a container may have mounted it.
+pub(super) fn publish_layer(partial: &Path, target: &Path) -> io::Result<()> {
+    sync_file_system(partial)?;
+    if !target.is_dir() {
+        match rename_durably(partial, target) {
+            Err(error) if matches!(error.raw_os_error(), Some(libc::ENOTEMPTY | libc::EEXIST)) => {}
+            renamed => return renamed,
+        }
+    }
+    std::fs::remove_dir_all(partial)
+}
+
+/// Syncs the file system that contains the path, so that its data survives a power failure.
+#[allow(unsafe_code, reason = "nix has no syncfs")]
+fn sync_file_system(path: &Path) -> io::Result<()> {
+    let dir = File::open(path)?;
+    // SAFETY: the descriptor is open.
+    if unsafe { libc::syncfs(dir.as_raw_fd()) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Decompresses gzip and zstd, which it detects by the first bytes. Returns other data unchanged.

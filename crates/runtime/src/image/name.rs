@@ -14,8 +14,20 @@ pub struct ImageName {
     pub repository: String,
     /// `latest` if the name has neither a tag nor a digest.
     pub tag: Option<String>,
-    /// The manifest's digest.
+    /// The digest of the manifest or its index.
     pub digest: Option<Digest>,
+}
+
+impl ImageName {
+    /// Whether the name is under `xebec.local/`. Such images are never pulled.
+    pub fn is_local(&self) -> bool {
+        self.registry.eq_ignore_ascii_case("xebec.local")
+    }
+
+    /// What to ask a registry for. A digest overrides the tag.
+    pub(super) fn digest_or_tag(&self) -> String {
+        self.digest.as_ref().map(Digest::to_string).or_else(|| self.tag.clone()).unwrap_or_default()
+    }
 }
 
 /// An invalid image name.

@@ -5,32 +5,35 @@
 //! images/leases.lock            held while leases are written or checked
 //! images/blobs/<hex>            manifests and configs
 //! images/layers/<hex>/          an unpacked layer, named by its diff id
-//! images/refs/<hex of name>     {"name", "manifest"}: a normalized name
+//! images/refs/<hex of name>     {"name", "manifest"}, and "registry_digest" if it was pulled
 //! images/leases/<owner>         the layers that a running container uses
 //! images/tmp/                   incomplete files and directories
+//! images/tmp/pull-<random>/     the incomplete layers of a pull
 //! ```
 //!
 //! Several processes may use the store at the same time, such as the agent and `xebec image
 //! import`. A file lock serializes changes. Readers see only complete files, since these are renamed
 //! into place.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
-use serde::{Deserialize, Serialize};
 
+use super::pull_dir::is_pull_dir;
+use super::references::ImageReference;
 use super::{Digest, ImageName, ProcessConfig, decode};
+use crate::RuntimeError;
 use crate::durable::replace_durably;
-use crate::{ImageInfo, RuntimeError};
 
 /// The image store of a node.
 #[derive(Debug, Clone)]
 pub struct ImageStore {
-    root: PathBuf,
+    pub(super) root: PathBuf,
 }
 
 /// An image that is complete in the store.
@@ -46,13 +49,6 @@ pub struct Image {
     pub layers: Vec<PathBuf>,
     /// The total size of its compressed layers in bytes.
     pub size_bytes: u64,
-}
-
-/// A name that refers to an image.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct ImageReference {
-    pub(super) name: String,
-    pub(super) manifest: Digest,
 }
 
 impl ImageStore {
@@ -76,31 +72,10 @@ impl ImageStore {
             image: name.into(),
             message: error.to_string(),
         })?;
-        let manifest = match &parsed.digest {
-            Some(digest) => Some(digest.clone()),
-            None => self.reference(&parsed.to_string())?.map(|reference| reference.manifest),
-        };
-        match manifest {
+        match self.manifest_digest(&parsed)? {
             Some(digest) => self.load(&digest, name),
             None => Ok(None),
         }
-    }
-
-    /// All images with their names, sorted by the first name.
-    pub fn ls(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
-        let mut names: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
-        for reference in self.references()? {
-            names.entry(reference.manifest).or_default().push(reference.name);
-        }
-        let mut images = Vec::new();
-        for (digest, mut names) in names {
-            names.sort();
-            if let Some(image) = self.load(&digest, &names[0])? {
-                images.push(ImageInfo { names, digest: digest.to_string(), size_bytes: image.size_bytes });
-            }
-        }
-        images.sort_by(|left, right| left.names.cmp(&right.names));
-        Ok(images)
     }
 
     /// Removes a name, and then all layers that no other name and no container uses. Returns
@@ -131,12 +106,13 @@ impl ImageStore {
     /// Protects an image's layers while a container uses them, even if the image loses its names.
     /// `owner` is used as a file name. Returns `false` if a layer was removed in the meantime.
     pub fn lease(&self, owner: &str, image: &Image) -> Result<bool, RuntimeError> {
-        let _lock = self.lock_file("leases.lock")?;
+        let _lock = self.lock_leases()?;
         if !image.layers.iter().all(|layer| layer.is_dir()) {
             return Ok(false);
         }
         let bytes = serde_json::to_vec(&image.diff_ids).expect("digests are strings");
         self.write(&self.root.join("leases").join(owner), &bytes)?;
+        self.mark_used(&image.digest, Timestamp::now());
         Ok(true)
     }
 
@@ -156,6 +132,15 @@ impl ImageStore {
         remove_file(&self.root.join("leases").join(owner))
     }
 
+    /// The layers of each container.
+    pub(super) fn leases(&self) -> Result<Vec<Vec<Digest>>, RuntimeError> {
+        self.files("leases")?.iter().filter_map(|path| read_json(path).transpose()).collect()
+    }
+
+    pub(super) fn blob_path(&self, digest: &Digest) -> PathBuf {
+        self.root.join("blobs").join(digest.hex())
+    }
+
     pub(super) fn layer_path(&self, diff_id: &Digest) -> PathBuf {
         self.root.join("layers").join(diff_id.hex())
     }
@@ -170,6 +155,11 @@ impl ImageStore {
         self.lock_file("lock")
     }
 
+    /// Acquires the lock that is required to protect layers, or to remove unprotected ones.
+    pub(super) fn lock_leases(&self) -> Result<Flock<File>, RuntimeError> {
+        self.lock_file("leases.lock")
+    }
+
     fn lock_file(&self, name: &str) -> Result<Flock<File>, RuntimeError> {
         let path = self.root.join(name);
         let fail = |error: io::Error| RuntimeError::io(format!("locking {}", path.display()), error);
@@ -179,7 +169,8 @@ impl ImageStore {
 
     /// Removes leftovers of interrupted operations. The caller holds the lock.
     pub(super) fn clear_tmp(&self) -> Result<(), RuntimeError> {
-        for path in self.files("tmp")?.into_iter().filter(|path| path.is_dir()) {
+        self.remove_abandoned_pulls()?;
+        for path in self.files("tmp")?.into_iter().filter(|path| !is_pull_dir(path) && path.is_dir()) {
             fs::remove_dir_all(&path)
                 .map_err(|error| RuntimeError::io(format!("removing {}", path.display()), error))?;
         }
@@ -195,53 +186,41 @@ impl ImageStore {
     ) -> Result<(), RuntimeError> {
         self.put_blob(config)?;
         let digest = self.put_blob(manifest)?;
-        names.iter().try_for_each(|name| self.put_reference(name, &digest))
+        names.iter().try_for_each(|name| {
+            self.put_reference(&ImageReference {
+                name: name.to_string(),
+                manifest: digest.clone(),
+                registry_digest: None,
+            })
+        })
     }
 
-    fn put_blob(&self, bytes: &[u8]) -> Result<Digest, RuntimeError> {
+    pub(super) fn put_blob(&self, bytes: &[u8]) -> Result<Digest, RuntimeError> {
         let digest = Digest::from_bytes(bytes);
-        self.write(&self.root.join("blobs").join(digest.hex()), bytes)?;
+        self.write(&self.blob_path(&digest), bytes)?;
         Ok(digest)
     }
 
-    fn put_reference(&self, name: &ImageName, manifest: &Digest) -> Result<(), RuntimeError> {
-        let reference = ImageReference { name: name.to_string(), manifest: manifest.clone() };
-        let bytes = serde_json::to_vec(&reference).expect("all keys are strings");
-        self.write(&self.reference_path(&reference.name), &bytes)
-    }
-
     /// Writes a file atomically, with a temporary name that no other process uses.
-    fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), RuntimeError> {
+    pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), RuntimeError> {
         let name = path.file_name().expect("every path here has a name").to_string_lossy();
         let partial = self.tmp().join(format!("{name}.{}", std::process::id()));
         let written = replace_durably(path, &partial, bytes);
+        if written.is_err() {
+            // Report the error of the write.
+            let _ = fs::remove_file(&partial);
+        }
         written.map_err(|error| RuntimeError::io(format!("writing {}", path.display()), error))
     }
 
-    fn reference_path(&self, name: &str) -> PathBuf {
-        self.root.join("refs").join(Digest::from_bytes(name.as_bytes()).hex())
-    }
-
-    fn reference(&self, name: &str) -> Result<Option<ImageReference>, RuntimeError> {
-        read_json(&self.reference_path(name))
-    }
-
-    fn references(&self) -> Result<Vec<ImageReference>, RuntimeError> {
-        let mut found = Vec::new();
-        for path in self.files("refs")? {
-            found.extend(read_json(&path)?);
-        }
-        Ok(found)
-    }
-
-    fn files(&self, dir: &str) -> Result<Vec<PathBuf>, RuntimeError> {
+    pub(super) fn files(&self, dir: &str) -> Result<Vec<PathBuf>, RuntimeError> {
         let path = self.root.join(dir);
         let read = fs::read_dir(&path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
         read.map_err(|error| RuntimeError::io(format!("reading {}", path.display()), error))
     }
 
     /// Reads an image. `None` if a part of it is missing.
-    fn load(&self, digest: &Digest, name: &str) -> Result<Option<Image>, RuntimeError> {
+    pub(super) fn load(&self, digest: &Digest, name: &str) -> Result<Option<Image>, RuntimeError> {
         let Some((config, size_bytes)) = self.document(digest, name, config_digest_and_size)? else {
             return Ok(None);
         };
@@ -262,7 +241,7 @@ impl ImageStore {
         name: &str,
         parse: fn(&[u8]) -> io::Result<T>,
     ) -> Result<Option<T>, RuntimeError> {
-        let path = self.root.join("blobs").join(digest.hex());
+        let path = self.blob_path(digest);
         let fail = |message: String| RuntimeError::Image { image: name.into(), message };
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
@@ -276,7 +255,7 @@ impl ImageStore {
     }
 
     /// Removes unused blobs and layers. Returns whether there were any. The caller holds the lock.
-    fn remove_unreferenced(&self) -> Result<bool, RuntimeError> {
+    pub(super) fn remove_unreferenced(&self) -> Result<bool, RuntimeError> {
         let mut kept = BTreeSet::new();
         for reference in self.references()? {
             kept.insert(reference.manifest.hex().to_owned());
@@ -290,11 +269,9 @@ impl ImageStore {
                 kept.extend(diff_ids.iter().map(|id| id.hex().to_owned()));
             }
         }
-        let leases = self.lock_file("leases.lock")?;
-        for lease in self.files("leases")? {
-            let layers: Option<Vec<Digest>> = read_json(&lease)?;
-            kept.extend(layers.into_iter().flatten().map(|id| id.hex().to_owned()));
-        }
+        let leases = self.lock_leases()?;
+        let in_use = self.leases()?.into_iter().flatten().chain(self.staged_layers()?);
+        kept.extend(in_use.map(|id| id.hex().to_owned()));
         let unneeded = |path: &PathBuf| {
             !path.file_name().is_some_and(|name| kept.contains(name.to_string_lossy().as_ref()))
         };
@@ -328,7 +305,7 @@ impl ImageStore {
 /// Parses a manifest. Returns the digest of its config and the total size of its layers.
 fn config_digest_and_size(manifest: &[u8]) -> io::Result<(Digest, u64)> {
     let manifest = decode::manifest(manifest)?;
-    let size_bytes = manifest.layers().iter().map(|layer| layer.size()).sum();
+    let size_bytes = manifest.layers().iter().map(|layer| layer.size()).fold(0, u64::saturating_add);
     Ok((Digest::from_descriptor(manifest.config())?, size_bytes))
 }
 
@@ -345,7 +322,7 @@ pub(crate) fn private_dir(path: &Path) -> io::Result<()> {
     fs::set_permissions(path, fs::Permissions::from_mode(0o700))
 }
 
-fn remove_file(path: &Path) -> Result<(), RuntimeError> {
+pub(super) fn remove_file(path: &Path) -> Result<(), RuntimeError> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(RuntimeError::io(format!("removing {}", path.display()), error))
@@ -354,7 +331,7 @@ fn remove_file(path: &Path) -> Result<(), RuntimeError> {
     }
 }
 
-fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, RuntimeError> {
+pub(super) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, RuntimeError> {
     let fail = |error: io::Error| RuntimeError::io(format!("reading {}", path.display()), error);
     match fs::read(path) {
         Ok(bytes) => serde_json::from_slice(&bytes).map(Some).map_err(|error| fail(error.into())),

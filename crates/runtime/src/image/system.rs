@@ -12,11 +12,10 @@ use std::path::Path;
 use oci_spec::image::{Descriptor, MediaType};
 
 use super::digest::HashingStream;
-use super::import::sync_file_system;
+use super::layer::publish_layer;
 use super::pack::file_header;
 use super::{Digest, ImageName, ImageStore, ProcessConfig, encode};
 use crate::RuntimeError;
-use crate::durable::rename_durably;
 
 /// The path of the executable in the image.
 pub const SYSTEM_ENTRYPOINT: &str = "/xebec";
@@ -68,8 +67,7 @@ impl ImageStore {
         let file = partial.join("xebec");
         fs::copy(executable, &file)?;
         fs::set_permissions(&file, fs::Permissions::from_mode(0o755))?;
-        sync_file_system(&partial)?;
-        rename_durably(&partial, &target)
+        publish_layer(&partial, &target)
     }
 }
 

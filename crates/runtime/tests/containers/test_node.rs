@@ -81,6 +81,7 @@ impl TestNode {
             run_dir: dir.join("run"),
             cgroup_root: format!("/xebec-test/{name}"),
             system_version: None,
+            registries: Default::default(),
         });
         let runtime = runtime.await.expect("opens");
         let network =
