@@ -4,6 +4,10 @@
 //! on its directory. All paths are resolved within the directory, so that a malicious archive
 //! cannot write elsewhere. Device files are skipped, since containers get their own /dev.
 
+#[cfg(test)]
+mod tests;
+
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::ffi::{CString, OsStr};
 use std::fs::File;
@@ -28,6 +32,9 @@ const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..wh..opq";
 /// The prefix of extended attributes in PAX headers.
 const PAX_XATTR: &str = "SCHILY.xattr.";
+/// The limit for the headers of one entry. `tar` reads long names and PAX records into memory.
+const MAX_HEADER_BYTES: u64 = 4 << 20;
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// The verified digests of an unpacked layer.
 pub(super) struct UnpackedLayer {
@@ -42,7 +49,7 @@ pub(super) fn unpack(source: impl Read, dir: &Path) -> io::Result<UnpackedLayer>
     let mut compressed = HashingStream::new(source);
     let diff_id = {
         let mut plain = HashingStream::new(decompress(&mut compressed)?);
-        extract(&mut plain, dir)?;
+        extract(BufReader::with_capacity(BUFFER_BYTES, &mut plain), dir)?;
         // Both digests include the padding after the last entry.
         io::copy(&mut plain, &mut io::sink())?;
         plain.finish().1
@@ -74,7 +81,7 @@ fn sync_file_system(path: &Path) -> io::Result<()> {
 
 /// Decompresses gzip and zstd, which it detects by the first bytes. Returns other data unchanged.
 pub(super) fn decompress<'a>(source: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
-    let mut source = BufReader::with_capacity(256 << 10, source);
+    let mut source = BufReader::with_capacity(BUFFER_BYTES, source);
     let mut magic = [0; 4];
     let mut filled = 0;
     while filled < magic.len() {
@@ -85,8 +92,8 @@ pub(super) fn decompress<'a>(source: impl Read + 'a) -> io::Result<Box<dyn Read 
     }
     let whole = io::Cursor::new(magic).take(filled as u64).chain(source);
     Ok(match magic {
-        [0x1f, 0x8b, ..] => Box::new(flate2::read::MultiGzDecoder::new(whole)),
-        [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::stream::read::Decoder::new(whole)?),
+        [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(whole)),
+        [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::stream::read::Decoder::with_buffer(whole)?),
         _ => Box::new(whole),
     })
 }
@@ -94,12 +101,15 @@ pub(super) fn decompress<'a>(source: impl Read + 'a) -> io::Result<Box<dyn Read 
 fn extract(source: impl Read, dir: &Path) -> io::Result<()> {
     let root = RootedDir::open(dir)?;
     let mut seen = ExtractedEntries::default();
-    let mut archive = tar::Archive::new(source);
+    let remaining_bytes = Cell::new(MAX_HEADER_BYTES);
+    let mut archive = tar::Archive::new(HeaderLimit { source, remaining_bytes: &remaining_bytes });
     for entry in archive.entries()? {
         let mut entry = entry?;
+        remaining_bytes.set(u64::MAX);
         let path = entry.path()?.into_owned();
         extract_entry(&root, &mut entry, &path, &mut seen)
             .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        remaining_bytes.set(MAX_HEADER_BYTES);
     }
     // Set last and deepest first, since writing into a directory changes its time.
     for (path, mtime) in seen.folders.iter().rev() {
@@ -107,6 +117,21 @@ fn extract(source: impl Read, dir: &Path) -> io::Result<()> {
         set_mtime(&parent, &name, *mtime)?;
     }
     Ok(())
+}
+
+/// A reader with a limit that can change while `tar` owns the reader.
+struct HeaderLimit<'a, R> {
+    source: R,
+    remaining_bytes: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for HeaderLimit<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.source.read(buffer)?;
+        let remaining = self.remaining_bytes.get().checked_sub(read as u64);
+        self.remaining_bytes.set(remaining.ok_or_else(|| io::Error::other("a tar header is too long"))?);
+        Ok(read)
+    }
 }
 
 /// Information about previous entries.
@@ -159,6 +184,9 @@ fn apply_whiteout(parent: &OwnedFd, name: &CString) -> io::Result<()> {
     if hidden.is_empty() || hidden.starts_with(b".wh.") {
         return Ok(());
     }
+    if matches!(hidden, b"." | b"..") {
+        return Err(io::Error::other("a whiteout must name an entry of its directory"));
+    }
     let hidden = c_string(OsStr::from_bytes(hidden))?;
     remove_existing(parent, &hidden, false)?;
     nix::sys::stat::mknodat(Some(parent.as_raw_fd()), hidden.as_c_str(), SFlag::S_IFCHR, Mode::empty(), 0)?;
@@ -206,7 +234,9 @@ fn create(
         EntryType::Fifo => Ok(nix::sys::stat::mknodat(fd, name, SFlag::S_IFIFO, Mode::S_IRUSR, 0)?),
         _ => {
             let mut file = new_file(parent, name)?;
-            io::copy(entry, &mut file).map(|_| ())
+            // On its own, `io::copy` writes 8 KiB at a time.
+            let capacity = entry.size().min(BUFFER_BYTES as u64) as usize;
+            io::copy(&mut BufReader::with_capacity(capacity, entry), &mut file).map(|_| ())
         }
     }
 }

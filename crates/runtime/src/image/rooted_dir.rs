@@ -2,7 +2,7 @@
 //! were the root (`openat2` with `RESOLVE_IN_ROOT`).
 #![allow(unsafe_code, reason = "openat2 and lsetxattr have no safe wrapper here")]
 
-use std::ffi::{CString, OsStr};
+use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
@@ -12,8 +12,9 @@ use std::path::{Component, Path, PathBuf};
 use nix::errno::Errno;
 use nix::sys::stat::{Mode, mkdirat};
 
-/// The maximum number of dangling links to follow.
-const MAX_LINK_DEPTH: usize = 8;
+/// The maximum number of dangling links to follow in one path. The kernel has the same limit.
+const MAX_LINKS: usize = 40;
+const MAX_LOOKUP_ATTEMPTS: usize = 128;
 
 /// A directory that acts as the root for all paths.
 #[derive(Debug)]
@@ -40,32 +41,50 @@ impl RootedDir {
 
     /// Opens a directory below this one. Creates it if it is missing.
     pub(crate) fn dir(&self, path: &Path) -> io::Result<OwnedFd> {
-        self.dir_following_links(path, MAX_LINK_DEPTH)
-    }
-
-    fn dir_following_links(&self, path: &Path, links: usize) -> io::Result<OwnedFd> {
-        let clean = clean(path);
-        match self.openat2(&clean, libc::O_PATH | libc::O_DIRECTORY) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            opened => return opened,
-        }
-        let (parent, name) = self.parent(&clean)?;
-        match mkdirat(Some(parent.as_raw_fd()), name.as_c_str(), Mode::from_bits_truncate(0o755)) {
-            Ok(()) => self.openat2(&clean, libc::O_PATH | libc::O_DIRECTORY),
-            // A link to a directory that does not exist yet: create the target.
-            Err(Errno::EEXIST) if links > 0 => {
-                let target = nix::fcntl::readlinkat(Some(parent.as_raw_fd()), name.as_c_str())?;
-                let base = clean.parent().unwrap_or(Path::new(""));
-                self.dir_following_links(&base.join(target), links - 1)
+        let mut current = clean(path);
+        // The names that are left to open below `current`, the deepest first.
+        let mut missing: Vec<OsString> = Vec::new();
+        let mut links = 0;
+        loop {
+            match self.openat2(&current, libc::O_PATH | libc::O_DIRECTORY) {
+                Ok(dir) => {
+                    let Some(name) = missing.pop() else { return Ok(dir) };
+                    let target = create_dir_or_read_link(&dir, &name)?;
+                    links += usize::from(target.is_some());
+                    if links > MAX_LINKS {
+                        return Err(Errno::ELOOP.into());
+                    }
+                    current = clean(&current.join(target.unwrap_or(name)));
+                }
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    missing.push(current.file_name().ok_or(error)?.to_owned());
+                    current.pop();
+                }
+                Err(error) => return Err(error),
             }
-            Err(error) => Err(error.into()),
         }
     }
 
     fn openat2(&self, path: &Path, flags: i32) -> io::Result<OwnedFd> {
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-        openat2(&self.fd, path, flags, libc::RESOLVE_IN_ROOT)
+        // The kernel asks for a retry if any rename or mount coincides with the lookup of a `..`.
+        (0..MAX_LOOKUP_ATTEMPTS)
+            .map(|_| openat2(&self.fd, path, flags, libc::RESOLVE_IN_ROOT))
+            .find(|opened| !matches!(opened, Err(error) if error.kind() == io::ErrorKind::WouldBlock))
+            .unwrap_or(Err(Errno::EAGAIN.into()))
     }
+}
+
+/// Creates a directory if it is missing. If the name is a link, returns its target instead.
+fn create_dir_or_read_link(parent: &OwnedFd, name: &OsStr) -> io::Result<Option<OsString>> {
+    let fd = Some(parent.as_raw_fd());
+    match nix::fcntl::readlinkat(fd, name) {
+        Ok(target) => return Ok(Some(target)),
+        Err(Errno::ENOENT) => mkdirat(fd, name, Mode::from_bits_truncate(0o755))?,
+        Err(Errno::EINVAL) => {}
+        Err(error) => return Err(error.into()),
+    }
+    Ok(None)
 }
 
 /// Opens a path relative to a directory. `resolve` restricts which links are followed.
