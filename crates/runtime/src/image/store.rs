@@ -45,7 +45,8 @@ pub struct Image {
     pub process: ProcessConfig,
     /// The digests of its uncompressed layers, lowest first.
     pub diff_ids: Vec<Digest>,
-    /// Its unpacked layers, lowest first.
+    /// Its unpacked layers, lowest first. A repeated layer appears only at its highest position,
+    /// since overlayfs refuses the same directory twice.
     pub layers: Vec<PathBuf>,
     /// The total size of its compressed layers in bytes.
     pub size_bytes: u64,
@@ -227,7 +228,10 @@ impl ImageStore {
         let Some((process, diff_ids)) = self.document(&config, name, process_and_diff_ids)? else {
             return Ok(None);
         };
-        let layers: Vec<PathBuf> = diff_ids.iter().map(|id| self.layer_path(id)).collect();
+        let mut seen = BTreeSet::new();
+        let topmost = diff_ids.iter().rev().filter(|id| seen.insert(*id));
+        let mut layers: Vec<PathBuf> = topmost.map(|id| self.layer_path(id)).collect();
+        layers.reverse();
         if !layers.iter().all(|layer| layer.is_dir()) {
             return Ok(None);
         }
