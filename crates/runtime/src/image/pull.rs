@@ -11,6 +11,8 @@
 //! a restart therefore downloads only the rest.
 
 mod resolve;
+#[cfg(test)]
+mod tests;
 mod unpacker;
 
 use std::collections::BTreeMap;

@@ -11,6 +11,8 @@ mod http_client;
 mod k3s;
 mod repository;
 mod retry;
+#[cfg(test)]
+mod tests;
 mod tls;
 
 pub use config::{Mirror, RegistriesConfig, RegistryConfig};

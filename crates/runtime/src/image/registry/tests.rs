@@ -1,0 +1,112 @@
+//! From a node's registry settings to the endpoints of a pull. Nothing here sends a request.
+
+use expect_test::expect;
+
+use super::*;
+
+const K3S_FILE: &str = r#"
+mirrors:
+  docker.io:
+    endpoint: ["https://harbor.example/v2/hub/", "cache.example:5000"]
+    rewrite: {"^library/(.*)": "official/$1"}
+  plain.example:5000:
+    endpoint: ["http://plain.example:5000"]
+  direct.example:
+  "*":
+    endpoint: ["http://all.example"]
+configs:
+  harbor.example:443:
+    auth: {username: robot, password: 123456}
+    tls:
+      ca_file:
+      unknown: true
+  docker.io:
+    auth: {identity_token: secret}
+  "*":
+    tls: {insecure_skip_verify: true}
+auths: {}
+"#;
+
+#[test]
+fn mirrors_come_first_and_get_no_pod_credentials() {
+    let config = RegistriesConfig::from_yaml(K3S_FILE).expect("is valid");
+    let pod_credentials = [Credentials::RegistryToken("secret".into())];
+    let mut lines = String::new();
+    for name in [
+        "nginx",
+        "plain.example:5000/a",
+        "direct.example/a",
+        "other.example/a",
+        "a.example:x/a",
+        "a.example?/a",
+    ] {
+        lines += &format!("{name}\n");
+        match plan_endpoints(&config, &name.parse().expect("is valid"), &pod_credentials) {
+            Ok(endpoints) => lines.extend(endpoints.iter().map(|endpoint| {
+                let Endpoint { credentials, tls, .. } = endpoint;
+                format!("  {} {credentials:?} insecure={}\n", endpoint.url("x"), tls.insecure_skip_verify)
+            })),
+            Err(error) => lines += &format!("  {error}\n"),
+        }
+    }
+    expect![[r#"
+        nginx
+          https://harbor.example/v2/hub/official/nginx/x?ns=docker.io [Basic(..)] insecure=false
+          https://cache.example:5000/v2/official/nginx/x?ns=docker.io [] insecure=true
+          https://registry-1.docker.io/v2/library/nginx/x [RegistryToken(..), IdentityToken(..)] insecure=false
+        plain.example:5000/a
+          http://plain.example:5000/v2/a/x [RegistryToken(..)] insecure=true
+        direct.example/a
+          https://direct.example/v2/a/x [RegistryToken(..)] insecure=true
+        other.example/a
+          http://all.example/v2/a/x?ns=other.example [] insecure=true
+          https://other.example/v2/a/x [RegistryToken(..)] insecure=true
+        a.example:x/a
+          invalid name: registry "a.example:x" must be HOST or HOST:PORT
+        a.example?/a
+          invalid name: registry "a.example?" must be HOST or HOST:PORT
+    "#]].assert_eq(&lines);
+}
+
+#[test]
+fn errors_name_the_field_but_no_secret() {
+    let errors = [
+        "mirrors: {a: {endpoint: ['ftp://a']}}",
+        "mirrors: {a: {endpoint: ['https://user:secret@a']}}",
+        "mirrors: {a: {rewrite: {'(': b}}}",
+        "configs: {a: {auth: secret}}",
+        "configs: {a: {auth: {auth: secret}}}",
+    ]
+    .map(|text| format!("{}\n", RegistriesConfig::from_yaml(text).expect_err("is invalid")));
+    expect![[r#"
+        mirrors.a.endpoint[0]: endpoint "ftp://a" must be a URL such as https://mirror.example:5000
+        mirrors.a.endpoint[0]: an endpoint must not contain credentials: set them in configs.HOST.auth
+        mirrors.a.rewrite: regex parse error:
+            (
+            ^
+        error: unclosed group
+        configs.a.auth: auth must be a table with the strings username and password, or auth (username:password in base64), or identity_token
+        configs.a.auth: auth must be a table with the strings username and password, or auth (username:password in base64), or identity_token
+    "#]].assert_eq(&errors.concat());
+}
+
+#[test]
+fn toml_has_the_same_shape_and_overrides_the_file() {
+    let yaml = |text| RegistriesConfig::from_yaml(text).expect("is valid");
+    let own: RegistriesConfig = toml::from_str("configs.a.auth.auth = 'dTpwOg=='").expect("is valid");
+    let merged = own.with_fallback(yaml("configs: {a: {}, b: {}}"));
+    assert_eq!(merged, yaml("configs: {a: {auth: {username: u, password: 'p:'}}, b: {}}"));
+    toml::from_str::<RegistriesConfig>("mirrors.a.endpoints = []").expect_err("the key is unknown");
+}
+
+#[test]
+fn missing_or_empty_file_configures_nothing() {
+    let dir = tempfile::tempdir().expect("tempdir");
+    std::fs::write(dir.path().join("empty"), "# nothing\n").expect("write");
+    for name in ["missing", "empty"] {
+        assert_eq!(
+            RegistriesConfig::load(&dir.path().join(name)).expect("loads"),
+            RegistriesConfig::default()
+        );
+    }
+}
