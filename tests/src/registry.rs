@@ -1,4 +1,7 @@
 //! A real image registry for one test: Debian's `docker-registry`, filled by `skopeo`.
+//!
+//! `XEBEC_TEST_REGISTRY` names another build of the same program, such as
+//! `github.com/distribution/distribution/v3/cmd/registry`.
 
 use std::fs::{self, File};
 use std::net::{IpAddr, SocketAddr};
@@ -58,7 +61,10 @@ impl Registry {
         let dir = TempDir::new()?;
         write_config(dir.path(), address, options)?;
         let log = dir.path().join("log");
-        let mut command = parse_command("docker-registry serve config.yml");
+        let mut command =
+            Command::new(std::env::var_os("XEBEC_TEST_REGISTRY").unwrap_or("docker-registry".into()));
+        // Version 3 exports traces by default.
+        command.args(["serve", "config.yml"]).env("OTEL_TRACES_EXPORTER", "none");
         command
             .current_dir(&dir)
             .envs(overrides.iter().copied())
