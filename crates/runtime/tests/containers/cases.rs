@@ -4,6 +4,7 @@ mod attach;
 mod containers;
 mod devices;
 mod exec;
+mod images;
 mod isolation;
 mod late_start;
 mod limits;
@@ -64,6 +65,7 @@ pub(crate) fn all() -> Vec<Trial> {
         recovery::node_starts_despite_damaged_or_busy_files,
         late_start::a_late_start_keeps_its_files,
         containers::system_image,
+        images::pulled_image_runs_and_is_kept_while_in_use,
         network::routes,
         tunnel::pods_behind_a_router,
         recovery::cgroups_that_are_not_mounted,

@@ -63,7 +63,8 @@ async fn download_resumes_with_and_without_ranges() {
 async fn stalled_download_resumes() {
     let (registry, layers, mut node) = (start_registry(), [TestLayer::new("file", 100_000)], TestNode::new());
     push(&registry, "app", &layers);
-    // The immediate 503 proves that the server is up, so a slow machine only causes more retries.
+    // Timeouts are retried once the server has answered. After the manifest and the config, the
+    // layer stalls in its body, and then before its headers.
     let faults = [busy(503), Reply::Forward, Reply::Forward, Reply::StallAfter(50_000), Reply::StallAfter(0)];
     let front = front_with_faults(&registry, "", faults).await;
     node.puller.retry.stall_timeout = Duration::from_secs(3);
