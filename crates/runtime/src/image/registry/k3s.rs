@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use serde_yaml_ng::Value;
+use xebec_api::text_file;
 
 use super::RegistriesConfig;
 use crate::RuntimeError;
@@ -15,7 +16,7 @@ pub const K3S_REGISTRIES_FILE: &str = "/etc/rancher/k3s/registries.yaml";
 impl RegistriesConfig {
     /// Reads a `registries.yaml`. A missing file configures nothing.
     pub fn load(path: &Path) -> Result<RegistriesConfig, RuntimeError> {
-        match fs::read_to_string(path) {
+        match fs::read(path).and_then(text_file::decode) {
             Ok(text) => RegistriesConfig::from_yaml(&text)
                 .map_err(|error| RuntimeError::Invalid(format!("{}: {error}", path.display()))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RegistriesConfig::default()),

@@ -103,7 +103,8 @@ fn toml_has_the_same_shape_and_overrides_the_file() {
 fn missing_or_empty_file_configures_nothing() {
     let dir = tempfile::tempdir().expect("tempdir");
     std::fs::write(dir.path().join("empty"), "# nothing\n").expect("write");
-    for name in ["missing", "empty"] {
+    std::fs::write(dir.path().join("utf16"), b"\xff\xfe{\0}\0").expect("write");
+    for name in ["missing", "empty", "utf16"] {
         assert_eq!(
             RegistriesConfig::load(&dir.path().join(name)).expect("loads"),
             RegistriesConfig::default()

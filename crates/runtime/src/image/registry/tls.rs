@@ -2,14 +2,16 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::{fs, io};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{self, WebPkiSupportedAlgorithms};
-use rustls::pki_types::pem::{self, PemObject};
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use xebec_api::text_file;
 
 use super::config::TlsConfig;
 
@@ -44,9 +46,10 @@ pub(super) fn client_config(config: &TlsConfig) -> Result<ClientConfig, String> 
 
 /// Returns at least one item.
 fn read_pem<T: PemObject>(field: &str, path: &Path) -> Result<Vec<T>, String> {
-    match T::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<T>, _>>) {
+    let text = fs::read(path).and_then(|bytes| text_file::to_utf8(bytes).map_err(io::Error::other));
+    let text = text.map_err(|error| format!("reading tls.{field} {}: {error}", path.display()))?;
+    match T::pem_slice_iter(&text).collect::<Result<Vec<T>, _>>() {
         Ok(items) if !items.is_empty() => Ok(items),
-        Err(pem::Error::Io(error)) => Err(format!("reading tls.{field} {}: {error}", path.display())),
         _ => Err(format!("tls.{field} {} has no matching PEM section", path.display())),
     }
 }
