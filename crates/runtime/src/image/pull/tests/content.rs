@@ -1,6 +1,7 @@
 //! Images of every format and size, and damaged ones.
 
 use oci_spec::image::Arch;
+use xebec_tests::skips::root_or_skip;
 
 use super::layout::write_tar;
 use super::*;
@@ -78,7 +79,11 @@ async fn layer_of_one_gibibyte() {
 
 #[tokio::test]
 async fn layer_of_100_000_files() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    if !root_or_skip("a file system in memory") {
+        return;
+    }
+    // On a disk that is mounted with `discard`, deleting these files can take minutes.
+    let (registry, node) = (start_registry(), TestNode::with_disk("1g"));
     let files: Vec<String> = (0..100_000).map(|number| number.to_string()).collect();
     let name = push(&registry, "app", &[TestLayer::from_tar(write_tar(Vec::new(), &files, 10))]);
     node.pull(&name).await;
