@@ -24,9 +24,26 @@ fn describe_error(text: &str, error: &toml::de::Error) -> String {
         Some(line) => {
             let hint =
                 text_file::explain_stray_character(line).map(|why| format!("; {why}")).unwrap_or_default();
+            if may_hold_credentials(before, line) {
+                return format!("line {}: {}{hint}", number + 1, without_value(&message));
+            }
             format!("line {} ({}): {message}{hint}", number + 1, line.trim())
         }
         None => format!("line {number}: {message}"),
+    }
+}
+
+/// Whether a line belongs to a node's `registries`, the only table with passwords.
+fn may_hold_credentials(before: &str, line: &str) -> bool {
+    let header = before.lines().rfind(|line| line.trim_start().starts_with('['));
+    line.contains("registries") || header.is_some_and(|header| header.contains("registries"))
+}
+
+/// Removes the value from serde's `invalid type: integer 1234, expected a string`.
+fn without_value(message: &str) -> String {
+    match message.strip_prefix("invalid type").and_then(|rest| rest.rsplit_once(", expected ")) {
+        Some((_, expected)) => format!("invalid type, expected {expected}"),
+        None => message.to_owned(),
     }
 }
 
