@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use xebec_api::{config_text, name, text_file};
+use xebec_runtime::image::RegistriesConfig;
 
 use crate::error::AgentError;
 use crate::node::eviction_thresholds::EvictionConfig;
@@ -32,6 +33,12 @@ pub struct AgentConfig {
     /// A folder of image archives to import at the start.
     #[serde(default)]
     pub images_dir: Option<PathBuf>,
+    /// Mirrors, credentials and certificates of image registries.
+    #[serde(default)]
+    pub registries: RegistriesConfig,
+    /// A `registries.yaml` to read instead of the default ones.
+    #[serde(default)]
+    pub registries_file: Option<PathBuf>,
     /// Labels that the node sets on itself.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
@@ -120,6 +127,20 @@ mod tests {
         ] {
             let error = AgentConfig::parse(&text, &|_| None).expect_err(expected);
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn errors_do_not_quote_registry_credentials() {
+        for text in [
+            "[registries.configs.r.auth]\npasword = '4711'",
+            "[registries.configs.r.auth]\npassword = 4711",
+            "[registries.configs.r.auth]\npassword = '4711",
+            "[registries.configs.r]\nauth = 'user:4711'",
+            "\nregistries.configs.r.auth = { user = 'u', password = '4711' }",
+        ] {
+            let error = AgentConfig::parse(text, &|_| None).expect_err(text);
+            assert!(!error.contains("4711"), "{error}");
         }
     }
 

@@ -19,6 +19,7 @@ mod join;
 mod logs;
 mod node;
 mod pod;
+mod registries;
 mod run;
 mod runtime;
 mod session;
@@ -28,6 +29,7 @@ pub use error::AgentError;
 pub use join::masters::client;
 pub use join::needs_token;
 pub use node::eviction_thresholds::EvictionConfig;
+pub use registries::load_registries;
 pub use run::run;
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 mod admission;
 mod api_status;
 pub(crate) mod container_run;
+pub(crate) mod images;
 mod machine;
 pub(crate) mod model;
 pub(crate) mod priority;

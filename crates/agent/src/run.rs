@@ -29,6 +29,7 @@ use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
 use crate::node::pressure::NodePressure;
 use crate::node::reporter::NodeReporter;
+use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
@@ -144,6 +145,7 @@ pub(crate) fn spawn_pod_tasks(
         events,
         services: services.clone(),
         pressure: pressure.clone(),
+        sources: container_specs.environment.sources.clone(),
         volumes: container_specs.volumes.clone(),
         sandbox_specs: Arc::new(sandbox_specs),
         container_specs: Arc::new(container_specs),
@@ -153,7 +155,9 @@ pub(crate) fn spawn_pod_tasks(
     // A pod needs the Services for its variables and its DNS server.
     let caches = [pods.clone(), services.clone()];
     let (victims, evictions) = mpsc::channel(1);
+    let image_collection = garbage_collection::run(runtime.clone(), pods.clone(), stop.clone());
     let mut tasks = JoinSet::new();
+    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), image_collection));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
     tasks.spawn(event_sender.run(queued_events, stop.clone()));

@@ -7,15 +7,18 @@ use xebec_runtime::{NodeRuntime, Runtime, RuntimeConfig};
 
 use crate::config::AgentConfig;
 use crate::error::AgentError;
+use crate::registries::load_registries;
 
 /// Opens the runtime, which takes over the pods that an earlier agent left running.
 pub(crate) async fn open_runtime(config: &AgentConfig) -> Result<Arc<dyn Runtime>, AgentError> {
+    let registries = load_registries(config.registries.clone(), config.registries_file.as_deref())?;
     import_images(config)?;
     let runtime = NodeRuntime::open(RuntimeConfig {
         data_dir: config.data_dir.clone(),
         run_dir: config.data_dir.join("run"),
         cgroup_root: format!("/xebec/{}", config.name),
         system_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+        registries,
     });
     Ok(Arc::new(runtime.await?))
 }

@@ -5,6 +5,7 @@ mod events;
 mod eviction;
 mod failures;
 mod hooks;
+mod images;
 mod isolation;
 mod node;
 mod probes;

@@ -38,6 +38,10 @@ pub(crate) struct UpArgs {
     /// A folder of image archives that are imported at start.
     #[arg(long)]
     images: Option<PathBuf>,
+    /// A file with mirrors, credentials and certificates of image registries. By default,
+    /// /etc/xebec/registries.yaml and /etc/rancher/k3s/registries.yaml.
+    #[arg(long, value_name = "FILE")]
+    registries: Option<PathBuf>,
     /// The address to advertise. By default, waits for the host's address and follows its changes.
     #[arg(long)]
     address: Option<IpAddr>,
@@ -96,6 +100,8 @@ async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Resu
         masters: vec![master.client_address.clone()],
         token_file: Some(data_dir.join("token")),
         images_dir: args.images.clone(),
+        registries: Default::default(),
+        registries_file: args.registries.clone(),
         labels: Default::default(),
         eviction: xebec_agent::EvictionConfig::for_shared_disk(),
         pod_pids_limit: xebec_agent::DEFAULT_POD_PIDS_LIMIT,

@@ -149,6 +149,8 @@ impl TestNode {
             masters: vec![address],
             token_file: None,
             images_dir: None,
+            registries: Default::default(),
+            registries_file: None,
             labels: Default::default(),
             pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
             eviction: Default::default(),

@@ -39,6 +39,8 @@
 //!   next container starts.
 //! - Main containers start in order. A container waits until the `postStart` hooks of those before it have
 //!   succeeded.
+//! - A start that needs a pull is planned again when the pull has ended. Other main containers do not wait
+//!   for the pull, except for the sake of a `postStart` hook.
 //! - Sidecars restart while a main container has work left, and stop after the last one.
 //! - A container restarts by its exit-code rules, then its own policy, then its pod's ([`restart_policy`]).
 //!   The pause before a restart grows from 0 to 5 minutes.

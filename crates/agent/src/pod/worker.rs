@@ -6,6 +6,7 @@ mod endpoint_drain;
 mod execute;
 pub(crate) mod factory;
 mod hooks;
+mod image_pulls;
 mod observe;
 
 use std::collections::BTreeMap;
@@ -20,10 +21,12 @@ use tokio_util::sync::CancellationToken;
 use xebec_client::{Cache, Client};
 use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
+use self::image_pulls::RunningPulls;
 use super::api_status::has_final_phase;
 use super::machine::history::PodHistory;
 use super::machine::plan::PodStep;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
+use super::references::config_sources::SourceCache;
 use super::runtime_spec::container::ContainerSpecBuilder;
 use super::runtime_spec::sandbox::SandboxSpecBuilder;
 use super::status::input::{ReadinessByRun, StatusInput};
@@ -53,6 +56,7 @@ pub(crate) struct PodWorker {
     events: EventRecorder,
     services: Arc<Cache>,
     pressure: watch::Receiver<NodePressure>,
+    sources: Arc<SourceCache>,
     volumes: Arc<VolumeStore>,
     sandbox_specs: Arc<SandboxSpecBuilder>,
     container_specs: Arc<ContainerSpecBuilder>,
@@ -61,6 +65,7 @@ pub(crate) struct PodWorker {
     history: PodHistory,
     readiness: ReadinessByRun,
     probes: probe::ProbeTasks,
+    pulls: RunningPulls,
     messages: mpsc::Sender<WorkerMessage>,
     reporter: StatusReporter,
     last_reported: LastReportedStatus,
@@ -129,11 +134,15 @@ impl PodWorker {
                 Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
                 () = tokio::time::sleep(wait) => {}
                 Some(_) = self.hooks.join_next() => {}
+                Some((container, outcome)) = self.pulls.next_outcome() => {
+                    self.history.record_pull_outcome(&container, outcome, self.clock.now());
+                }
                 () = stop.cancelled() => break,
             }
         }
         self.stop_refresher().await;
         self.hooks.shutdown().await;
+        self.pulls.stop().await;
         self.probes.stop().await;
         self.reporter.finish().await;
         self.uid
@@ -157,6 +166,7 @@ impl PodWorker {
             let now = self.clock.now();
             self.reject_under_pressure(bound, sandbox.as_ref());
             self.enforce_deadline(bound, now);
+            self.cancel_obsolete_pulls(bound);
             self.remove_finished_volumes(bound, sandbox.as_ref());
             let plan = machine::plan_pod(bound.map(|b| &*b.pod), sandbox.as_ref(), &self.history, now);
             // Nothing is left to do, or only kills, which take effect later.

@@ -72,10 +72,12 @@ async fn missing_inputs_have_events() {
     expect![[r#"
         Warning FailedCreatePodSandBox Failed to create pod sandbox: pod network: no address is left
         Warning FailedMount MountVolume.SetUp failed for volume "v" : configmap "gone" not found
-        Warning Failed Failed to pull image "absent": image "absent" is not on this node; import it with `xebec image import`
+        Normal Pulling Pulling image "absent"
+        Warning Failed Failed to pull image "absent": not found: the registry has no such image
         Warning Failed Error: ErrImagePull
         Normal BackOff Back-off pulling image "absent"
-        Warning Failed Error: ImagePullBackOff"#]].assert_eq(&events.join("\n"));
+        Warning Failed Error: ImagePullBackOff"#]]
+    .assert_eq(&events.join("\n"));
     cluster.stop().await;
 }
 

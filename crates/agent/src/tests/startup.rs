@@ -141,7 +141,7 @@ async fn missing_image_is_shown_until_it_appears() {
           "started": false,
           "state": {
             "waiting": {
-              "message": "image \"absent\" is not on this node; import it with `xebec image import`",
+              "message": "not found: the registry has no such image",
               "reason": "ErrImagePull"
             }
           }
@@ -149,7 +149,8 @@ async fn missing_image_is_shown_until_it_appears() {
     .assert_eq(&pretty(&cluster.container("a")));
     cluster.until_state("a", "waiting", "ImagePullBackOff").await;
     let waiting = &cluster.container("a")["state"]["waiting"];
-    let expected = "Back-off pulling image \"absent\": ErrImagePull: image \"absent\" is not on this node; import it with `xebec image import`";
+    let expected =
+        "Back-off pulling image \"absent\": ErrImagePull: not found: the registry has no such image";
     assert_eq!(waiting["message"], expected);
     cluster.runtime.add_image("absent", Behavior::Run);
     cluster.until_running("a").await;

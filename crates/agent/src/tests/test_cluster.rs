@@ -62,6 +62,8 @@ impl TestCluster {
             masters: Vec::new(),
             token_file: None,
             images_dir: None,
+            registries: Default::default(),
+            registries_file: None,
             labels: [("tier".to_owned(), "front".to_owned())].into(),
             eviction,
             pod_pids_limit: 4096,

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-/// The first pause before a restart, and the longest.
+/// The first pause before a restart or another pull, and the longest.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(10);
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
 /// A run of this length resets the back-off.
 pub(super) const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
 /// The pause before a start is retried that lacked an input: an image, a ConfigMap, a volume.
-pub(super) const MISSING_INPUT_DELAY: Duration = Duration::from_secs(5);
+pub(crate) const MISSING_INPUT_DELAY: Duration = Duration::from_secs(5);
 
 /// The `n`th pause in a row: 10 s, doubling up to 5 min.
 pub(crate) fn backoff(n: u32) -> Duration {

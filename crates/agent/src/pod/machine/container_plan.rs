@@ -30,7 +30,8 @@ pub(super) struct ContainerContext<'a> {
 /// Plans the next step of one container.
 pub(super) fn plan_container(container: &Container, context: &ContainerContext<'_>, plan: &mut PodPlan) {
     let run = newest_run(Some(context.sandbox), &container.name);
-    if context.is_blocked && !run.is_some_and(|(_, state)| is_running(state)) {
+    let must_wait = context.is_blocked || context.history.is_pulling(&container.name);
+    if must_wait && !run.is_some_and(|(_, state)| is_running(state)) {
         return;
     }
     let start = |attempt| PodStep::Start { container: container.name.clone(), attempt };
@@ -84,7 +85,8 @@ pub(super) fn blocks_later_containers(
     let run = newest_run(Some(context.sandbox), &container.name).filter(|(_, state)| is_running(state));
     let is_post_start_done =
         run.is_none_or(|(_, state)| !context.history.post_start_pending.contains(&state.id));
-    !is_post_start_done || has_hook && plan.steps.iter().any(starts_container)
+    let is_starting = plan.steps.iter().any(starts_container) || context.history.is_pulling(&container.name);
+    !is_post_start_done || has_hook && is_starting
 }
 
 /// Whether a main container has exited and does not restart.

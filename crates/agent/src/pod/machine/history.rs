@@ -26,6 +26,8 @@ pub(crate) struct PodHistory {
     pub(crate) replaced: BTreeSet<String>,
     /// Failed starts, by container.
     pub(crate) failed_starts: BTreeMap<String, FailedStart>,
+    /// The pull for the next run, by container.
+    pub(crate) pulls: BTreeMap<String, ImagePull>,
     /// The latest attempt of each container, also from earlier sandboxes.
     pub(crate) newest_attempts: BTreeMap<String, u32>,
     /// Runs that are up: they run, and their startup probe has succeeded.
@@ -85,6 +87,43 @@ impl PodHistory {
             .filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt))
     }
 
+    pub(crate) fn is_pulling(&self, container: &str) -> bool {
+        self.pulls.get(container).is_some_and(|pull| pull.state == PullState::InProgress)
+    }
+
+    pub(crate) fn record_pull_start(&mut self, container: &str, image: &str) {
+        let previous = self.pulls.get(container);
+        // A retry keeps showing the last error. Before the first pull, it is about an input that has arrived.
+        if previous.is_none()
+            && let Some(failed) = self.failed_starts.get_mut(container)
+            && failed.exit_code.is_none()
+        {
+            failed.reason = "ContainerCreating";
+            failed.message = format!("Pulling image {image:?}");
+        }
+        let failure_count = previous.map_or(0, |pull| pull.failure_count);
+        let pull = ImagePull { image: image.to_owned(), state: PullState::InProgress, failure_count };
+        self.pulls.insert(container.to_owned(), pull);
+    }
+
+    pub(crate) fn record_pull_outcome(
+        &mut self,
+        container: &str,
+        outcome: Result<(), String>,
+        now: Timestamp,
+    ) {
+        let Some(pull) = self.pulls.get_mut(container) else { return };
+        (pull.state, pull.failure_count) = match outcome {
+            Ok(()) => (PullState::Succeeded { at: now }, 0),
+            Err(cause) => (PullState::Failed { cause }, pull.failure_count.saturating_add(1)),
+        };
+    }
+
+    pub(crate) fn record_pull_backoff(&mut self, container: &str, cause: String, now: Timestamp) {
+        let Some(pull) = self.pulls.get_mut(container) else { return };
+        pull.state = PullState::BackingOff { cause, until: time_after(now, backoff(pull.failure_count)) };
+    }
+
     /// The grace period that the node sets when it ends the pod; `None` for the pod's own.
     pub(super) fn forced_grace_seconds(&self) -> Option<i64> {
         self.failure.as_ref()?.grace_seconds
@@ -94,6 +133,24 @@ impl PodHistory {
     pub(crate) fn backoff_count(&self, container: &str) -> u32 {
         self.short_runs.get(container).map_or(0, |runs| runs.count.saturating_sub(1))
     }
+}
+
+/// The latest pull of a container's image.
+#[derive(Clone, Debug)]
+pub(crate) struct ImagePull {
+    pub(crate) image: String,
+    pub(crate) state: PullState,
+    /// Consecutive failures.
+    failure_count: u32,
+}
+
+/// The progress of a pull. A failure moves on to `BackingOff` once it is reported as `ErrImagePull`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PullState {
+    InProgress,
+    Succeeded { at: Timestamp },
+    Failed { cause: String },
+    BackingOff { cause: String, until: Timestamp },
 }
 
 /// The progress of a run toward its SIGTERM.
@@ -135,7 +192,7 @@ pub(crate) struct FailedStart {
     /// The exit code, if the command could not be executed: this counts as a run. `None` if an input was
     /// missing: the same attempt is retried.
     pub(crate) exit_code: Option<i32>,
-    /// Consecutive failures.
+    /// How often the command could not be executed since the last run.
     pub(crate) failure_count: u32,
 }
 

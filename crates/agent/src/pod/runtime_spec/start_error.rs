@@ -1,7 +1,7 @@
 //! Why a container did not start, with the reasons and event messages of Kubernetes.
 
-use k8s_openapi::api::core::v1::Pod;
 use xebec_runtime::RuntimeError;
+use xebec_runtime::image::NameError;
 
 use crate::pod::model::{BoundPod, find_container};
 
@@ -40,6 +40,32 @@ impl StartError {
         Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: true, image: None }
     }
 
+    pub(crate) fn invalid_image_name(image: &str, error: &NameError) -> Self {
+        Self::for_image(
+            "InvalidImageName",
+            image,
+            format!("Failed to apply default image tag {image:?}: {error}"),
+        )
+    }
+
+    pub(crate) fn never_pulled(image: &str) -> Self {
+        let message = format!("Container image {image:?} is not present with pull policy of Never");
+        Self::for_image("ErrImageNeverPull", image, message)
+    }
+
+    pub(crate) fn pull_failed(image: &str, cause: String) -> Self {
+        Self::for_image("ErrImagePull", image, cause)
+    }
+
+    pub(crate) fn pull_backoff(image: &str, cause: &str) -> Self {
+        let message = format!("Back-off pulling image {image:?}: ErrImagePull: {cause}");
+        Self::for_image("ImagePullBackOff", image, message)
+    }
+
+    fn for_image(reason: &'static str, image: &str, message: String) -> Self {
+        Self { reason, message, exit_code: None, is_volume_missing: false, image: Some(image.to_owned()) }
+    }
+
     /// The runtime is still starting the container, for example from a slow disk. It appears later, or the
     /// same attempt is retried.
     fn still_starting() -> Self {
@@ -53,9 +79,6 @@ impl StartError {
             return Self::still_starting();
         }
         let (reason, exit_code) = match error {
-            RuntimeError::ImageNotFound { .. } if never_pulls(&bound.pod, container) => {
-                ("ErrImageNeverPull", None)
-            }
             RuntimeError::ImageNotFound { .. } | RuntimeError::Image { .. } => ("ErrImagePull", None),
             RuntimeError::Start { exit_code, .. } => ("RunContainerError", Some(*exit_code)),
             RuntimeError::Invalid(_) => ("CreateContainerConfigError", None),
@@ -67,12 +90,6 @@ impl StartError {
                 format!("cannot start {:?}: {message}", unexpanded_command(bound, container, command))
             }
             _ => error.to_string(),
-        };
-        let message = match (reason, &image) {
-            ("ErrImageNeverPull", Some(image)) => {
-                format!("Container image {image:?} is not present with pull policy of Never")
-            }
-            _ => message,
         };
         Self { reason, message, exit_code, is_volume_missing: false, image }
     }
@@ -87,6 +104,9 @@ impl StartError {
             ("ErrImagePull", Some(image)) => {
                 vec![("Failed", format!("Failed to pull image {image:?}: {}", self.message)), summary]
             }
+            // The worker records one event for the whole back-off.
+            ("ImagePullBackOff", _) => Vec::new(),
+            ("InvalidImageName", _) => vec![("InspectFailed", self.message.clone()), summary],
             ("ErrImageNeverPull", _) => vec![("ErrImageNeverPull", self.message.clone()), summary],
             _ => vec![("Failed", format!("Error: {}", self.message))],
         }
@@ -101,8 +121,4 @@ fn unexpanded_command<'a>(bound: &'a BoundPod, container: &str, expanded: &'a st
     }
     let first = container.args.as_ref().and_then(|words| words.first());
     first.filter(|first| first.contains("$(")).map_or(expanded, String::as_str)
-}
-
-fn never_pulls(pod: &Pod, name: &str) -> bool {
-    find_container(pod, name).is_some_and(|container| container.image_pull_policy.as_deref() == Some("Never"))
 }

@@ -273,17 +273,7 @@ fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedS
     if failed.exit_code.is_some() && failed.failure_count > 1 {
         return crash_loop_state(input, container, failed.failure_count);
     }
-    let (reason, message) = match (failed.reason, failed.failure_count) {
-        ("ErrImagePull", 2..) => {
-            let image = container.image.as_deref().unwrap_or_default();
-            (
-                "ImagePullBackOff",
-                format!("Back-off pulling image {image:?}: ErrImagePull: {}", failed.message),
-            )
-        }
-        (reason, _) => (reason, failed.message.clone()),
-    };
-    json!({"waiting": {"reason": reason, "message": message}})
+    json!({"waiting": {"reason": failed.reason, "message": failed.message}})
 }
 
 fn crash_loop_state(input: &StatusInput<'_>, container: &Container, backoff_count: u32) -> Value {

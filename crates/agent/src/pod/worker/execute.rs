@@ -1,5 +1,6 @@
 //! Executes the steps of the pod state machine on the runtime, and records events about them.
 
+use std::task::Poll;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::LifecycleHandler;
@@ -205,18 +206,25 @@ impl PodWorker {
 
     /// Starts a run. A failed start is recorded, and the state machine plans the next attempt.
     async fn start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
-        let Err(error) = self.try_start(bound, container, attempt).await else {
-            return self.finish_start(bound, container, attempt).await;
-        };
-        tracing::warn!(
-            pod = bound.object.name(),
-            container,
-            reason = error.reason,
-            error.message,
-            "failed to start container"
-        );
-        for (reason, message) in error.events() {
+        match self.try_start(bound, container, attempt).await {
+            Ok(Poll::Ready(())) => self.finish_start(bound, container, attempt).await,
+            Ok(Poll::Pending) => {}
+            Err(error) => self.record_failed_start(bound, container, attempt, error),
+        }
+    }
+
+    fn record_failed_start(&mut self, bound: &BoundPod, container: &str, attempt: u32, error: StartError) {
+        let events = error.events();
+        if !events.is_empty() {
+            let pod = bound.object.name();
+            tracing::warn!(pod, container, reason = error.reason, error.message, "failed to start container");
+        }
+        for (reason, message) in events {
             self.events.warning(&bound.object, container, reason, message);
+        }
+        let counts_as_run = error.exit_code.is_some();
+        if counts_as_run {
+            self.history.pulls.remove(container);
         }
         let failure_count =
             self.history.failed_starts.get(container).map_or(0, |failed| failed.failure_count);
@@ -226,7 +234,7 @@ impl PodWorker {
             reason: error.reason,
             message: error.message,
             exit_code: error.exit_code,
-            failure_count: failure_count + 1,
+            failure_count: failure_count + u32::from(counts_as_run),
         };
         self.history.failed_starts.insert(container.to_owned(), failed);
     }
@@ -234,6 +242,7 @@ impl PodWorker {
     /// Completes a successful start: events, clean-up, and the `postStart` hook.
     pub(super) async fn finish_start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
         self.history.failed_starts.remove(container);
+        self.history.pulls.remove(container);
         self.remove_old_runs(bound, container, attempt).await;
         let events = &self.events;
         events.normal(&bound.object, container, "Created", format!("Created container: {container}"));
@@ -241,16 +250,20 @@ impl PodWorker {
         self.start_post_start_hook(bound, &run_id(container, attempt)).await;
     }
 
-    async fn try_start(&self, bound: &BoundPod, container: &str, attempt: u32) -> Result<(), StartError> {
+    /// Returns `Pending` if the image must be pulled first.
+    async fn try_start(
+        &mut self,
+        bound: &BoundPod,
+        container: &str,
+        attempt: u32,
+    ) -> Result<Poll<()>, StartError> {
         let pod_ip = self.pod_ip().await;
         let spec = self.container_specs.build(bound, container, attempt, pod_ip).await?;
-        let image = spec.image.clone();
-        if let Ok(Some(_)) = self.runtime.image_status(&image).await {
-            let message = format!("Container image {image:?} already present on machine");
-            self.events.normal(&bound.object, container, "Pulled", message);
+        if self.ensure_image(bound, container, &spec.image).await?.is_pending() {
+            return Ok(Poll::Pending);
         }
         let started = self.runtime.start_container(&self.uid, spec).await;
-        started.map_err(|error| StartError::from_runtime_error(&error, bound, container))
+        started.map(Poll::Ready).map_err(|error| StartError::from_runtime_error(&error, bound, container))
     }
 
     /// Removes all but the last two runs. The previous run is still needed for `logs --previous` and

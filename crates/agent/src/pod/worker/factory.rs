@@ -10,6 +10,7 @@ use xebec_client::{Cache, Client};
 use xebec_runtime::Runtime;
 
 use super::PodWorker;
+use super::image_pulls::RunningPulls;
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
@@ -17,6 +18,7 @@ use crate::node::pressure::NodePressure;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::probe::ProbeTasks;
+use crate::pod::references::config_sources::SourceCache;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::status::input::ReadinessByRun;
@@ -34,6 +36,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) events: EventRecorder,
     pub(crate) services: Arc<Cache>,
     pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) sources: Arc<SourceCache>,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,
     pub(crate) container_specs: Arc<ContainerSpecBuilder>,
@@ -56,6 +59,7 @@ impl WorkerFactory {
             events: self.events.clone(),
             services: self.services.clone(),
             pressure: self.pressure.clone(),
+            sources: self.sources.clone(),
             volumes: self.volumes.clone(),
             sandbox_specs: self.sandbox_specs.clone(),
             container_specs: self.container_specs.clone(),
@@ -64,6 +68,7 @@ impl WorkerFactory {
             history: PodHistory::default(),
             readiness: ReadinessByRun::new(),
             probes: ProbeTasks::default(),
+            pulls: RunningPulls::default(),
             reporter: StatusReporter::start(self.client.clone(), self.clock.clone()),
             last_reported: LastReportedStatus::default(),
             recorded_backoffs: BTreeMap::new(),

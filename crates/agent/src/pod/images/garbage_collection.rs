@@ -1,0 +1,36 @@
+//! Runs the runtime's image garbage collection periodically, and tells it which images the pods need.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
+use xebec_client::Cache;
+use xebec_runtime::Runtime;
+
+const COLLECTION_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Collects images until the agent stops. `pods` must be synced: images that it does not name may be removed.
+pub(crate) async fn run(runtime: Arc<dyn Runtime>, pods: Arc<Cache>, stop: CancellationToken) {
+    while stop.run_until_cancelled(collect(&*runtime, &pods)).await.is_some() {
+        stop.run_until_cancelled(tokio::time::sleep(COLLECTION_INTERVAL)).await;
+    }
+}
+
+async fn collect(runtime: &dyn Runtime, pods: &Cache) {
+    let wanted: Vec<String> = pods.list().iter().flat_map(|pod| image_names(pod)).collect();
+    match runtime.collect_images(&wanted).await {
+        Ok(removed) => {
+            for image in removed {
+                tracing::info!(names = ?image.names, image.size_bytes, "removed unused image");
+            }
+        }
+        Err(error) => tracing::warn!(%error, "failed to remove unused images"),
+    }
+}
+
+fn image_names(pod: &Object) -> impl Iterator<Item = String> {
+    let lists = ["initContainers", "containers"].into_iter();
+    let containers = lists.filter_map(|list| pod.get(&["spec", list])?.as_array()).flatten();
+    containers.filter_map(|container| container["image"].as_str().map(str::to_owned))
+}

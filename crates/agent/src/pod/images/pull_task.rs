@@ -1,0 +1,118 @@
+//! One pull for one container, with the kubelet's events. It runs beside the pod's worker.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use xebec_runtime::image::{ImageName, PullError};
+use xebec_runtime::{Runtime, RuntimeError};
+
+use super::keyring::Keyring;
+use crate::events::EventRecorder;
+use crate::pod::machine::backoff::MISSING_INPUT_DELAY;
+use crate::pod::model::BoundPod;
+use crate::pod::references::config_sources::{SourceCache, SourceFreshness, SourceRef};
+
+/// The inputs of a pull.
+pub(crate) struct PullTask {
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) sources: Arc<SourceCache>,
+    pub(crate) events: EventRecorder,
+    pub(crate) bound: BoundPod,
+    pub(crate) container: String,
+    /// The image as the pod names it.
+    pub(crate) image: String,
+    pub(crate) normalized_name: ImageName,
+}
+
+impl PullTask {
+    /// Runs until the node has the image. Dropping the future cancels the pull.
+    ///
+    /// # Errors
+    /// The cause, for the pod's status.
+    pub(crate) async fn run(self) -> Result<(), String> {
+        if self.normalized_name.is_local() {
+            return Err(RuntimeError::ImageNotFound { image: self.image }.to_string());
+        }
+        tokio::select! {
+            outcome = self.pull() => outcome.map_err(|error| error.to_string()),
+            // Behind a firewall that drops packets, a pull takes long to fail. An import need not wait for that.
+            () = self.wait_for_import() => Ok(()),
+        }
+    }
+
+    async fn pull(&self) -> Result<(), PullError> {
+        let Self { events, bound, container, image, .. } = self;
+        let requested_at = Instant::now();
+        let credentials = self.read_keyring().await.lookup(&self.normalized_name);
+        events.normal(&bound.object, container, "Pulling", format!("Pulling image {image:?}"));
+        let started_at = Instant::now();
+        let pulled = self.runtime.pull_image(image, &credentials).await?;
+        let message = format!(
+            "Successfully pulled image {image:?} in {} ({} including waiting). Image size: {} bytes.",
+            format_duration(started_at.elapsed()),
+            format_duration(requested_at.elapsed()),
+            pulled.size_bytes
+        );
+        events.normal(&bound.object, container, "Pulled", message);
+        Ok(())
+    }
+
+    async fn wait_for_import(&self) {
+        while !matches!(self.runtime.image_status(&self.image).await, Ok(Some(image)) if image.pinned) {
+            tokio::time::sleep(MISSING_INPUT_DELAY).await;
+        }
+    }
+
+    /// Reads the pod's `imagePullSecrets`. An unusable one is only a warning: the image may not need it.
+    async fn read_keyring(&self) -> Keyring {
+        let BoundPod { object, pod } = &self.bound;
+        let warn = |message| self.events.warning(object, "", "FailedToRetrieveImagePullSecret", message);
+        let (mut keyring, mut missing) = (Keyring::default(), Vec::new());
+        let secrets = pod.spec.iter().flat_map(|spec| spec.image_pull_secrets.iter().flatten());
+        let names: Vec<&str> = secrets.map(|secret| &*secret.name).filter(|name| !name.is_empty()).collect();
+        for name in names {
+            let reference =
+                SourceRef { plural: "secrets", namespace: object.namespace(), name, optional: false };
+            let Ok(data) = self.sources.entries(reference, SourceFreshness::Fresh).await else {
+                missing.push(name);
+                continue;
+            };
+            if let Err(cause) = keyring.add_secret(&data) {
+                warn(format!(
+                    "Unable to use image pull secret {name}: {cause}; create it with `xctl create secret \
+                     docker-registry`."
+                ));
+            }
+        }
+        if !missing.is_empty() {
+            warn(format!(
+                "Unable to retrieve some image pull secrets ({}); attempting to pull the image may not succeed.",
+                missing.join(", ")
+            ));
+        }
+        keyring
+    }
+}
+
+/// Formats whole milliseconds in Go's notation.
+fn format_duration(duration: Duration) -> String {
+    let millis = duration.as_millis();
+    let seconds = (millis % 60_000) as f64 / 1000.0;
+    match millis {
+        1..1000 => format!("{millis}ms"),
+        60_000.. => format!("{}m{seconds}s", millis / 60_000),
+        _ => format!("{seconds}s"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_read_as_in_go() {
+        let texts = [0, 87, 1000, 1570, 60_000, 125_004].map(Duration::from_millis).map(format_duration);
+        assert_eq!(texts, ["0s", "87ms", "1s", "1.57s", "1m0s", "2m5.004s"]);
+    }
+}

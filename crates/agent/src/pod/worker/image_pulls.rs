@@ -1,0 +1,110 @@
+//! Provides the image of a container that is due to start. A pull runs in a task of its own, so the worker
+//! stays free for probes, status and deletion. When it ends, the state machine plans the same start again.
+
+use std::collections::BTreeMap;
+use std::task::Poll;
+
+use tokio::task::{AbortHandle, JoinSet};
+use xebec_runtime::image::ImageName;
+
+use super::PodWorker;
+use crate::pod::api_status::has_final_phase;
+use crate::pod::images::pull_policy::{self, ImageDecision};
+use crate::pod::images::pull_task::PullTask;
+use crate::pod::model::{BoundPod, find_container};
+use crate::pod::runtime_spec::start_error::StartError;
+
+/// The running pulls of a pod, at most one for each container.
+#[derive(Default)]
+pub(super) struct RunningPulls {
+    tasks: JoinSet<Result<(), String>>,
+    by_container: BTreeMap<String, AbortHandle>,
+}
+
+impl RunningPulls {
+    fn spawn(&mut self, task: PullTask) {
+        let previous = self.by_container.insert(task.container.clone(), self.tasks.spawn(task.run()));
+        debug_assert!(previous.is_none(), "no start is planned during a pull");
+    }
+
+    /// Cancels the pulls of all other containers.
+    fn retain(&mut self, keep: impl Fn(&str) -> bool) {
+        for (_, task) in self.by_container.extract_if(.., |container, _| !keep(container)) {
+            task.abort();
+        }
+    }
+
+    /// Waits for a pull that was not canceled, and returns its container and outcome. Cancel safe.
+    pub(super) async fn next_outcome(&mut self) -> Option<(String, Result<(), String>)> {
+        loop {
+            let ended = self.tasks.join_next_with_id().await?;
+            let (id, outcome) = ended.unwrap_or_else(|error| (error.id(), Err(error.to_string())));
+            if let Some((container, _)) = self.by_container.extract_if(.., |_, task| task.id() == id).next() {
+                return Some((container, outcome));
+            }
+        }
+    }
+
+    pub(super) async fn stop(&mut self) {
+        self.tasks.shutdown().await;
+    }
+}
+
+impl PodWorker {
+    /// Applies the container's pull policy. Returns `Pending` after it has started a pull.
+    pub(super) async fn ensure_image(
+        &mut self,
+        bound: &BoundPod,
+        container: &str,
+        image: &str,
+    ) -> Result<Poll<()>, StartError> {
+        let name =
+            image.parse::<ImageName>().map_err(|error| StartError::invalid_image_name(image, &error))?;
+        let present = self.runtime.image_status(image).await;
+        let present = present.map_err(|error| StartError::from_runtime_error(&error, bound, container))?;
+        let policy = find_container(&bound.pod, container).and_then(|spec| spec.image_pull_policy.as_deref());
+        let last_pull = self.history.pulls.get(container).map(|pull| &pull.state);
+        let now = self.clock.now();
+        match pull_policy::decide(policy, present.as_ref(), last_pull, now) {
+            ImageDecision::UsePresent => {
+                let message = format!("Container image {image:?} already present on machine");
+                self.events.normal(&bound.object, container, "Pulled", message);
+                Ok(Poll::Ready(()))
+            }
+            ImageDecision::UsePulled => Ok(Poll::Ready(())),
+            ImageDecision::Pull => {
+                self.start_pull(bound, container, image, name);
+                Ok(Poll::Pending)
+            }
+            ImageDecision::RefusePull => Err(StartError::never_pulled(image)),
+            ImageDecision::ReportFailure { cause } => {
+                self.history.record_pull_backoff(container, cause.clone(), now);
+                Err(StartError::pull_failed(image, cause))
+            }
+            ImageDecision::BackOff { cause } => Err(StartError::pull_backoff(image, &cause)),
+        }
+    }
+
+    fn start_pull(&mut self, bound: &BoundPod, container: &str, image: &str, normalized_name: ImageName) {
+        self.history.record_pull_start(container, image);
+        self.pulls.spawn(PullTask {
+            runtime: self.runtime.clone(),
+            sources: self.sources.clone(),
+            events: self.events.clone(),
+            bound: bound.clone(),
+            container: container.to_owned(),
+            image: image.to_owned(),
+            normalized_name,
+        });
+    }
+
+    /// Cancels a pull, and forgets its back-off, when the pod ends or the container gets another image.
+    pub(super) fn cancel_obsolete_pulls(&mut self, bound: Option<&BoundPod>) {
+        let active = bound.filter(|bound| {
+            !bound.object.is_terminating() && !has_final_phase(&bound.pod) && self.history.failure.is_none()
+        });
+        let wanted_image = |container: &str| find_container(&active?.pod, container)?.image.as_ref();
+        self.history.pulls.retain(|container, pull| wanted_image(container) == Some(&pull.image));
+        self.pulls.retain(|container| self.history.is_pulling(container));
+    }
+}
