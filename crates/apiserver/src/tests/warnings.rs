@@ -76,14 +76,15 @@ async fn system_components_and_status_writes_get_no_warnings() {
 #[tokio::test]
 async fn values_set_by_the_server_cause_no_warnings() {
     let api = api().await;
-    let account = object(json!({"metadata": {"name": "puller"}, "imagePullSecrets": [{"name": "key"}]}));
-    let expected = ["imagePullSecrets has no effect: images are not pulled from registries"];
-    assert_eq!(create_warnings(&api, &admin(), &target("serviceaccounts", ""), account).await, expected);
+    // A pod that lists a Secret twice itself gets a warning.
+    let secrets = json!([{"name": "key"}, {"name": "key"}]);
+    let account = object(json!({"metadata": {"name": "puller"}, "imagePullSecrets": secrets}));
+    assert_eq!(create_warnings(&api, &admin(), &target("serviceaccounts", ""), account).await, [""; 0]);
     let mut pod = pod("a");
     pod.set(&["spec", "serviceAccountName"], "puller");
     assert_eq!(create_warnings(&api, &admin(), &target("pods", ""), pod).await, [""; 0]);
     let copied = api.0.get(&admin(), &target("pods", "a")).await.expect("a pod");
-    assert_eq!(copied.get(&["spec", "imagePullSecrets"]), Some(&json!([{"name": "key"}])));
+    assert_eq!(copied.get(&["spec", "imagePullSecrets"]), Some(&secrets));
 }
 
 #[tokio::test]

@@ -56,9 +56,9 @@ pub(super) const ROWS: &[TypeSupport] = &[
     },
     TypeSupport {
         types: "core.v1.ServiceAccount",
-        supported: "automountServiceAccountToken secrets",
+        supported: "automountServiceAccountToken imagePullSecrets secrets",
         partial: "",
-        ignored: &[ignored("imagePullSecrets", NonZero, "images are not pulled from registries")],
+        ignored: &[],
     },
     TypeSupport {
         types: "core.v1.NodeSpec",

@@ -14,8 +14,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.PodSpec",
         supported: "\
             activeDeadlineSeconds affinity automountServiceAccountToken dnsConfig dnsPolicy enableServiceLinks \
-            hostAliases hostIPC hostNetwork hostPID hostUsers hostname nodeName nodeSelector os overhead priority \
-            priorityClassName readinessGates resources restartPolicy runtimeClassName schedulerName \
+            hostAliases hostIPC hostNetwork hostPID hostUsers hostname imagePullSecrets nodeName nodeSelector os \
+            overhead priority priorityClassName readinessGates resources restartPolicy runtimeClassName schedulerName \
             schedulingGates serviceAccount serviceAccountName subdomain terminationGracePeriodSeconds \
             tolerations topologySpreadConstraints",
         partial: "containers initContainers securityContext volumes",
@@ -26,7 +26,6 @@ pub(super) const ROWS: &[TypeSupport] = &[
                 NonZero,
                 "the host name is the hostname field, or else the pod's name",
             ),
-            ignored("imagePullSecrets", NonZero, "images are not pulled from registries"),
             ignored("preemptionPolicy", Never, "pods are never preempted"),
             ignored("resourceClaims", NonZero, "no devices are allocated"),
             ignored("setHostnameAsFQDN", NonZero, "the pod's host name has no domain"),
@@ -61,8 +60,6 @@ pub(super) const ROWS: &[TypeSupport] = &[
             ignored("windowsOptions", NonZero, LINUX_ONLY),
         ],
     },
-    // imagePullPolicy: Always is the actual behavior, as no registry has a newer image than the
-    // node.
     TypeSupport {
         types: "core.v1.Container",
         supported: "\

@@ -143,7 +143,6 @@ fn unsupported_pod_fields_cause_warnings() {
         spec.containers[0].volumeDevices has no effect: the container gets no block devices
         spec.containers[0].volumeMounts[0].mountPropagation has no effect: the container's mounts do not propagate to the node
         spec.ephemeralContainers has no effect: ephemeral containers are not started
-        spec.imagePullSecrets has no effect: images are not pulled from registries
         spec.initContainers[0].restartPolicyRules has no effect: only restartPolicy applies
         spec.resourceClaims has no effect: no devices are allocated
         spec.securityContext.windowsOptions has no effect: every node runs Linux
@@ -258,11 +257,7 @@ fn unsupported_fields_of_other_kinds_cause_warnings() {
         spec.ports[1].protocol has no effect: Services forward TCP and UDP only
         spec.trafficDistribution has no effect: traffic is spread evenly over all endpoints"#]],
     );
-    check(
-        "serviceaccounts",
-        json!({"imagePullSecrets": [{"name": "a"}]}),
-        &expect!["imagePullSecrets has no effect: images are not pulled from registries"],
-    );
+    check("serviceaccounts", json!({"imagePullSecrets": [{"name": "a"}]}), &expect![""]);
     for (signer, warns) in [("kubernetes.io/kube-apiserver-client", true), ("example.com/signer", false)] {
         let output =
             warning_text("certificatesigningrequests", &json!({"spec": {"signerName": signer}}), None);
