@@ -2,11 +2,15 @@
 
 #![allow(clippy::print_stdout, reason = "the command prints its result")]
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::Subcommand;
-use xebec_runtime::image::{ImageStore, PackOptions, ProcessConfig, pack};
+use xebec_agent::{AgentConfig, load_registries};
+use xebec_runtime::ImageInfo;
+use xebec_runtime::image::{ImagePuller, ImageStore, PackOptions, ProcessConfig, pack};
+
+use crate::process::{self, WorkerThreads};
 
 /// The subcommands of `xebec image`.
 #[derive(Subcommand)]
@@ -41,24 +45,65 @@ pub(crate) enum ImageCommand {
     Import {
         /// The archive.
         archive: PathBuf,
-        /// The node's data folder.
-        #[arg(long, default_value = "/var/lib/xebec")]
-        data_dir: PathBuf,
+        #[command(flatten)]
+        node: NodeArgs,
+    },
+    /// Pull an image from its registry into a node's store.
+    Pull {
+        /// The image's name, such as nginx or ghcr.io/team/app:1.
+        name: String,
+        /// A file with mirrors, credentials and certificates of image registries. By default,
+        /// /etc/xebec/registries.yaml and /etc/rancher/k3s/registries.yaml.
+        #[arg(long, value_name = "FILE")]
+        registries: Option<PathBuf>,
+        #[command(flatten)]
+        node: NodeArgs,
     },
     /// List a node's images.
     Ls {
-        /// The node's data folder.
-        #[arg(long, default_value = "/var/lib/xebec")]
-        data_dir: PathBuf,
+        #[command(flatten)]
+        node: NodeArgs,
     },
     /// Remove an image from a node's store.
     Rm {
         /// The image's name.
         name: String,
-        /// The node's data folder.
-        #[arg(long, default_value = "/var/lib/xebec")]
-        data_dir: PathBuf,
+        #[command(flatten)]
+        node: NodeArgs,
     },
+    /// Remove all pulled images that no container uses. Imported images stay.
+    Prune {
+        #[command(flatten)]
+        node: NodeArgs,
+    },
+}
+
+/// Selects the node whose images a command works on.
+#[derive(clap::Args)]
+pub(crate) struct NodeArgs {
+    /// The data folder of the node, or of `xebec up`.
+    #[arg(long, default_value = "/var/lib/xebec")]
+    data_dir: PathBuf,
+    /// The node's TOML configuration file, for its data folder and its registries.
+    #[arg(long, conflicts_with = "data_dir")]
+    config: Option<PathBuf>,
+}
+
+impl NodeArgs {
+    fn load_config(&self) -> anyhow::Result<Option<AgentConfig>> {
+        Ok(self.config.as_deref().map(AgentConfig::load).transpose()?)
+    }
+
+    fn open_store(&self) -> anyhow::Result<ImageStore> {
+        let data_dir = self.load_config()?.map_or_else(|| node_dir(&self.data_dir), |config| config.data_dir);
+        Ok(ImageStore::open(&data_dir)?)
+    }
+}
+
+/// `xebec up` keeps its node in a subfolder. Every node that has started has a folder `pki`.
+fn node_dir(data_dir: &Path) -> PathBuf {
+    let is_up_folder = data_dir.join("node/pki").is_dir() && !data_dir.join("pki").exists();
+    if is_up_folder { data_dir.join("node") } else { data_dir.to_owned() }
 }
 
 /// Runs an image command.
@@ -78,24 +123,47 @@ pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
             let digest = pack(&PackOptions { dir, name: name.clone(), process }, &output)?;
             println!("{name} {digest} {}", output.display());
         }
-        ImageCommand::Import { archive, data_dir } => {
-            for name in ImageStore::open(&data_dir)?.import(&archive, None)? {
+        ImageCommand::Import { archive, node } => {
+            for name in node.open_store()?.import(&archive, None)? {
                 println!("{name}");
             }
         }
-        ImageCommand::Ls { data_dir } => {
-            for image in ImageStore::open(&data_dir)?.ls()? {
-                println!("{}  {}  {} bytes", image.names.join(", "), image.digest, image.size_bytes);
-            }
+        ImageCommand::Pull { name, registries, node } => {
+            process::block_on("image pull", WorkerThreads::Two, async |stop| {
+                let pulled = stop.run_until_cancelled(pull(&name, registries, &node)).await;
+                pulled.context("the pull was interrupted")?
+            })?;
         }
-        ImageCommand::Rm { name, data_dir } => {
-            let removed = ImageStore::open(&data_dir)?.rm(&name).with_context(|| format!("remove {name}"))?;
+        ImageCommand::Ls { node } => node.open_store()?.ls()?.iter().for_each(print_image),
+        ImageCommand::Prune { node } => node.open_store()?.prune()?.iter().for_each(print_image),
+        ImageCommand::Rm { name, node } => {
+            let removed = node.open_store()?.rm(&name).with_context(|| format!("remove {name}"))?;
             if !removed {
                 bail!("image {name:?} not found: see `xebec image ls`");
             }
         }
     }
     Ok(())
+}
+
+async fn pull(name: &str, registries_file: Option<PathBuf>, node: &NodeArgs) -> anyhow::Result<()> {
+    let (inline, configured_file) =
+        node.load_config()?.map(|config| (config.registries, config.registries_file)).unwrap_or_default();
+    let registries = load_registries(inline, registries_file.or(configured_file).as_deref())?;
+    let puller = ImagePuller::new(node.open_store()?, registries);
+    let image = puller.pull(name, &[]).await.with_context(|| format!("failed to pull image {name:?}"))?;
+    if image.pinned {
+        tracing::warn!(
+            "the imported image is kept: to pull this name, first remove it with `xebec image rm`"
+        );
+    }
+    print_image(&image);
+    Ok(())
+}
+
+fn print_image(image: &ImageInfo) {
+    let origin = if image.pinned { "" } else { "  pulled" };
+    println!("{}  {}  {} bytes{origin}", image.names.join(", "), image.digest, image.size_bytes);
 }
 
 fn default_output(name: &str) -> PathBuf {

@@ -56,7 +56,7 @@ enum XebecCommand {
     Ingress,
     /// Run a DNS server (used by the kube-dns pods). Configured by environment variables.
     Dns,
-    /// Pack, import and list container images.
+    /// Pull, pack, import, list and remove container images.
     #[command(subcommand)]
     Image(image::ImageCommand),
     /// Run the command line client, also available as `xctl`.

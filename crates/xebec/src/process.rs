@@ -7,6 +7,7 @@ use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -44,6 +45,15 @@ pub(crate) fn run<F>(
 where
     F: Future<Output = anyhow::Result<()>>,
 {
+    exit_code(block_on(name, threads, async |stop| component(stop).await))
+}
+
+/// Like [`run`], but returns the component's error. A process may call it only once.
+pub(crate) fn block_on(
+    name: &str,
+    threads: WorkerThreads,
+    component: impl AsyncFnOnce(CancellationToken) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     let filter =
         EnvFilter::try_from_env("XEBEC_LOG").unwrap_or_else(|_| EnvFilter::new("info,openraft=error"));
     // Use colors only on a terminal: in a file they disturb searches.
@@ -51,12 +61,8 @@ where
     log.with_env_filter(filter).with_writer(std::io::stderr).with_target(false).init();
     xebec_rpc::tls::install_provider();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let runtime = match threads.runtime(cores) {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            return exit_code(Err(anyhow::anyhow!("{name}: failed to start the async runtime: {error}")));
-        }
-    };
+    let runtime =
+        threads.runtime(cores).with_context(|| format!("{name}: failed to start the async runtime"))?;
     let stop = CancellationToken::new();
     let outcome = runtime.block_on(async {
         tokio::spawn(stop_on_signal(stop.clone()));
@@ -64,7 +70,7 @@ where
         component(stop).await
     });
     runtime.shutdown_timeout(Duration::from_secs(2));
-    exit_code(outcome)
+    outcome
 }
 
 /// Converts an outcome to an exit code, and prints an error to stderr.
