@@ -3,6 +3,7 @@
 //! A test of `xebec-ctl` parses every `xctl` command in the expected texts below `tests/`.
 
 mod config_maps;
+mod image_pulls;
 mod pods;
 mod scheduling;
 mod services;

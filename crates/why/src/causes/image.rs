@@ -1,44 +1,135 @@
-//! Explains a container whose image is not available.
+//! Explains a container whose image is not available. The message of a failed pull starts with the kind of
+//! the failure, such as `access denied: `.
 
 use xebec_api::object::Object;
 
+use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::text;
+use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
-use crate::wording::{inline_message, kind_and_name};
+use crate::wording::{inline_message, kind_and_name, since};
 
-/// Explains which image is missing on which node, and how to provide it.
-pub(crate) fn explain(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
+const NAME_FIX: &str = "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case.";
+
+/// Explains why a node does not have an image, and how to provide it.
+pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let (image, node) = (text(container.spec, "/image"), pod.text(&["spec", "nodeName"]));
     let message = container.status_text("/state/waiting/message");
+    // A back-off message contains the image and the reason before the cause.
+    let cause = inline_message(message.split_once("ErrImagePull: ").map_or(message, |(_, cause)| cause));
     // Each node has its own image store in its data directory.
     let import = format!(
         "on {node} with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR \
          is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)"
     );
-    let is_missing =
-        message.contains("is not on this node") || container.waiting_reason() == "ErrImageNeverPull";
-    let summary = if is_missing {
-        format!(
-            "{} cannot start its {}: the image {image} is not on node {node}, and nodes do not pull from \
-             registries.",
-            kind_and_name(pod),
-            container.description()
-        )
+    let (problem, fix) = if let Some(fix) = pull_fix(facts, pod, image, &cause) {
+        (format!("cannot be pulled ({cause})"), fix)
+    } else if let Some(reason) = reason_for_not_pulling(container, &cause) {
+        let fix = format!("Correct the name if it is misspelled, or import the image {import}.");
+        (format!("is not on node {node}, and {reason}"), fix)
+    } else if container.waiting_reason() == "InvalidImageName" {
+        (format!("cannot be used ({cause})"), NAME_FIX.to_owned())
     } else {
-        // A back-off message contains the image and the reason before the cause.
-        let cause = inline_message(message.split_once("ErrImagePull: ").map_or(message, |(_, cause)| cause));
-        format!(
-            "{} cannot start its {}: the image {image} cannot be used ({cause}).",
-            kind_and_name(pod),
-            container.description()
-        )
+        let fix = format!("Correct the name if you meant another image, or import a valid one {import}.");
+        (format!("cannot be used ({cause})"), fix)
     };
-    Explanation::unhealthy(pod, summary).fix(if container.waiting_reason() == "InvalidImageName" {
-        "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case.".to_owned()
-    } else if is_missing {
-        format!("Correct the name if it is misspelled, or import the image {import}.")
+    let (subject, container) = (kind_and_name(pod), container.description());
+    let summary = format!("{subject} cannot start its {container}: the image {image} {problem}.");
+    let secret_warning = facts
+        .latest_event(pod, "FailedToRetrieveImagePullSecret")
+        .filter(|_| cause.starts_with("access denied"))
+        .map(|event| format!("The node has reported: {}.", inline_message(event.text(&["message"]))));
+    Explanation::unhealthy(pod, summary).fix(fix).reason_if_some(secret_warning)
+}
+
+/// Explains a container that waits for the first pull of its image.
+pub(crate) fn explain_running_pull(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+) -> Option<Explanation> {
+    let (image, node) = (text(container.spec, "/image"), pod.text(&["spec", "nodeName"]));
+    let quoted_image = format!("{image:?}");
+    let find_event = |reason: &str| {
+        let mut events = facts.events(pod).filter(|event| event.text(&["reason"]) == reason);
+        events.find(|event| event.text(&["message"]).contains(&quoted_image))
+    };
+    let pulling = find_event("Pulling").filter(|_| find_event("Pulled").is_none())?;
+    let since = since(pulling.text(&["lastTimestamp"]), facts.now);
+    let summary = format!(
+        "{} is waiting for the image {image}, which node {node} has been pulling{since}.",
+        kind_and_name(pod)
+    );
+    let fix =
+        format!("Wait, or check the node's connection to {} if the image is small.", registry_host(image));
+    Some(Explanation::unhealthy(pod, summary).fix(fix))
+}
+
+/// Why the node does not try to pull a missing image.
+fn reason_for_not_pulling(container: &ContainerInfo<'_>, cause: &str) -> Option<&'static str> {
+    if container.waiting_reason() == "ErrImageNeverPull" {
+        Some("the imagePullPolicy is Never")
+    } else if !cause.contains("is not on this node") {
+        None
+    } else if registry_host(text(container.spec, "/image")) == "xebec.local" {
+        Some("names under xebec.local are never pulled")
     } else {
-        format!("Correct the name if you meant another image, or import a valid one {import}.")
+        Some("that node's version does not pull from registries")
+    }
+}
+
+/// The fix for a failed pull. `None` if the cause is not a pull's.
+fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, cause: &str) -> Option<String> {
+    let (registry, node) = (registry_host(image), pod.text(&["spec", "nodeName"]));
+    let settings = format!("in /etc/xebec/registries.yaml on {node} and restart its agent");
+    Some(match cause.split_once(": ")?.0 {
+        "invalid name" => NAME_FIX.to_owned(),
+        "not found" => format!("Correct the name or the tag, or push the image to {registry}."),
+        "access denied" => credentials_fix(facts, pod, registry),
+        "certificate error" => format!(
+            "Check that the registry's certificate is current and names its host. If a private CA signed it, \
+             set configs.\"{registry}\".tls.ca_file {settings}."
+        ),
+        "network error" => format!(
+            "Check that {node} can resolve and reach {registry}. Behind a proxy, set HTTPS_PROXY for the agent. \
+             For a mirror or plain HTTP, set mirrors.\"{registry}\".endpoint {settings}. Without a network, \
+             use `xebec image import`."
+        ),
+        "rate limited" => {
+            format!("Wait for the next attempt, log in with imagePullSecrets, or set a mirror {settings}.")
+        }
+        "unsupported platform" => "Use an image that is built for the node's architecture.".to_owned(),
+        "corrupt image" => format!("Push the image to {registry} again."),
+        "disk error" => {
+            format!("Check the disk of the data_dir on {node}, and free up space with `xebec image prune`.")
+        }
+        _ => return None,
     })
+}
+
+/// Registries also deny access to repositories that do not exist, so the name may be the mistake.
+fn credentials_fix(facts: &ClusterFacts, pod: &Object, registry: &str) -> String {
+    let secrets: Vec<&str> =
+        object_items(pod, &["spec", "imagePullSecrets"]).map(|secret| text(secret, "/name")).collect();
+    let name = if let [name] = secrets[..] { name } else { "NAME" };
+    let flags = format!("--docker-server {registry} --docker-username USER --docker-password PASSWORD");
+    let create = facts.command(pod.namespace(), format!("create secret docker-registry {name} {flags}"));
+    if secrets.is_empty() {
+        format!(
+            "Correct the name if it is misspelled, or run {create} and list NAME in the pod's imagePullSecrets."
+        )
+    } else {
+        format!(
+            "Check the name, and that the pod's imagePullSecrets ({}) hold a valid login for {registry}, as \
+             {create} writes it.",
+            secrets.join(", ")
+        )
+    }
+}
+
+fn registry_host(image: &str) -> &str {
+    match image.split_once('/') {
+        Some((host, _)) if host.contains(['.', ':']) || host == "localhost" => host,
+        _ => "docker.io",
+    }
 }

@@ -84,10 +84,14 @@ fn explain_container(
     }
     match container.waiting_reason() {
         "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" => {
-            Some(image::explain(pod, container))
+            Some(image::explain(facts, pod, container))
         }
         "CreateContainerConfigError" => Some(missing_reference::explain(facts, pod, container)),
-        "ContainerCreating" => missing_reference::explain_volume(facts, pod, container),
+        "ContainerCreating" => image::explain_running_pull(facts, pod, container)
+            .or_else(|| missing_reference::explain_volume(facts, pod, container)),
+        "PodInitializing" if container.last_termination().is_none() => {
+            image::explain_running_pull(facts, pod, container)
+        }
         "CrashLoopBackOff" | "RunContainerError" | "CreateContainerError" => {
             Some(restart::explain(facts, pod, container))
         }

@@ -40,7 +40,7 @@ fn deployment_refers_to_its_pod() {
     let situation = situation().with(set("web-2", "2")).with(owned_by(ready("web-1-a"), "ReplicaSet/web-1"));
     let situation = situation.with(broken("web-2-a")).with(broken("web-2-b"));
     let stalled = json!({"conditions": [{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]});
-    situation.with(deployment(1, &stalled)).check("Deployment/web", &expect!["Pod web-2-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Deployment web has 1 of 2 replicas available. 2 of its pods are not ready. The rollout made no progress within its progressDeadlineSeconds of 600. Alternatively, roll back to the previous revision with `xctl rollout undo deployment/web`."]);
+    situation.with(deployment(1, &stalled)).check("Deployment/web", &expect!["Pod web-2-a cannot start its container web: the image example.com/web:1 is not on node n1, and that node's version does not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Deployment web has 1 of 2 replicas available. 2 of its pods are not ready. The rollout made no progress within its progressDeadlineSeconds of 600. Alternatively, roll back to the previous revision with `xctl rollout undo deployment/web`."]);
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn daemon_sets() {
         .with(node("n1", "2", "4Gi"))
         .with(set(1, 0))
         .with(owned_by(without_image("web-a"), "DaemonSet/web"))
-        .check("DaemonSet/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, DaemonSet web is available on 0 of 1 node."]);
+        .check("DaemonSet/web", &expect!["Pod web-a cannot start its container web: the image example.com/web:1 is not on node n1, and that node's version does not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, DaemonSet web is available on 0 of 1 node."]);
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn job_refers_to_its_pod_or_has_no_controller() {
     situation()
         .with(job(&json!({})))
         .with(owned_by(without_image("backup-x"), "Job/backup"))
-        .check("Job/backup", &expect!["Pod backup-x cannot start its container web: the image example.com/web:1 is not on node n1, and nodes do not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Job backup has not completed."]);
+        .check("Job/backup", &expect!["Pod backup-x cannot start its container web: the image example.com/web:1 is not on node n1, and that node's version does not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Job backup has not completed."]);
     let cron_job = json!({"kind": "CronJob", "metadata": {"name": "nightly", "namespace": "default"},
         "spec": {"schedule": "0 3 * * *"}});
     Situation::default().with(cron_job.clone()).check("CronJob/nightly", &expect!["CronJob nightly has no effect in this version: no Jobs are created from it; create a Pod from its template whenever a run is due."]);
