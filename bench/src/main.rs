@@ -8,6 +8,7 @@ mod endpoints;
 mod etcd;
 mod failover;
 mod hosts;
+mod images;
 mod ingress;
 mod masters;
 mod memory;
@@ -72,9 +73,11 @@ enum Subject {
     Ingress,
     /// Time until proxies, DNS and the ingress use a ready endpoint.
     Endpoints,
+    /// Pulling and unpacking images, compared with containerd.
+    Images,
 }
 
-const ALL_SUBJECTS: [Subject; 9] = [
+const ALL_SUBJECTS: [Subject; 10] = [
     Subject::Start,
     Subject::Memory,
     Subject::Pods,
@@ -84,6 +87,7 @@ const ALL_SUBJECTS: [Subject; 9] = [
     Subject::Dns,
     Subject::Ingress,
     Subject::Endpoints,
+    Subject::Images,
 ];
 
 fn main() -> ExitCode {
@@ -118,6 +122,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Proxy => proxy::measure(options, &mut report).await?,
             Subject::Dns => dns::measure(options, &mut report).await?,
             Subject::Ingress => ingress::measure(options, &mut report).await?,
+            Subject::Images => images::measure(options, &mut report)?,
             Subject::Endpoints => endpoints::measure(options, &mut report).await?,
         }
         report.print_last();
