@@ -94,7 +94,9 @@ async fn restart_restores_the_state() {
     again.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// Each member gets two threads, as a master does. With fewer, the members' work on 16 MiB can occupy all
+/// threads at once and delay the heartbeats.
+#[tokio::test(flavor = "multi_thread", worker_threads = 6)]
 async fn oversized_transaction_is_refused() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let members = start_three(&dir).await;
