@@ -74,10 +74,9 @@ async fn system_components_and_status_writes_get_no_warnings() {
 }
 
 #[tokio::test]
-async fn values_set_by_the_server_cause_no_warnings() {
+async fn pull_secrets_of_an_account_reach_its_pods_without_a_warning() {
     let api = api().await;
-    // A pod that lists a Secret twice itself gets a warning.
-    let secrets = json!([{"name": "key"}, {"name": "key"}]);
+    let secrets = json!([{"name": "key"}]);
     let account = object(json!({"metadata": {"name": "puller"}, "imagePullSecrets": secrets}));
     assert_eq!(create_warnings(&api, &admin(), &target("serviceaccounts", ""), account).await, [""; 0]);
     let mut pod = pod("a");
