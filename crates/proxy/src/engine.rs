@@ -12,12 +12,11 @@ use std::sync::Arc;
 
 use ipnet::Ipv4Net;
 use xebec_dataplane::ServicePort;
+use xebec_netlink::{NetlinkError, policy_routing};
 
 use crate::forward::Forwarder;
 use crate::host_networks;
-use crate::netlink::NetlinkError;
 use crate::nft::{self, SetElements};
-use crate::policy_routing;
 use crate::routes::Routes;
 use crate::time_wait_reuse::{self, TimeWaitReuse};
 use crate::udp::{self, UdpWorker};
@@ -135,10 +134,10 @@ impl Engine {
         let (new_elements, settings, services) = (elements.clone(), self.settings, self.services);
         run_blocking(move || {
             policy_routing::install_routes(services)?;
-            if nft::table_exists()? {
+            if nft::is_table_intact(&settings)? {
                 return Ok(());
             }
-            tracing::warn!("the nftables table was deleted by another program; recreating it");
+            tracing::warn!("the nftables table was changed by another program; recreating it");
             nft::install_table(&settings, &new_elements)
         })
         .await?;

@@ -13,10 +13,8 @@ mod config;
 mod engine;
 mod forward;
 mod host_networks;
-mod netlink;
 mod nft;
 mod pipe_pool;
-mod policy_routing;
 mod relay;
 mod routes;
 mod service_watch;
@@ -26,5 +24,5 @@ mod workers;
 
 pub use config::{ConfigError, ProxyConfig, service_cidr};
 pub use engine::{EngineError, clean_up};
-pub use netlink::NetlinkError;
 pub use service_watch::{ProxyError, run};
+pub use xebec_netlink::NetlinkError;

@@ -6,10 +6,11 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::{ProxyNode, build_route_table, node_addresses};
+use xebec_netlink::NetworkWatch;
 
 use crate::config::ProxyConfig;
 use crate::engine::{Engine, EngineError};
@@ -17,8 +18,6 @@ use crate::host_networks;
 
 /// How long to wait after the kernel refused a change.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How often to check the kernel's state, which other programs may change.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// File descriptors that are reserved for uses other than connections.
 const RESERVED_FILES: u64 = 256;
 
@@ -68,8 +67,9 @@ async fn serve(
     }
     let mut engine = Engine::start(config.service_cidr, config.pod_cidr, connection_limit()).await?;
     tracing::info!(node = %config.node_name, "serving Services");
+    let mut host = NetworkWatch::start();
     while !cancel.is_cancelled() {
-        if let Err(error) = apply_until_changed(&mut engine, group, caches, config, cancel).await {
+        if let Err(error) = apply_until_changed(&mut engine, &mut host, group, caches, config, cancel).await {
             tracing::error!(%error, "cannot update the kernel's tables; retrying");
             cancel.run_until_cancelled(sleep(RETRY_DELAY)).await;
         }
@@ -81,6 +81,7 @@ async fn serve(
 /// `cancel` fires.
 async fn apply_until_changed(
     engine: &mut Engine,
+    host: &mut NetworkWatch,
     group: &mut CacheGroup,
     caches: &ProxyCaches,
     config: &ProxyConfig,
@@ -89,10 +90,13 @@ async fn apply_until_changed(
     let node = caches.proxy_node(config);
     let ports = build_route_table(&caches.services.list(), &caches.slices.list(), &node);
     engine.apply(&ports, &node.host_addresses()).await?;
-    while timeout(CHECK_INTERVAL, group.changed(cancel)).await.is_err() {
-        engine.restore_kernel_state().await?;
+    let mut changed = std::pin::pin!(group.changed(cancel));
+    loop {
+        tokio::select! {
+            _ = &mut changed => return Ok(()),
+            () = host.check_due() => engine.restore_kernel_state().await?,
+        }
     }
-    Ok(())
 }
 
 /// The objects that the routes are built from.

@@ -43,21 +43,16 @@
 //!   packets reach these chains only after they have left the socket.
 
 use ipnet::Ipv4Net;
-use xebec_api::pod_tunnel;
+use xebec_netlink::Attributes;
+use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0, R1, R2};
+use xebec_netlink::nftables::matches::{
+    DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network, masked,
+    pod_tunnel_packet,
+};
+use xebec_netlink::nftables::{Chain, Hook, Set};
 
-use super::expression::{Expressions, Header, Meta, R0, R1, R2};
 use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{TABLE, TCP, TableSettings, UDP, octets};
-use crate::netlink::Attributes;
-
-/// A set of concatenated keys.
-pub(super) struct Set {
-    name: &'static str,
-    id: u32,
-    /// The key's types for `nft list`, six bits each.
-    key_type: u32,
-    key_bytes: u32,
-}
+use super::{TCP, TableSettings, UDP, octets};
 
 const ADDRESS: u32 = 7;
 const PROTOCOL: u32 = 12;
@@ -84,21 +79,6 @@ pub(super) const SETS: [&Set; 6] = [
     &INSIDE_ONLY_NODE_PORTS_SET,
 ];
 
-impl Set {
-    pub(super) fn attributes(&self) -> Attributes {
-        let names = Attributes::default().text(1, TABLE).text(2, self.name).be32(3, 0);
-        names.be32(4, self.key_type).be32(5, self.key_bytes).be32(10, self.id)
-    }
-}
-
-/// A chain and its hook.
-pub(super) struct Chain {
-    name: &'static str,
-    kind: &'static str,
-    hook: u32,
-    priority: i32,
-}
-
 const PREROUTING: &str = "prerouting";
 const OUTPUT: &str = "output";
 const POSTROUTING: &str = "postrouting";
@@ -107,18 +87,10 @@ const POSTROUTING: &str = "postrouting";
 const RAW: i32 = -300;
 
 pub(super) const CHAINS: [Chain; 3] = [
-    Chain { name: PREROUTING, kind: "filter", hook: 0, priority: RAW },
-    Chain { name: OUTPUT, kind: "filter", hook: 3, priority: RAW },
-    Chain { name: POSTROUTING, kind: "nat", hook: 4, priority: 100 },
+    Chain { name: PREROUTING, kind: "filter", hook: Hook::Prerouting, priority: RAW },
+    Chain { name: OUTPUT, kind: "filter", hook: Hook::Output, priority: RAW },
+    Chain { name: POSTROUTING, kind: "nat", hook: Hook::Postrouting, priority: 100 },
 ];
-
-impl Chain {
-    pub(super) fn attributes(&self) -> Attributes {
-        let hook = Attributes::default().be32(1, self.hook).bytes(2, &self.priority.to_be_bytes());
-        let names = Attributes::default().text(1, TABLE).text(3, self.name);
-        names.nested(4, &hook).be32(5, 1).text(7, self.kind)
-    }
-}
 
 /// Every rule with its chain, in order.
 pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15] {
@@ -148,34 +120,6 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15
         (OUTPUT, has_proxy_socket(ipv4()).notrack().into_attributes()),
         (POSTROUTING, leaves_network(ipv4(), pods).masquerade().into_attributes()),
     ]
-}
-
-fn ipv4() -> Expressions {
-    Expressions::default().meta(Meta::Family, R0).equals(R0, &[2])
-}
-
-fn ipv4_protocol(protocol: u8) -> Expressions {
-    ipv4().meta(Meta::Protocol, R0).equals(R0, &[protocol])
-}
-
-fn has_proxy_socket(rule: Expressions) -> Expressions {
-    rule.socket_is_transparent(R0).equals(R0, &[1])
-}
-
-const SOURCE: u32 = 12;
-const DESTINATION: u32 = 16;
-
-fn destination(rule: Expressions, network: Ipv4Net) -> Expressions {
-    masked(rule, DESTINATION, network).equals(R0, &octets(network.network()))
-}
-
-fn leaves_network(rule: Expressions, network: Ipv4Net) -> Expressions {
-    let from = masked(rule, SOURCE, network).equals(R0, &octets(network.network()));
-    masked(from, DESTINATION, network).differs(R0, &octets(network.network()))
-}
-
-fn masked(rule: Expressions, offset: u32, network: Ipv4Net) -> Expressions {
-    rule.payload(Header::Network, offset, 4, R0).bitwise(R0, octets(network.netmask()), [0; 4])
 }
 
 /// The address type "local", in host byte order.
@@ -208,15 +152,9 @@ fn from_outside(rule: Expressions, pods: Ipv4Net) -> Expressions {
     rule.source_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes())
 }
 
-/// Matches packets to this node's tunnel that do not come from a node. Other tunnels may share the
-/// port; the network identifier, three bytes behind the UDP header and the VXLAN flags, identifies
-/// ours.
+/// Matches packets to this node's tunnel that do not come from a node.
 fn tunnel_from_unknown_node() -> Expressions {
-    let [_, network @ ..] = pod_tunnel::NETWORK_ID.to_be_bytes();
-    let port =
-        ipv4_protocol(UDP).payload(Header::Transport, 2, 2, R0).equals(R0, &pod_tunnel::PORT.to_be_bytes());
-    let pod_tunnel_packet = port.payload(Header::Transport, 12, 3, R0).equals(R0, &network);
-    let source = pod_tunnel_packet.payload(Header::Network, SOURCE, 4, R0);
+    let source = pod_tunnel_packet().payload(Header::Network, SOURCE, 4, R0);
     to_local_address(source.lookup_absent(NODES, NODES_SET.id, R0))
 }
 
@@ -227,7 +165,5 @@ fn redirect(rule: Expressions, settings: &TableSettings) -> Attributes {
 }
 
 fn deliver_locally(rule: Expressions, settings: &TableSettings) -> Attributes {
-    let rule = rule.notrack().meta(Meta::Mark, R0);
-    let rule = rule.bitwise(R0, (!settings.mark).to_ne_bytes(), settings.mark.to_ne_bytes());
-    rule.set_mark(R0).accept().into_attributes()
+    rule.notrack().add_mark(settings.mark).accept().into_attributes()
 }

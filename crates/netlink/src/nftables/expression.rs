@@ -3,38 +3,48 @@
 //! The numbers are from `linux/netfilter/nf_tables.h`. A register holds four bytes; numbering
 //! starts at 8.
 
-use crate::netlink::Attributes;
+use crate::message::Attributes;
 
 /// A register.
 #[derive(Clone, Copy)]
-pub(super) struct Register(u32);
+pub struct Register(u32);
 
-/// Consecutive registers, which together hold a concatenated key.
-pub(super) const R0: Register = Register(8);
-pub(super) const R1: Register = Register(9);
-pub(super) const R2: Register = Register(10);
+/// The first of three consecutive registers, which together hold a concatenated key.
+pub const R0: Register = Register(8);
+/// The second register.
+pub const R1: Register = Register(9);
+/// The third register.
+pub const R2: Register = Register(10);
 
 /// The packet metadata that `meta` reads.
 #[derive(Clone, Copy)]
-pub(super) enum Meta {
+pub enum Meta {
+    /// The packet mark.
     Mark = 3,
+    /// The name of the interface on which the packet arrived.
+    InputName = 6,
+    /// The network protocol.
     Family = 15,
+    /// The transport protocol.
     Protocol = 16,
 }
 
 /// The header that `payload` reads.
 #[derive(Clone, Copy)]
-pub(super) enum Header {
+pub enum Header {
+    /// The IP header.
     Network = 1,
+    /// The TCP or UDP header.
     Transport = 2,
 }
 
 /// The expressions of a rule, evaluated in order.
 #[derive(Clone, Default)]
-pub(super) struct Expressions(Attributes);
+pub struct Expressions(Attributes);
 
 impl Expressions {
-    pub(super) fn into_attributes(self) -> Attributes {
+    /// Ends the rule.
+    pub fn into_attributes(self) -> Attributes {
         self.0
     }
 
@@ -43,24 +53,41 @@ impl Expressions {
         Self(self.0.nested(1, &expression))
     }
 
-    pub(super) fn meta(self, key: Meta, to: Register) -> Self {
+    /// Loads metadata of the packet.
+    pub fn meta(self, key: Meta, to: Register) -> Self {
         self.push("meta", Attributes::default().be32(1, to.0).be32(2, key as u32))
     }
 
-    pub(super) fn set_mark(self, from: Register) -> Self {
-        self.push("meta", Attributes::default().be32(2, Meta::Mark as u32).be32(3, from.0))
+    /// Sets these bits of the packet mark, and keeps the others.
+    pub fn add_mark(self, bits: u32) -> Self {
+        let mark = self.meta(Meta::Mark, R0).bitwise(R0, (!bits).to_ne_bytes(), bits.to_ne_bytes());
+        mark.push("meta", Attributes::default().be32(2, Meta::Mark as u32).be32(3, R0.0))
     }
 
-    pub(super) fn payload(self, header: Header, offset: u32, length: u32, to: Register) -> Self {
+    /// Matches if the packet mark has these bits. `iptables` can read this match.
+    pub fn has_mark(self, bits: u32) -> Self {
+        self.meta(Meta::Mark, R0).bitwise(R0, bits.to_ne_bytes(), [0; 4]).equals(R0, &bits.to_ne_bytes())
+    }
+
+    /// `ct state established,related`.
+    pub fn established_or_related(self) -> Self {
+        let state = self.push("ct", Attributes::default().be32(1, R0.0).be32(2, 0));
+        state.bitwise(R0, 0b110_u32.to_ne_bytes(), [0; 4]).differs(R0, &[0; 4])
+    }
+
+    /// Loads bytes of a header.
+    pub fn payload(self, header: Header, offset: u32, length: u32, to: Register) -> Self {
         let data = Attributes::default().be32(1, to.0).be32(2, header as u32).be32(3, offset).be32(4, length);
         self.push("payload", data)
     }
 
-    pub(super) fn equals(self, register: Register, value: &[u8]) -> Self {
+    /// Matches if the register starts with the value.
+    pub fn equals(self, register: Register, value: &[u8]) -> Self {
         self.compare(register, 0, value)
     }
 
-    pub(super) fn differs(self, register: Register, value: &[u8]) -> Self {
+    /// Matches unless the register starts with the value.
+    pub fn differs(self, register: Register, value: &[u8]) -> Self {
         self.compare(register, 1, value)
     }
 
@@ -70,59 +97,62 @@ impl Expressions {
     }
 
     /// `register = (register & mask) ^ xor`, over four bytes.
-    pub(super) fn bitwise(self, register: Register, mask: [u8; 4], xor: [u8; 4]) -> Self {
+    pub fn bitwise(self, register: Register, mask: [u8; 4], xor: [u8; 4]) -> Self {
         let value = |bytes: [u8; 4]| Attributes::default().bytes(1, &bytes);
         let data = Attributes::default().be32(1, register.0).be32(2, register.0).be32(3, 4);
         self.push("bitwise", data.nested(4, &value(mask)).nested(5, &value(xor)))
     }
 
     /// Matches if the set contains the key that starts at `from`.
-    pub(super) fn lookup(self, set: &str, id: u32, from: Register) -> Self {
+    pub fn lookup(self, set: &str, id: u32, from: Register) -> Self {
         self.push("lookup", Attributes::default().text(1, set).be32(2, from.0).be32(4, id))
     }
 
     /// Matches if the set does not contain the key.
-    pub(super) fn lookup_absent(self, set: &str, id: u32, from: Register) -> Self {
+    pub fn lookup_absent(self, set: &str, id: u32, from: Register) -> Self {
         let data = Attributes::default().text(1, set).be32(2, from.0).be32(4, id);
         self.push("lookup", data.be32(5, 1))
     }
 
     /// Loads whether the packet's socket is transparent. Matches only if there is a socket,
     /// including a listening one.
-    pub(super) fn socket_is_transparent(self, to: Register) -> Self {
+    pub fn socket_is_transparent(self, to: Register) -> Self {
         self.push("socket", Attributes::default().be32(1, 0).be32(2, to.0))
     }
 
     /// Loads the address type of the destination by the routing tables, such as local.
-    pub(super) fn destination_type(self, to: Register) -> Self {
+    pub fn destination_type(self, to: Register) -> Self {
         self.push("fib", Attributes::default().be32(1, to.0).be32(2, 3).be32(3, 2))
     }
 
     /// Loads the address type of the source.
-    pub(super) fn source_type(self, to: Register) -> Self {
+    pub fn source_type(self, to: Register) -> Self {
         self.push("fib", Attributes::default().be32(1, to.0).be32(2, 3).be32(3, 1))
     }
 
-    pub(super) fn load(self, to: Register, value: &[u8]) -> Self {
+    /// Loads a constant.
+    pub fn load(self, to: Register, value: &[u8]) -> Self {
         let value = Attributes::default().bytes(1, value);
         self.push("immediate", Attributes::default().be32(1, to.0).nested(2, &value))
     }
 
     /// Delivers an IPv4 packet to the socket at this address and port.
-    pub(super) fn tproxy(self, address: Register, port: Register) -> Self {
+    pub fn tproxy(self, address: Register, port: Register) -> Self {
         self.push("tproxy", Attributes::default().be32(1, 2).be32(2, address.0).be32(3, port.0))
     }
 
     /// Exempts the packet from connection tracking.
-    pub(super) fn notrack(self) -> Self {
+    pub fn notrack(self) -> Self {
         self.push("notrack", Attributes::default())
     }
 
-    pub(super) fn accept(self) -> Self {
+    /// Ends this base chain. Other base chains still see the packet.
+    pub fn accept(self) -> Self {
         self.verdict(1)
     }
 
-    pub(super) fn drop(self) -> Self {
+    /// Discards the packet.
+    pub fn drop(self) -> Self {
         self.verdict(0)
     }
 
@@ -132,16 +162,18 @@ impl Expressions {
         self.push("immediate", Attributes::default().be32(1, 0).nested(2, &data))
     }
 
-    pub(super) fn reject_with_reset(self) -> Self {
+    /// Rejects with a TCP reset.
+    pub fn reject_with_reset(self) -> Self {
         self.push("reject", Attributes::default().be32(1, 1).bytes(2, &[0]))
     }
 
     /// Rejects with ICMP "port unreachable" of the packet's family.
-    pub(super) fn reject_with_icmp(self) -> Self {
+    pub fn reject_with_icmp(self) -> Self {
         self.push("reject", Attributes::default().be32(1, 2).bytes(2, &[1]))
     }
 
-    pub(super) fn masquerade(self) -> Self {
+    /// Gives the connection the address of the outgoing interface.
+    pub fn masquerade(self) -> Self {
         self.push("masq", Attributes::default())
     }
 }

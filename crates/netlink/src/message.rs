@@ -1,5 +1,5 @@
 //! A minimal netlink client: encodes messages, sends them as a batch and reads the
-//! acknowledgments.
+//! acknowledgments, or lists objects.
 //!
 //! A message is a header, a fixed part and nested attributes. `send` returns when the kernel has
 //! answered every message that asks for an acknowledgment.
@@ -9,6 +9,7 @@ use nix::sys::socket::{setsockopt, sockopt};
 
 const NLM_F_REQUEST: u16 = 0x01;
 const NLM_F_ACK: u16 = 0x04;
+const NLM_F_DUMP: u16 = 0x300;
 /// Replace an existing object.
 pub(crate) const NLM_F_REPLACE: u16 = 0x100;
 /// Fail if the object exists.
@@ -19,6 +20,7 @@ pub(crate) const NLM_F_CREATE: u16 = 0x400;
 pub(crate) const NLM_F_APPEND: u16 = 0x800;
 
 const NLMSG_ERROR: u16 = 2;
+const NLMSG_DONE: u16 = 3;
 const NLA_F_NESTED: u16 = 0x8000;
 const HEADER_BYTES: usize = 16;
 const MIN_SEND_BUFFER_BYTES: usize = 256 * 1024;
@@ -104,9 +106,7 @@ impl MessageBatch {
     /// # Errors
     /// The first refusal.
     pub(crate) fn send(self, protocol: isize) -> Result<(), NetlinkError> {
-        let mut socket = Socket::new(protocol)?;
-        socket.bind_auto()?;
-        socket.connect(&SocketAddr::new(0, 0))?;
+        let socket = connect(protocol)?;
         socket.set_cap_ack(true)?;
         // Room for an acknowledgment of each message in the longest batch.
         socket.set_rx_buf_sz(1_i32 << 20)?;
@@ -115,7 +115,6 @@ impl MessageBatch {
         let buffer_bytes = self.bytes.len().saturating_mul(2).max(MIN_SEND_BUFFER_BYTES);
         let _ = setsockopt(&socket, sockopt::SndBufForce, &buffer_bytes);
         socket.send(&self.bytes, 0)?;
-        socket.set_non_blocking(true)?;
         let expected = self.actions.iter().filter(|(_, acknowledged)| *acknowledged).count();
         let mut received = 0;
         while received < expected {
@@ -136,19 +135,63 @@ impl MessageBatch {
         let mut acknowledged = 0;
         while let Some((length, kind, sequence)) = parse_header(datagram) {
             if kind == NLMSG_ERROR {
-                let code = datagram.get(HEADER_BYTES..HEADER_BYTES + 4);
-                let code = code.map_or(0, |code| i32::from_ne_bytes([code[0], code[1], code[2], code[3]]));
-                if code != 0 {
-                    let action = self.actions.get(sequence).map_or("send a batch", |(action, _)| action);
-                    let source = std::io::Error::from_raw_os_error(code.saturating_neg());
-                    return Err(NetlinkError::Refused { action, source });
-                }
+                self.check_status(datagram, sequence)?;
                 acknowledged += 1;
             }
             datagram = datagram.get(padded(length)..).unwrap_or_default();
         }
         Ok(acknowledged)
     }
+
+    /// Fails if an acknowledgment, or the end of a list, carries an errno.
+    fn check_status(&self, message: &[u8], sequence: usize) -> Result<(), NetlinkError> {
+        let code = message.get(HEADER_BYTES..).and_then(<[u8]>::first_chunk);
+        let code = code.map_or(0, |code| i32::from_ne_bytes(*code));
+        if code == 0 {
+            return Ok(());
+        }
+        let action = self.actions.get(sequence).map_or("send a batch", |(action, _)| action);
+        Err(NetlinkError::Refused {
+            action,
+            source: std::io::Error::from_raw_os_error(code.saturating_neg()),
+        })
+    }
+
+    /// Lists objects, and returns the attributes of each. The arguments are those of [`Self::add`].
+    pub(crate) fn dump(
+        protocol: isize,
+        action: &'static str,
+        kind: u16,
+        fixed: &[u8],
+        filter: &Attributes,
+    ) -> Result<Vec<Attributes>, NetlinkError> {
+        let mut request = Self::default();
+        request.push(action, kind, NLM_F_DUMP, fixed, filter);
+        let socket = connect(protocol)?;
+        socket.send(&request.bytes, 0)?;
+        let mut objects = Vec::new();
+        loop {
+            let (datagram, _) = socket.recv_from_full()?;
+            let mut rest = datagram.as_slice();
+            while let Some((length, kind, sequence)) = parse_header(rest) {
+                if kind == NLMSG_DONE || kind == NLMSG_ERROR {
+                    return request.check_status(rest, sequence).map(|()| objects);
+                }
+                let attributes = rest.get(HEADER_BYTES + padded(fixed.len())..length);
+                objects.extend(attributes.map(|bytes| Attributes(bytes.to_vec())));
+                rest = rest.get(padded(length)..).unwrap_or_default();
+            }
+        }
+    }
+}
+
+/// Opens a socket that never waits: the kernel queues each answer during the previous call.
+fn connect(protocol: isize) -> std::io::Result<Socket> {
+    let mut socket = Socket::new(protocol)?;
+    socket.bind_auto()?;
+    socket.connect(&SocketAddr::new(0, 0))?;
+    socket.set_non_blocking(true)?;
+    Ok(socket)
 }
 
 /// Length, type and sequence number of the first message.
@@ -166,7 +209,7 @@ fn padded(length: usize) -> usize {
 
 /// A list of attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Attributes(Vec<u8>);
+pub struct Attributes(Vec<u8>);
 
 impl Attributes {
     /// Adds raw bytes.
@@ -200,6 +243,32 @@ impl Attributes {
     pub(crate) fn nested(self, kind: u16, value: &Self) -> Self {
         self.bytes(kind | NLA_F_NESTED, &value.0)
     }
+
+    /// The value of the first attribute of this kind.
+    pub(crate) fn find(&self, kind: u16) -> Option<&[u8]> {
+        let mut rest = self.0.as_slice();
+        loop {
+            let [a, b, c, d] = *rest.first_chunk()?;
+            let length = usize::from(u16::from_ne_bytes([a, b]));
+            let value = rest.get(4..length)?;
+            if u16::from_ne_bytes([c, d]) & !NLA_F_NESTED == kind {
+                return Some(value);
+            }
+            rest = rest.get(padded(length)..)?;
+        }
+    }
+
+    pub(crate) fn find_array<const N: usize>(&self, kind: u16) -> Option<[u8; N]> {
+        self.find(kind)?.try_into().ok()
+    }
+
+    pub(crate) fn find_text(&self, kind: u16) -> Option<&str> {
+        std::ffi::CStr::from_bytes_until_nul(self.find(kind)?).ok()?.to_str().ok()
+    }
+
+    pub(crate) fn find_nested(&self, kind: u16) -> Option<Self> {
+        Some(Self(self.find(kind)?.to_vec()))
+    }
 }
 
 #[cfg(test)]
@@ -222,6 +291,12 @@ mod tests {
         ]
         .concat();
         assert_eq!(outer.0, expected);
+        assert_eq!(
+            (inner.find_text(1), inner.find_array(2), inner.find(3)),
+            (Some("ab"), Some([0, 0, 0, 7]), None)
+        );
+        assert_eq!(outer.find_nested(4), Some(inner));
+        assert_eq!(Attributes(vec![0; 8]).find(1), None, "a length of zero ends the search");
     }
 
     #[test]

@@ -6,13 +6,13 @@
 use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
+use netlink_sys::protocols::NETLINK_ROUTE;
 
-use crate::netlink::{Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError};
+use crate::message::{Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError};
 
 /// The one bit of the packet mark that the proxy uses.
-pub(crate) const PACKET_MARK: u32 = 0x0010_0000;
+pub const PACKET_MARK: u32 = 0x0010_0000;
 
-const NETLINK_ROUTE: isize = 0;
 const NEW_ROUTE: u16 = 24;
 const DELETE_ROUTE: u16 = 25;
 const NEW_RULE: u16 = 32;
@@ -30,7 +30,10 @@ const SCOPE_HOST: u8 = 254;
 const PROTOCOL_STATIC: u8 = 4;
 
 /// Adds the rule and the routes. Existing ones stay.
-pub(crate) fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
+///
+/// # Errors
+/// The kernel refused a request.
+pub fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
     let create = NLM_F_CREATE | NLM_F_REPLACE;
     send("add the route for marked packets", NEW_ROUTE, create, &marked_route())?;
     send("add the route for Services", NEW_ROUTE, create, &service_route(services))?;
@@ -39,16 +42,22 @@ pub(crate) fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
 }
 
 /// Removes the rule and the routes. It is not an error if they do not exist.
-pub(crate) fn remove_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
-    let no_such_route = nix::libc::ESRCH;
-    let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule());
-    let rule = ignore_errno(rule, nix::libc::ENOENT);
-    let marked = ignore_errno(
-        send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route()),
-        no_such_route,
-    );
+///
+/// # Errors
+/// The kernel refused a request.
+pub fn remove_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
     let service = send("delete the route for Services", DELETE_ROUTE, 0, &service_route(services));
-    rule.and(marked).and(ignore_errno(service, no_such_route))
+    remove_mark_routing().and(ignore_errno(service, nix::libc::ESRCH))
+}
+
+/// Removes the part that does not depend on the Service network, if it exists.
+///
+/// # Errors
+/// The kernel refused a request.
+pub fn remove_mark_routing() -> Result<(), NetlinkError> {
+    let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule());
+    let route = send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route());
+    ignore_errno(rule, nix::libc::ENOENT).and(ignore_errno(route, nix::libc::ESRCH))
 }
 
 fn ignore_errno(result: Result<(), NetlinkError>, errno: i32) -> Result<(), NetlinkError> {

@@ -1,0 +1,13 @@
+//! The netlink client that the proxy and the runtime share: nftables, the policy routing of
+//! Services, and notifications of changes. It needs no program of the host.
+//!
+//! Every call acts on the network namespace of the calling thread.
+
+mod message;
+mod network_watch;
+
+pub mod nftables;
+pub mod policy_routing;
+
+pub use message::{Attributes, NetlinkError};
+pub use network_watch::NetworkWatch;

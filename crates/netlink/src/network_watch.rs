@@ -1,0 +1,76 @@
+//! Tells when to check the host's network configuration, which other programs change too.
+//!
+//! The kernel's notifications only wake the caller, who then compares the whole state. A lost one
+//! therefore does no harm. The caller must write only differences, or it would wake itself forever.
+
+use std::io;
+use std::time::Duration;
+
+use netlink_sys::Socket;
+use netlink_sys::protocols::{NETLINK_NETFILTER, NETLINK_ROUTE};
+use nix::libc;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::time::{Instant, sleep_until};
+
+/// Lets the other program finish, and bounds the rate of checks.
+const SETTLE_TIME: Duration = Duration::from_millis(500);
+/// The interval of checks without a notification. iptables-legacy sends none.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// More notifications than a socket's buffer holds.
+const MAX_DISCARDED: usize = 4096;
+
+const ROUTE_GROUPS: [u32; 4] =
+    [libc::RTNLGRP_LINK, libc::RTNLGRP_IPV4_ROUTE, libc::RTNLGRP_IPV4_RULE, libc::RTNLGRP_IPV4_NETCONF];
+const NETFILTER_GROUPS: [u32; 1] = [libc::NFNLGRP_NFTABLES as u32];
+
+/// Watches links, routes, routing rules, the sysctls of forwarding, and nftables.
+pub struct NetworkWatch {
+    sockets: Option<[AsyncFd<Socket>; 2]>,
+    next_check: Instant,
+}
+
+impl NetworkWatch {
+    /// Subscribes to the kernel's notifications. If that fails, only the periodic check remains.
+    pub fn start() -> Self {
+        let sockets = subscribe(NETLINK_ROUTE, &ROUTE_GROUPS)
+            .and_then(|routes| Ok([routes, subscribe(NETLINK_NETFILTER, &NETFILTER_GROUPS)?]))
+            .inspect_err(|error| tracing::warn!(%error, "cannot watch the host's network; polling it"));
+        Self { sockets: sockets.ok(), next_check: Instant::now() + CHECK_INTERVAL }
+    }
+
+    /// Waits until a check is due. Canceling the wait neither loses nor delays the check.
+    pub async fn check_due(&mut self) {
+        if let Some([routes, netfilter]) = &self.sockets {
+            tokio::select! {
+                _ = routes.readable() => {}
+                _ = netfilter.readable() => {}
+                () = sleep_until(self.next_check) => {}
+            }
+            self.next_check = self.next_check.min(Instant::now() + SETTLE_TIME);
+        }
+        sleep_until(self.next_check).await;
+        self.sockets.iter().flatten().for_each(discard_notifications);
+        self.next_check = Instant::now() + CHECK_INTERVAL;
+    }
+}
+
+fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
+    let mut socket = Socket::new(protocol)?;
+    socket.bind_auto()?;
+    socket.set_non_blocking(true)?;
+    socket.set_no_enobufs(true)?;
+    for group in groups {
+        socket.add_membership(*group)?;
+    }
+    AsyncFd::with_interest(socket, Interest::READABLE)
+}
+
+fn discard_notifications(socket: &AsyncFd<Socket>) {
+    for _ in 0..MAX_DISCARDED {
+        // The kernel drops the part of a datagram that does not fit.
+        if socket.try_io(Interest::READABLE, |socket| socket.recv(&mut &mut [0_u8; 1][..], 0)).is_err() {
+            return;
+        }
+    }
+}
