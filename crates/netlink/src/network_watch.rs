@@ -55,6 +55,7 @@ impl NetworkWatch {
     }
 }
 
+#[allow(unsafe_code, reason = "tokio has no safe way to watch a foreign socket")]
 fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
     let mut socket = Socket::new(protocol)?;
     socket.bind_auto()?;
@@ -63,7 +64,8 @@ fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
     for group in groups {
         socket.add_membership(*group)?;
     }
-    AsyncFd::with_interest(socket, Interest::READABLE)
+    // SAFETY: the socket owns its descriptor, and nothing replaces or closes it.
+    Ok(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?)
 }
 
 fn discard_notifications(socket: &AsyncFd<Socket>) {

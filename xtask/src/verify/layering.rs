@@ -25,7 +25,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("apiserver", &["api", "kinds", "rpc", "schema", "state"]),
     ("master", &["api", "apiserver", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
     ("agent", &["api", "client", "kinds", "netlink", "rpc", "runtime"]),
-    ("proxy", &["api", "client", "datagram", "dataplane", "netlink"]),
+    ("proxy", &["client", "datagram", "dataplane", "netlink"]),
     ("ingress", &["api", "client", "dataplane"]),
     ("dns", &["api", "client", "datagram", "dataplane"]),
     ("ctl", &["api", "client", "kinds", "rpc", "schema", "why"]),
