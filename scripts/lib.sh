@@ -21,7 +21,7 @@ PACKAGES=(
 
 # Additional packages for the tests.
 TEST_PACKAGES=(
-    strace:strace nftables:nft jq:jq openssl:openssl dnsutils:dig zsh:zsh fish:fish
+    strace:strace nftables:nft iptables:iptables-legacy jq:jq openssl:openssl dnsutils:dig zsh:zsh fish:fish
     nghttp2-client:h2load dnsperf:dnsperf docker-registry:docker-registry skopeo:skopeo
 )
 

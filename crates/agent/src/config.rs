@@ -10,6 +10,7 @@ use xebec_runtime::image::RegistriesConfig;
 
 use crate::error::AgentError;
 use crate::node::eviction_thresholds::EvictionConfig;
+use crate::node::network_config::NetworkConfig;
 
 /// The default limit of processes and threads in a pod. It matches large managed Kubernetes services: far
 /// above what a server needs, and far below the limit of a host.
@@ -39,6 +40,9 @@ pub struct AgentConfig {
     /// A `registries.yaml` to read instead of the default ones.
     #[serde(default)]
     pub registries_file: Option<PathBuf>,
+    /// The way to other nodes' pods, and the host's firewall.
+    #[serde(default)]
+    pub network: NetworkConfig,
     /// Labels that the node sets on itself.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
@@ -112,6 +116,7 @@ mod tests {
         for (text, expected) in [
             (format!("{valid}lables = {{}}\n"), "unknown field `lables`"),
             (valid.replace("\"10.0.0.2:6443\"", ""), "masters: list at least one"),
+            (format!("{valid}network.routing = \"bgp\"\n"), "expected `tunnel` or `direct`"),
             (valid.replace("n1", "N 1"), "name = \"N 1\""),
             (format!("{valid}labels = {{ \"my zone\" = \"a\" }}\n"), "\"my zone\" is not a valid label key"),
             (format!("{valid}labels = {{ zone = \"a b\" }}\n"), "\"zone\" = \"a b\": a valid label must"),

@@ -91,6 +91,10 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
         certificate: String::from_utf8_lossy(&certificate).into_owned(),
     };
     let response = send_join_request(&config.masters, ca_hash, request).await?;
+    // A node that has run with these networks only warns about them.
+    if join_state == JoinState::New {
+        xebec_runtime::check_cluster_networks(&response.pod_cidr, &response.service_cidr).await?;
+    }
     pki.write("ca.crt", response.ca_certificate.as_bytes())?;
     pki.write("node.crt", response.certificate.as_bytes())?;
     tracing::info!(node = config.name, "joined");

@@ -29,6 +29,7 @@ pub use error::AgentError;
 pub use join::masters::client;
 pub use join::needs_token;
 pub use node::eviction_thresholds::EvictionConfig;
+pub use node::network_config::{NetworkConfig, PodRouting};
 pub use registries::load_registries;
 pub use run::run;
 

@@ -6,6 +6,7 @@ pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
 pub(crate) mod meminfo;
 pub(crate) mod network;
+pub(crate) mod network_config;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
 

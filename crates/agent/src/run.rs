@@ -87,6 +87,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         client: client.clone(),
         runtime,
         cluster_cidr: session.cluster_cidr.subscribe(),
+        manage_firewall: config.network.manage_firewall,
     };
     tasks.spawn(session.run());
     tasks.spawn(node_reporter(&config, &client, &clock, &host, pressure).run(stop.clone()));
@@ -213,6 +214,7 @@ pub(crate) fn node_reporter(
     NodeReporter {
         name: config.name.clone(),
         address: config.address,
+        routing: config.network.routing,
         configured_labels: config.labels.clone(),
         client: client.clone(),
         clock: clock.clone(),

@@ -69,6 +69,9 @@ pub enum RuntimeError {
     /// The pod network could not be configured, or has no free address.
     #[error("pod network: {0}")]
     Network(String),
+    /// A network of the cluster overlaps one of the host.
+    #[error("{0}")]
+    NetworkOverlap(String),
     /// The shim returned an error or an unexpected response.
     #[error("shim of pod {pod_uid}: {message}")]
     Shim {
@@ -107,7 +110,9 @@ impl RuntimeError {
             RuntimeError::Image { .. } => "ErrImagePull",
             RuntimeError::Invalid(_) | RuntimeError::Exists { .. } => "CreateContainerConfigError",
             RuntimeError::Start { .. } => "StartError",
-            RuntimeError::Network(_) | RuntimeError::NoSandbox { .. } => "CreatePodSandboxError",
+            RuntimeError::Network(_) | RuntimeError::NetworkOverlap(_) | RuntimeError::NoSandbox { .. } => {
+                "CreatePodSandboxError"
+            }
             RuntimeError::NoContainer { .. }
             | RuntimeError::ExecTimeout { .. }
             | RuntimeError::Connect { .. }

@@ -137,6 +137,11 @@ impl FakeRuntime {
         std::mem::take(&mut self.lock().calls)
     }
 
+    /// Makes the next `set_network` fail with this message.
+    pub fn fail_network_once(&self, message: &str) {
+        self.lock().fail_network = Some(message.to_owned());
+    }
+
     /// The last value passed to `set_network`.
     pub fn network(&self) -> NodeNetwork {
         self.lock().network.clone()
@@ -294,6 +299,9 @@ impl Runtime for FakeRuntime {
     }
 
     async fn set_network(&self, network: NodeNetwork) -> Result<(), RuntimeError> {
+        if let Some(message) = self.lock().fail_network.take() {
+            return Err(RuntimeError::Network(message));
+        }
         self.lock().network = network;
         Ok(())
     }

@@ -28,6 +28,7 @@ pub mod runtime;
 pub use disk::{DiskUsage, disk_usage};
 pub use durable::write_durably;
 pub use error::RuntimeError;
+pub use network::{check_cluster_networks, remove_firewall_rules, remove_host_network};
 pub use node::{NodeRuntime, RuntimeConfig};
 pub use resolv_conf::host_resolv_conf;
 pub use runtime::{

@@ -2,14 +2,23 @@
 //!
 //! A pod has a /32 address on a veth pair, and a default route through 169.254.1.1. No interface
 //! has this address: a permanent neighbor entry maps it to the host end of the pair. The host has
-//! a /32 route to each pod, and a route to the pod CIDR of each other node, either through that
-//! node's address if it is on-link, or else through a VXLAN tunnel. All changes use rtnetlink in
-//! the agent's network namespace. Existing interfaces are found by name, and routes by their
-//! protocol number.
+//! a /32 route to each pod, and a route to the pod CIDR of each other node, through a VXLAN
+//! tunnel or through that node's address. All changes use netlink in the agent's network namespace.
+//! Existing interfaces are found by name, and routes by their protocol number.
+//!
+//! [`PodNetwork::set`] compares the kernel's state with the desired one, so calling it again
+//! restores what other programs removed. If nothing differs, it wakes no `NetworkWatch`.
 
 mod addresses;
+mod firewall;
+mod host_links;
+mod host_routes;
+mod host_state;
+mod overlap;
 mod peer_ranges;
 mod pod_range;
+mod removal;
+mod route_plan;
 mod routes;
 mod tunnel;
 mod veth;
@@ -18,8 +27,17 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use ipnet::Ipv4Net;
+use tokio_util::task::AbortOnDropHandle;
 
 use self::addresses::PodAddresses;
+pub use self::firewall::remove_firewall_rules;
+use self::firewall::{Firewall, TableSettings};
+use self::host_state::HostState;
+pub use self::overlap::check_cluster_networks;
+pub use self::removal::remove_host_network;
 use crate::{NodeNetwork, RuntimeError};
 
 /// The fix for a Node with an unusable pod CIDR.
@@ -28,34 +46,76 @@ const INVALID_CIDR_ADVICE: &str = "delete the Node, so that its agent registers 
 /// The node's pod network and the addresses of its pods.
 pub(crate) struct PodNetwork {
     addresses: Mutex<PodAddresses>,
+    /// The MTU of new pods.
+    mtu: AtomicU32,
+    last_sync: tokio::sync::Mutex<LastSync>,
+}
+
+/// What one call of [`PodNetwork::set`] leaves for the next.
+#[derive(Default)]
+struct LastSync {
+    firewall: Firewall,
+    /// A problem is logged once for as long as it lasts.
+    warnings: Vec<String>,
 }
 
 impl PodNetwork {
     /// Reads the stored address assignments from `data_dir`.
     pub(crate) fn open(data_dir: &Path) -> PodNetwork {
-        PodNetwork { addresses: Mutex::new(PodAddresses::open(&data_dir.join("addresses.json"))) }
+        PodNetwork {
+            addresses: Mutex::new(PodAddresses::open(&data_dir.join("addresses.json"))),
+            mtu: AtomicU32::new(route_plan::DEFAULT_MTU),
+            last_sync: Default::default(),
+        }
     }
 
-    /// Sets the routes for the pod CIDRs of this node and of the others. Logs and skips invalid
-    /// CIDRs.
+    /// Sets the routes, the tunnel, the sysctls and the firewall rules. Logs and skips invalid CIDRs.
     pub(crate) async fn set(&self, network: &NodeNetwork) -> Result<(), RuntimeError> {
-        let mut own = Vec::new();
-        for text in network.pod_cidrs.iter().filter(|range| !range.contains(':')) {
-            match pod_range::parse(text) {
-                Ok(range) => own.push(range),
-                Err(reason) => {
-                    tracing::error!(reason, "this node's pod CIDR is invalid: {INVALID_CIDR_ADVICE}")
-                }
-            }
+        let mut last = self.last_sync.lock().await;
+        let mut warnings = routes::enable_forwarding();
+        let outcome = self.sync(network, &mut last.firewall, &mut warnings).await;
+        for warning in warnings.iter().filter(|warning| !last.warnings.contains(warning)) {
+            tracing::warn!("{warning}");
         }
-        let cluster = network.cluster_cidr.as_ref().and_then(|text| pod_range::parse(text).ok());
+        last.warnings = warnings;
+        outcome
+    }
+
+    /// A part that fails does not hold up the others.
+    async fn sync(
+        &self,
+        network: &NodeNetwork,
+        firewall: &mut Firewall,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), RuntimeError> {
+        let own = own_ranges(network, warnings);
+        let cluster =
+            network.cluster_cidr.as_ref().and_then(|text| text.parse().ok()).as_ref().map(Ipv4Net::trunc);
         let peers = peer_ranges::select_routable(&own, cluster, &network.peers);
         for reason in &peers.rejected {
-            tracing::error!(reason, "cannot route to the pods of another node: {INVALID_CIDR_ADVICE}");
+            warnings.push(format!("cannot route to {reason}: {INVALID_CIDR_ADVICE}"));
         }
+        let host = HostState::read().await?;
+        warnings.extend(overlap::warnings(&host, cluster));
+        let plan = host.plan(network, &peers.routed).await;
+        self.mtu.store(plan.mtu, Ordering::Relaxed);
         self.lock().set_ranges(own.clone());
-        routes::enable_forwarding();
-        routes::set(&own, &peers.routed).await
+
+        let source = host.local_route(network.address).map(|route| route.destination.addr());
+        let mut outcome = routes::set(&host, &own, source, &plan).await;
+        let pods = self.lock().assigned();
+        for (pod_uid, ip) in pods {
+            outcome = outcome.and(veth::restore_host_end(&host, &veth::host_name(&pod_uid), ip).await);
+        }
+        // The rules of an earlier agent stay until a master has sent the pod network.
+        let Some(pods) = cluster else { return outcome };
+        let settings = TableSettings {
+            pods,
+            nodes: peers.routed.iter().map(|(_, node)| *node).collect(),
+            has_direct_routes: !plan.direct.is_empty(),
+            manage_firewall: network.manage_firewall,
+        };
+        outcome.and(firewall.sync(settings, warnings).await)
     }
 
     /// Returns the pod's address, or assigns one.
@@ -65,7 +125,7 @@ impl PodNetwork {
 
     /// Connects the network namespace of a process to the pod network.
     pub(crate) async fn attach(&self, pod_uid: &str, pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
-        veth::attach(&veth::host_name(pod_uid), pid, ip).await
+        veth::attach(&veth::host_name(pod_uid), pid, ip, self.mtu.load(Ordering::Relaxed)).await
     }
 
     /// Disconnects a pod and releases its address. Idempotent.
@@ -84,11 +144,28 @@ impl PodNetwork {
     }
 }
 
+/// Parses this node's IPv4 pod CIDRs.
+fn own_ranges(network: &NodeNetwork, warnings: &mut Vec<String>) -> Vec<Ipv4Net> {
+    let mut own = Vec::new();
+    for text in network.pod_cidrs.iter().filter(|range| !range.contains(':')) {
+        match pod_range::parse(text) {
+            Ok(range) => own.push(range),
+            Err(reason) => {
+                warnings.push(format!("this node's pod CIDR is invalid: {reason}: {INVALID_CIDR_ADVICE}"))
+            }
+        }
+    }
+    own
+}
+
+/// Serves an rtnetlink connection until it is dropped.
+type ConnectionTask = AbortOnDropHandle<()>;
+
 /// Opens an rtnetlink connection and runs it in a task.
-fn connect() -> Result<(rtnetlink::Handle, tokio::task::JoinHandle<()>), RuntimeError> {
+fn connect() -> Result<(rtnetlink::Handle, ConnectionTask), RuntimeError> {
     let (connection, handle, _) = rtnetlink::new_connection()
         .map_err(|error| RuntimeError::Network(format!("opening rtnetlink: {error}")))?;
-    Ok((handle, tokio::spawn(connection)))
+    Ok((handle, AbortOnDropHandle::new(tokio::spawn(connection))))
 }
 
 /// Adds the failed operation to an error.
@@ -96,10 +173,10 @@ fn network_error(operation: &str) -> impl Fn(rtnetlink::Error) -> RuntimeError +
     move |error| RuntimeError::Network(format!("{operation}: {error}"))
 }
 
-/// The errno of a netlink error, as a positive number.
-fn errno(error: &rtnetlink::Error) -> Option<i32> {
-    match error {
-        rtnetlink::Error::NetlinkError(message) => Some(message.raw_code().abs()),
-        _ => None,
+/// Treats one errno as success.
+fn ignore_errno(outcome: Result<(), rtnetlink::Error>, errno: i32) -> Result<(), rtnetlink::Error> {
+    match outcome {
+        Err(rtnetlink::Error::NetlinkError(message)) if message.raw_code() == -errno => Ok(()),
+        other => other,
     }
 }

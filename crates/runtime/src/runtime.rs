@@ -1,5 +1,6 @@
 //! The interface between the agent and the container runtime, and the types of its streams.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -71,7 +72,8 @@ pub trait Runtime: Send + Sync + 'static {
     fn events(&self) -> broadcast::Receiver<RuntimeEvent>;
 
     /// Sets the pod CIDRs of this node and the others, and removes obsolete routes. Before the
-    /// first call, only pods with `hostNetwork` can be created.
+    /// first call, only pods with `hostNetwork` can be created. Each call also restores the routes and
+    /// firewall rules that other programs removed.
     async fn set_network(&self, network: NodeNetwork) -> Result<(), RuntimeError>;
 
     /// Finds an image by name. `None` if it is not on this node.
@@ -156,6 +158,12 @@ pub struct NodeNetwork {
     pub peers: Vec<(String, IpAddr)>,
     /// The cluster's pod network, if it is known. CIDRs outside of it are not routed.
     pub cluster_cidr: Option<String>,
+    /// The address of this node.
+    pub address: Option<IpAddr>,
+    /// The nodes that ask for the tunnel, which may include this one.
+    pub tunnel_nodes: BTreeSet<IpAddr>,
+    /// Whether to make the host's firewalls accept the cluster's traffic.
+    pub manage_firewall: bool,
 }
 
 /// A notification that a sandbox changed.

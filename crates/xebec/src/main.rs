@@ -48,7 +48,7 @@ enum XebecCommand {
     },
     /// Run a node's Service proxy (used by the kube-proxy pods). Configured by environment variables.
     Proxy {
-        /// Remove the kernel state that a killed proxy left behind, then exit.
+        /// Remove the kernel state that a killed proxy left behind and the node's firewall rules, then exit.
         #[arg(long)]
         clean_up: bool,
     },
@@ -153,5 +153,8 @@ async fn run_dns(stop: CancellationToken) -> anyhow::Result<()> {
 
 fn clean_up_proxy() -> anyhow::Result<()> {
     let services = xebec_proxy::service_cidr(environment_variable)?;
-    Ok(xebec_proxy::clean_up(services)?)
+    xebec_proxy::clean_up(services)?;
+    // Scripts rely on this command to leave no firewall rule, the masquerade included.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    Ok(runtime.block_on(xebec_runtime::remove_firewall_rules())?)
 }

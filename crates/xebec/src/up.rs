@@ -102,6 +102,7 @@ async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Resu
         images_dir: args.images.clone(),
         registries: Default::default(),
         registries_file: args.registries.clone(),
+        network: Default::default(),
         labels: Default::default(),
         eviction: xebec_agent::EvictionConfig::for_shared_disk(),
         pod_pids_limit: xebec_agent::DEFAULT_POD_PIDS_LIMIT,

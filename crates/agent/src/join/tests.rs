@@ -151,6 +151,7 @@ impl TestNode {
             images_dir: None,
             registries: Default::default(),
             registries_file: None,
+            network: Default::default(),
             labels: Default::default(),
             pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
             eviction: Default::default(),

@@ -1,16 +1,26 @@
 //! Configures the pod network from the Node objects: the ranges of this node and the routes to the others.
+//! Sets it again whenever the host's network changes, which restores what other programs removed.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::OptionFuture;
 use serde_json::Value;
 use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_kinds::resource_table;
+use xebec_netlink::NetworkWatch;
 use xebec_runtime::{NodeNetwork, Runtime};
+
+use super::network_config::{PodRouting, ROUTING_ANNOTATION};
+
+/// The pause after a failure, which doubles up to the maximum.
+const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Keeps the runtime's pod network up to date.
 pub(crate) struct NetworkSync {
@@ -19,6 +29,7 @@ pub(crate) struct NetworkSync {
     pub(crate) runtime: Arc<dyn Runtime>,
     /// The range of all pod addresses; empty until a master sends it.
     pub(crate) cluster_cidr: watch::Receiver<String>,
+    pub(crate) manage_firewall: bool,
 }
 
 impl NetworkSync {
@@ -26,21 +37,35 @@ impl NetworkSync {
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         let nodes = resource_table::find("", "nodes").expect("a built-in kind");
         let (cache, mut changes) = Cache::start(self.client.clone(), CacheSelection::all(nodes));
-        let mut applied = NodeNetwork::default();
+        if stop.run_until_cancelled(cache.synced()).await != Some(true) {
+            return;
+        }
+        let mut host = NetworkWatch::start();
+        // The network that was set last, whatever the outcome. `None` asks for another attempt.
+        let mut attempted = None;
+        let (mut retry_at, mut retry_delay) = (None, MIN_RETRY_DELAY);
         loop {
             let range = self.cluster_cidr.borrow_and_update().clone();
-            let desired = pod_network(&self.node_name, &range, &cache.list());
-            if cache.is_synced() && desired != applied {
-                match self.runtime.set_network(desired.clone()).await {
-                    Ok(()) => applied = desired,
-                    Err(error) => tracing::error!(%error, "failed to configure the pod network"),
-                }
+            let desired = NodeNetwork {
+                manage_firewall: self.manage_firewall,
+                ..pod_network(&self.node_name, &range, &cache.list())
+            };
+            if attempted.as_ref() != Some(&desired) {
+                (retry_at, retry_delay) = match self.runtime.set_network(desired.clone()).await {
+                    Ok(()) => (None, MIN_RETRY_DELAY),
+                    Err(error) => {
+                        tracing::error!(%error, "failed to configure the pod network; retrying");
+                        (Some(Instant::now() + retry_delay), (retry_delay * 2).min(MAX_RETRY_DELAY))
+                    }
+                };
+                attempted = Some(desired);
             }
             tokio::select! {
                 // The whole list is read again, even if changes were missed.
                 _ = changes.recv() => {}
                 Ok(()) = self.cluster_cidr.changed() => {}
-                () = tokio::time::sleep(Duration::from_secs(1)), if !cache.is_synced() || applied.pod_cidrs.is_empty() => {}
+                () = host.check_due() => attempted = None,
+                Some(()) = OptionFuture::from(retry_at.map(sleep_until)) => attempted = None,
                 () = stop.cancelled() => return,
             }
         }
@@ -57,7 +82,12 @@ fn pod_network(node_name: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> No
     for node in nodes {
         let cidrs = node.get(&["spec", "podCIDRs"]).and_then(Value::as_array);
         let cidrs = cidrs.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned);
+        // This node's setting comes from its Node too, so that both ends switch on the same event.
+        if node.text(&["metadata", "annotations", ROUTING_ANNOTATION]) == PodRouting::Tunnel.as_str() {
+            network.tunnel_nodes.extend(internal_ip(node));
+        }
         if node.name() == node_name {
+            network.address = internal_ip(node);
             network.pod_cidrs = cidrs.collect();
         } else if let Some(address) = internal_ip(node) {
             network.peers.extend(cidrs.map(|cidr| (cidr, address)));
@@ -74,8 +104,33 @@ fn internal_ip(node: &Object) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use xebec_client::fake::{FakeMaster, client_for};
+    use xebec_runtime::fake::FakeRuntime;
 
     use super::*;
+
+    #[tokio::test]
+    async fn failure_is_retried_without_a_change() {
+        let (api, runtime) = (FakeMaster::start().await, Arc::new(FakeRuntime::new()));
+        runtime.fail_network_once("no buffer space");
+        let (_sender, cluster_cidr) = watch::channel("10.42.0.0/16".to_owned());
+        let sync = NetworkSync {
+            node_name: "n1".to_owned(),
+            client: client_for(&[&api]),
+            runtime: runtime.clone(),
+            cluster_cidr,
+            manage_firewall: true,
+        };
+        let mut running = Box::pin(sync.run(CancellationToken::new()));
+        // Earlier than the periodic check.
+        let deadline = Instant::now() + Duration::from_secs(25);
+        while runtime.network().cluster_cidr.is_none() && Instant::now() < deadline {
+            tokio::time::timeout(Duration::from_millis(50), &mut running)
+                .await
+                .expect_err("it keeps running");
+        }
+        assert_eq!(runtime.network().cluster_cidr.as_deref(), Some("10.42.0.0/16"));
+    }
 
     #[test]
     fn older_node_keeps_a_duplicate_range() {
@@ -100,6 +155,8 @@ mod tests {
             pod_cidrs: vec!["10.42.1.0/24".to_owned()],
             peers: peers.to_vec(),
             cluster_cidr: Some("10.42.0.0/16".to_owned()),
+            address: "192.0.2.1".parse().ok(),
+            ..NodeNetwork::default()
         };
         assert_eq!(pod_network("n1", "10.42.0.0/16", &nodes), expected);
         assert_eq!(pod_network("n1", "", &nodes), NodeNetwork { cluster_cidr: None, ..expected });

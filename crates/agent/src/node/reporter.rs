@@ -16,6 +16,7 @@ use xebec_kinds::resource_table;
 
 use super::RUNTIME_HANDLER;
 use super::capacity::CapacityReader;
+use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::pressure::NodePressure;
 use crate::clock::Clock;
 
@@ -28,6 +29,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct NodeReporter {
     pub(crate) name: String,
     pub(crate) address: IpAddr,
+    pub(crate) routing: PodRouting,
     pub(crate) configured_labels: BTreeMap<String, String>,
     pub(crate) client: Client,
     pub(crate) clock: Clock,
@@ -87,6 +89,12 @@ impl NodeReporter {
                 Err(error) => return Err(error),
             }
         }
+        if stored.text(&["metadata", "annotations", ROUTING_ANNOTATION]) != self.routing.as_str() {
+            let annotations = json!({ROUTING_ANNOTATION: self.routing.as_str()});
+            self.client
+                .patch(resource, "", name, &Patch::Merge(json!({"metadata": {"annotations": annotations}})))
+                .await?;
+        }
         let expected = self.status(&stored, self.clock.now());
         if is_current(&stored, &expected) {
             return Ok(());
@@ -117,6 +125,7 @@ impl NodeReporter {
         node.set(&["apiVersion"], "v1");
         node.set(&["kind"], "Node");
         node.set(&["metadata"], json!({"name": self.name, "labels": self.labels()}));
+        node.set(&["metadata", "annotations", ROUTING_ANNOTATION], self.routing.as_str());
         node.set(&["spec"], json!({}));
         node
     }

@@ -45,7 +45,8 @@ async fn refused_label_does_not_block_the_status() {
     let node = |cluster: &TestCluster| cluster.api.store.get("nodes", "", "n1").expect("a node");
     cluster.until("the status", |cluster| node(cluster).get(&["status", "capacity"]).is_some()).await;
     let calls = cluster.api.take_calls().into_iter().filter(|call| call.ends_with(" /n1"));
-    let expected = ["get nodes /n1", "patch nodes /n1", "patch nodes/status /n1"];
+    // The second patch is for the annotation.
+    let expected = ["get nodes /n1", "patch nodes /n1", "patch nodes /n1", "patch nodes/status /n1"];
     assert_eq!(calls.collect::<Vec<_>>(), expected);
     cluster
         .until("the labels", |cluster| node(cluster).labels().any(|label| label == ("tier", "front")))

@@ -64,6 +64,7 @@ impl TestCluster {
             images_dir: None,
             registries: Default::default(),
             registries_file: None,
+            network: Default::default(),
             labels: [("tier".to_owned(), "front".to_owned())].into(),
             eviction,
             pod_pids_limit: 4096,

@@ -25,6 +25,7 @@ pub(super) struct FakeState {
     pub(super) sandboxes: BTreeMap<String, FakeSandbox>,
     pub(super) calls: Vec<String>,
     pub(super) network: NodeNetwork,
+    pub(super) fail_network: Option<String>,
     /// Memory usage in bytes, by pod and container id.
     pub(super) memory: BTreeMap<(String, String), u64>,
     /// The number of assigned addresses. They are never reused.

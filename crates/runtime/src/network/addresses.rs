@@ -47,6 +47,11 @@ impl PodAddresses {
         self.ranges = ranges;
     }
 
+    /// The address of each pod, by its uid.
+    pub(super) fn assigned(&self) -> BTreeMap<String, Ipv4Addr> {
+        self.assigned.pods.clone()
+    }
+
     pub(super) fn allocate(&mut self, pod_uid: &str) -> Result<Ipv4Addr, RuntimeError> {
         if self.ranges.is_empty() {
             return Err(RuntimeError::Network("this node has no pod range yet".into()));

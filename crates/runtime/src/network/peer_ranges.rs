@@ -53,8 +53,7 @@ fn check(text: &str, cluster: Option<Ipv4Net>, taken: &BTreeMap<Ipv4Net, String>
     }
     // The accepted CIDRs do not overlap, so only the adjacent ones can overlap with this one.
     let adjacent = taken.range(..=range).next_back().into_iter().chain(taken.range(range..).next());
-    let overlaps = |other: &Ipv4Net| other.contains(&range) || range.contains(other);
-    match adjacent.into_iter().find(|(other, _)| overlaps(other)) {
+    match adjacent.into_iter().find(|(other, _)| pod_range::overlaps(range, **other)) {
         Some((other, owner)) => Err(format!("{range} overlaps {other}, the range of {owner}")),
         None => Ok(range),
     }

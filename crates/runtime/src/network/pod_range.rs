@@ -14,6 +14,11 @@ pub(super) fn parse(text: &str) -> Result<Ipv4Net, String> {
     Ok(range)
 }
 
+/// Whether two ranges share an address.
+pub(super) fn overlaps(one: Ipv4Net, other: Ipv4Net) -> bool {
+    one.contains(&other) || other.contains(&one)
+}
+
 /// The addresses for pods: all except the first, the last, and the second, which is reserved for
 /// the node.
 pub(super) fn pod_addresses(range: Ipv4Net) -> impl Iterator<Item = Ipv4Addr> {

@@ -3,31 +3,33 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use futures::TryStreamExt;
 use ipnet::Ipv4Net;
-use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteProtocol, RouteType};
-use rtnetlink::RouteMessageBuilder;
+use netlink_packet_route::route::{RouteMessage, RouteType};
+use rtnetlink::{Handle, RouteMessageBuilder};
 
-use super::{connect, errno, network_error, tunnel};
+use super::host_routes::{HostRoute, PROTOCOL};
+use super::host_state::HostState;
+use super::route_plan::RoutePlan;
+use super::{ignore_errno, network_error, tunnel};
 use crate::RuntimeError;
-
-/// The protocol number that marks routes of this runtime, as in /etc/iproute2/rt_protos.
-pub(super) const PROTOCOL: RouteProtocol = RouteProtocol::Other(118);
 
 /// The target of a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RouteTarget {
     Via(Ipv4Addr),
     /// Through the tunnel, to the endpoint with the first address of the CIDR.
-    Tunnel,
+    Tunnel {
+        device: u32,
+    },
     /// This node's own CIDR. Packets to unassigned addresses are rejected instead of leaving
     /// through the default route.
     Unreachable,
 }
 
 /// Enables forwarding and loose reverse path filtering in the agent's network namespace. If the
-/// values are already set, /proc/sys may be read-only.
-pub(super) fn enable_forwarding() {
+/// values are already set, /proc/sys may be read-only. Returns a warning for each failure.
+pub(super) fn enable_forwarding() -> Vec<String> {
+    let mut warnings = Vec::new();
     for (name, value) in [
         ("net/ipv4/ip_forward", "1"),
         ("net/ipv4/conf/all/rp_filter", "2"),
@@ -38,104 +40,83 @@ pub(super) fn enable_forwarding() {
         if current.trim() != value
             && let Err(error) = std::fs::write(&path, value)
         {
-            tracing::warn!(name, value, %error, "cannot set a sysctl; pods may not reach other nodes");
+            warnings
+                .push(format!("cannot set {path} to {value}, so pods may not reach other nodes: {error}"));
         }
     }
+    warnings
 }
 
-/// Synchronizes the routes: adds missing ones, replaces changed ones and removes obsolete ones.
-pub(super) async fn set(own: &[Ipv4Net], peers: &[(Ipv4Net, Ipv4Addr)]) -> Result<(), RuntimeError> {
-    let (handle, connection) = connect()?;
-    let set = sync_routes(&handle, own, peers).await;
-    connection.abort();
-    set
-}
-
-async fn sync_routes(
-    handle: &rtnetlink::Handle,
+/// Synchronizes the tunnel and the routes. `source` is the node's address, if the host has it.
+pub(super) async fn set(
+    host: &HostState,
     own: &[Ipv4Net],
-    peers: &[(Ipv4Net, Ipv4Addr)],
+    source: Option<Ipv4Addr>,
+    plan: &RoutePlan,
 ) -> Result<(), RuntimeError> {
     let mut desired: BTreeMap<Ipv4Net, RouteTarget> =
         own.iter().map(|range| (*range, RouteTarget::Unreachable)).collect();
-    let mut tunnel_peers = Vec::new();
-    for (range, node) in peers {
-        if !tunnel::needs_tunnel(handle, *node).await {
-            desired.insert(*range, RouteTarget::Via(*node));
-        } else if !own.is_empty() {
-            // Without its own CIDR, a node has no tunnel endpoint and no pods.
-            tunnel_peers.push((*range, *node));
-            desired.insert(*range, RouteTarget::Tunnel);
-        }
+    desired.extend(plan.direct.iter().map(|(range, node)| (*range, RouteTarget::Via(*node))));
+    let tunnel = tunnel::set(host, own.first().copied(), source, plan).await;
+    for (range, _) in &plan.tunneled {
+        let target = match tunnel {
+            Ok(Some(device)) => Some(RouteTarget::Tunnel { device }),
+            Ok(None) => None,
+            // The present route may still work.
+            Err(_) => range_routes(host).find(|route| route.destination == *range).map(target_of),
+        };
+        desired.extend(target.map(|target| (*range, target)));
     }
-    let device = tunnel::set(handle, own.first().copied(), &tunnel_peers).await?;
-    apply(handle, &desired, device).await
+    tunnel.and(apply(host, desired).await)
 }
 
-async fn apply(
-    handle: &rtnetlink::Handle,
-    desired: &BTreeMap<Ipv4Net, RouteTarget>,
-    tunnel: Option<u32>,
-) -> Result<(), RuntimeError> {
-    let filter = RouteMessageBuilder::<Ipv4Addr>::new().build();
-    let routes: Vec<RouteMessage> =
-        handle.route().get(filter).execute().try_collect().await.map_err(network_error("listing routes"))?;
-    // If the kernel rejects one route, the others are still set.
-    let mut first_error = None;
-    let mut present = BTreeMap::new();
-    for route in routes.into_iter().filter(|route| route.header.protocol == PROTOCOL) {
-        match parse_route(&route) {
-            // Skip the /32 routes of local pods.
-            Some((range, _)) if range.prefix_len() == 32 => {}
-            Some((range, target)) if desired.get(&range) == Some(&target) => {
-                present.insert(range, target);
-            }
-            _ => match handle.route().del(route).execute().await {
-                Err(error) if errno(&error) != Some(libc::ESRCH) => {
-                    first_error.get_or_insert(network_error("removing a route")(error));
-                }
-                _ => {}
-            },
+/// Adds missing routes, replaces changed ones and removes obsolete ones. If the kernel rejects one,
+/// the others are still set.
+async fn apply(host: &HostState, mut desired: BTreeMap<Ipv4Net, RouteTarget>) -> Result<(), RuntimeError> {
+    let mut outcome = Ok(());
+    for route in range_routes(host) {
+        if desired.get(&route.destination) == Some(&target_of(route)) {
+            desired.remove(&route.destination);
+        } else {
+            outcome = outcome.and(delete(&host.handle, route).await);
         }
     }
-    for (range, target) in desired.iter().filter(|(range, _)| !present.contains_key(range)) {
-        let added = handle.route().add(route_message(*range, *target, tunnel)).replace().execute().await;
-        if let Err(error) = added {
-            let operation = format!("adding the route to {range} ({target:?})");
-            first_error.get_or_insert(network_error(&operation)(error));
-        }
+    for (range, target) in desired {
+        let added = host.handle.route().add(route_message(range, target)).replace().execute().await;
+        let operation = format!("adding the route to {range} ({target:?})");
+        outcome = outcome.and(added.map_err(network_error(&operation)));
     }
-    first_error.map_or(Ok(()), Err)
+    outcome
 }
 
-fn route_message(range: Ipv4Net, target: RouteTarget, tunnel: Option<u32>) -> RouteMessage {
+/// Deletes a route, if it still exists.
+pub(super) async fn delete(handle: &Handle, route: &HostRoute) -> Result<(), RuntimeError> {
+    let deleted = handle.route().del(route.message.clone()).execute().await;
+    ignore_errno(deleted, libc::ESRCH).map_err(network_error("removing a route"))
+}
+
+/// Our routes, without the /32 routes of local pods.
+fn range_routes(host: &HostState) -> impl Iterator<Item = &HostRoute> {
+    host.routes.iter().filter(|route| route.leads_to_pods() && route.destination.prefix_len() < 32)
+}
+
+fn route_message(range: Ipv4Net, target: RouteTarget) -> RouteMessage {
     let builder = RouteMessageBuilder::<Ipv4Addr>::new()
         .destination_prefix(range.network(), range.prefix_len())
         .protocol(PROTOCOL);
     match target {
         RouteTarget::Via(node) => builder.gateway(node).build(),
-        RouteTarget::Tunnel => {
-            let index = tunnel.expect("there is a tunnel when a range is behind a router");
-            builder.gateway(range.network()).output_interface(index).onlink().build()
+        RouteTarget::Tunnel { device } => {
+            builder.gateway(range.network()).output_interface(device).onlink().build()
         }
         RouteTarget::Unreachable => builder.kind(RouteType::Unreachable).build(),
     }
 }
 
-fn parse_route(route: &RouteMessage) -> Option<(Ipv4Net, RouteTarget)> {
-    let mut base = None;
-    let mut target = (route.header.kind == RouteType::Unreachable).then_some(RouteTarget::Unreachable);
-    for attribute in &route.attributes {
-        match attribute {
-            RouteAttribute::Destination(RouteAddress::Inet(address)) => base = Some(*address),
-            RouteAttribute::Gateway(RouteAddress::Inet(node)) => target = Some(RouteTarget::Via(*node)),
-            _ => {}
-        }
+fn target_of(route: &HostRoute) -> RouteTarget {
+    match (route.gateway, route.interface) {
+        (Some(end), Some(device)) if end == route.destination.network() => RouteTarget::Tunnel { device },
+        (Some(node), _) => RouteTarget::Via(node),
+        (None, _) => RouteTarget::Unreachable,
     }
-    let range = Ipv4Net::new(base?, route.header.destination_prefix_length).ok()?;
-    if target == Some(RouteTarget::Via(range.network())) {
-        target = Some(RouteTarget::Tunnel);
-    }
-    // A pod's route has no gateway, only an interface.
-    Some((range, target.unwrap_or(RouteTarget::Unreachable)))
 }

@@ -1,54 +1,47 @@
-//! The VXLAN tunnel to nodes that are not on-link. The device exists only while there are such
-//! nodes.
+//! The VXLAN tunnel to other nodes. The device exists only while a route needs it.
 //!
 //! A node's tunnel endpoint has the first address of its pod CIDR, which no pod uses, and a
 //! hardware address derived from it. Each node can therefore compute all endpoints, and sets
-//! permanent neighbor and forwarding entries. No discovery or learning takes place. The proxy's
+//! permanent neighbor and forwarding entries. No discovery or learning takes place. The node's
 //! firewall rules drop packets to the tunnel port from addresses that belong to no node.
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use futures::TryStreamExt;
 use ipnet::Ipv4Net;
-use netlink_packet_route::link::{InfoVxlan, LinkAttribute};
+use netlink_packet_route::link::InfoVxlan;
 use netlink_packet_route::neighbour::NeighbourFlags;
-use netlink_packet_route::route::{RouteAttribute, RouteMessage};
-use rtnetlink::{Handle, LinkVxlan, RouteMessageBuilder};
+use rtnetlink::{LinkUnspec, LinkVxlan};
 use xebec_api::pod_tunnel::{NETWORK_ID, PORT};
 
-use super::{errno, network_error};
+use super::host_links::{self, TUNNEL_NAME};
+use super::host_state::HostState;
+use super::route_plan::RoutePlan;
+use super::{ignore_errno, network_error};
 use crate::RuntimeError;
 
-/// The name of the device, which differs from those of pod interfaces.
-const NAME: &str = "xebec.vxlan";
-/// 1,500 bytes minus the outer headers.
-const MTU: u32 = 1450;
-
-/// The other endpoints: each pod CIDR with its node.
-pub(super) type TunnelPeers<'a> = &'a [(Ipv4Net, Ipv4Addr)];
-
-/// Whether the route to a node uses a gateway. An unreachable node gets no tunnel, so that adding
-/// its route reports the error.
-pub(super) async fn needs_tunnel(handle: &Handle, node: Ipv4Addr) -> bool {
-    let query = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(node, 32).build();
-    let routes: Result<Vec<RouteMessage>, _> = handle.route().get(query).execute().try_collect().await;
-    let attributes = routes.into_iter().flatten().flat_map(|route| route.attributes);
-    attributes.into_iter().any(|attribute| matches!(attribute, RouteAttribute::Gateway(_)))
-}
-
-/// Sets the endpoints of the tunnel. `own` is this node's pod CIDR. Returns the index of the
-/// device, or `None` if no tunnel is needed.
+/// Sets the endpoints of the tunnel. Returns the index of the device, or `None` if no tunnel is
+/// needed.
+///
+/// `own` is this node's pod CIDR; without one, it has no endpoint and no pods. Packets leave from
+/// `source`, since other nodes drop those from any other address of this host.
 pub(super) async fn set(
-    handle: &Handle,
+    host: &HostState,
     own: Option<Ipv4Net>,
-    peers: TunnelPeers<'_>,
+    source: Option<Ipv4Addr>,
+    plan: &RoutePlan,
 ) -> Result<Option<u32>, RuntimeError> {
-    let (Some(own), false) = (own, peers.is_empty()) else {
-        remove(handle).await?;
+    let (Some(own), false) = (own, plan.tunneled.is_empty()) else {
+        remove(host).await?;
         return Ok(None);
     };
-    let index = device(handle, own).await?;
-    for (range, node) in peers {
+    let (handle, index) = (&host.handle, device(host, own, source).await?);
+    if !host.links.get(&index).is_some_and(|link| link.is_up && link.mtu == plan.mtu) {
+        let up = handle.link().set(LinkUnspec::new_with_index(index).mtu(plan.mtu).up().build()).execute();
+        up.await.map_err(network_error(&format!("starting the tunnel on UDP port {PORT}")))?;
+    }
+    let added = handle.address().add(index, IpAddr::V4(own.network()), 32).execute().await;
+    ignore_errno(added, libc::EEXIST).map_err(network_error("adding the tunnel's address"))?;
+    for (range, node) in &plan.tunneled {
         let end = IpAddr::V4(range.network());
         let entry = handle.neighbours().add(index, end).link_layer_address(&mac(*range));
         entry.replace().execute().await.map_err(network_error("adding a tunnel's neighbor entry"))?;
@@ -60,43 +53,28 @@ pub(super) async fn set(
 }
 
 /// Returns the device for this pod CIDR, and creates or replaces it if necessary.
-async fn device(handle: &Handle, own: Ipv4Net) -> Result<u32, RuntimeError> {
-    if let Some((index, address)) = find(handle).await {
-        if address == mac(own) {
-            return Ok(index);
-        }
-        remove(handle).await?;
+async fn device(host: &HostState, own: Ipv4Net, source: Option<Ipv4Addr>) -> Result<u32, RuntimeError> {
+    if let Some((index, link)) = host_links::find(&host.links, TUNNEL_NAME)
+        && link.mac == mac(own)
+        && link.tunnel_source == source
+    {
+        return Ok(index);
     }
-    let link = LinkVxlan::new(NAME, NETWORK_ID)
+    remove(host).await?;
+    let link = LinkVxlan::new(TUNNEL_NAME, NETWORK_ID)
         .port(PORT)
+        .local(source.unwrap_or(Ipv4Addr::UNSPECIFIED))
         .append_info_data(InfoVxlan::Learning(false))
         .address(mac(own).to_vec())
-        .mtu(MTU)
-        .up()
         .build();
-    handle.link().add(link).execute().await.map_err(network_error("creating the tunnel"))?;
-    let (index, _) = find(handle).await.ok_or_else(|| RuntimeError::Network(format!("finding {NAME}")))?;
-    let address = handle.address().add(index, IpAddr::V4(own.network()), 32).execute();
-    address.await.map_err(network_error("adding the tunnel's address"))?;
-    Ok(index)
+    let operation = "creating the tunnel (without the kernel module vxlan, set network.routing = \"direct\")";
+    host.handle.link().add(link).execute().await.map_err(network_error(operation))?;
+    host_links::index_by_name(TUNNEL_NAME)
 }
 
-async fn find(handle: &Handle) -> Option<(u32, Vec<u8>)> {
-    // An error means that the device does not exist.
-    let link = handle.link().get().match_name(NAME).execute().try_next().await.ok()??;
-    let address = link.attributes.iter().find_map(|attribute| match attribute {
-        LinkAttribute::Address(address) => Some(address.clone()),
-        _ => None,
-    });
-    Some((link.header.index, address.unwrap_or_default()))
-}
-
-async fn remove(handle: &Handle) -> Result<(), RuntimeError> {
-    let Some((index, _)) = find(handle).await else { return Ok(()) };
-    match handle.link().del(index).execute().await {
-        Err(error) if errno(&error) != Some(libc::ENODEV) => Err(network_error("removing the tunnel")(error)),
-        _ => Ok(()),
-    }
+async fn remove(host: &HostState) -> Result<(), RuntimeError> {
+    let Some((index, _)) = host_links::find(&host.links, TUNNEL_NAME) else { return Ok(()) };
+    host_links::delete(&host.handle, index).await
 }
 
 /// The locally administered hardware address of an endpoint, derived from its CIDR.

@@ -8,10 +8,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use netlink_packet_route::link::{InfoData, InfoVeth, LinkMessage};
 use netlink_packet_route::route::RouteScope;
 use nix::sched::{CloneFlags, setns};
-use rtnetlink::{LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
+use rtnetlink::{Handle, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
 
-use super::routes::PROTOCOL;
-use super::{connect, errno, network_error};
+use super::host_links::{self, POD_LINK_DIGITS, POD_LINK_PREFIX};
+use super::host_routes::PROTOCOL;
+use super::host_state::HostState;
+use super::{connect, ignore_errno, network_error};
 use crate::RuntimeError;
 use crate::image::Digest;
 
@@ -25,7 +27,7 @@ const POD_NAME: &str = "eth0";
 
 /// The name of the host end, at most 15 bytes. It is derived from the pod's uid.
 pub(super) fn host_name(pod_uid: &str) -> String {
-    format!("xbc{}", &Digest::from_bytes(pod_uid.as_bytes()).hex()[..11])
+    format!("{POD_LINK_PREFIX}{}", &Digest::from_bytes(pod_uid.as_bytes()).hex()[..POD_LINK_DIGITS])
 }
 
 /// The hardware address of the pod end, derived from its IP address as in CNI plugins.
@@ -36,50 +38,63 @@ fn pod_mac(ip: Ipv4Addr) -> [u8; 6] {
 
 /// Creates the pair with one end in the network namespace of the process, and configures both
 /// sides.
-pub(super) async fn attach(name: &str, pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
+pub(super) async fn attach(name: &str, pid: i32, ip: Ipv4Addr, mtu: u32) -> Result<(), RuntimeError> {
     detach(name).await?;
-    let (handle, connection) = connect()?;
-    let created = async {
-        handle
-            .link()
-            .add(pair(name, pid, ip))
-            .execute()
-            .await
-            .map_err(network_error("creating the veth pair"))?;
-        // Nobody else uses this name.
-        let index = nix::net::if_::if_nametoindex(name)
-            .map_err(|error| RuntimeError::Network(format!("finding {name}: {error}")))?;
-        handle
-            .neighbours()
-            .add(index, IpAddr::V4(ip))
-            .link_layer_address(&pod_mac(ip))
-            .replace()
-            .execute()
-            .await
-            .map_err(network_error("adding the host's neighbor entry"))?;
-        let route = RouteMessageBuilder::<Ipv4Addr>::new()
-            .destination_prefix(ip, 32)
-            .output_interface(index)
-            .scope(RouteScope::Link)
-            .protocol(PROTOCOL)
-            .build();
-        handle.route().add(route).replace().execute().await.map_err(network_error("adding the pod's route"))
-    };
-    let created = created.await;
-    connection.abort();
-    created?;
+    let (handle, _connection) = connect()?;
+    handle
+        .link()
+        .add(pair(name, pid, ip, mtu))
+        .execute()
+        .await
+        .map_err(network_error("creating the veth pair"))?;
+    // Nobody else uses this name.
+    let routed = route_to_pod(&handle, host_links::index_by_name(name)?, ip).await;
+    routed.map_err(network_error("adding the route to the pod"))?;
     configure_pod_end(pid, ip).await
 }
 
-fn pair(name: &str, pid: i32, ip: Ipv4Addr) -> LinkMessage {
+/// Restores the host's route to a pod, if another program removed it or took the link down.
+pub(super) async fn restore_host_end(host: &HostState, name: &str, ip: Ipv4Addr) -> Result<(), RuntimeError> {
+    let Some((index, _)) = host_links::find(&host.links, name) else { return Ok(()) };
+    if host.routes.iter().any(|route| route.interface == Some(index) && route.destination == ip.into()) {
+        return Ok(());
+    }
+    let restored = async {
+        host.handle.link().set(LinkUnspec::new_with_index(index).up().build()).execute().await?;
+        route_to_pod(&host.handle, index, ip).await
+    };
+    // The pod may have ended in the meantime.
+    ignore_errno(restored.await, libc::ENODEV).map_err(network_error("restoring the route to a pod"))
+}
+
+async fn route_to_pod(handle: &Handle, index: u32, ip: Ipv4Addr) -> Result<(), rtnetlink::Error> {
+    handle
+        .neighbours()
+        .add(index, IpAddr::V4(ip))
+        .link_layer_address(&pod_mac(ip))
+        .replace()
+        .execute()
+        .await?;
+    let route = RouteMessageBuilder::<Ipv4Addr>::new()
+        .destination_prefix(ip, 32)
+        .output_interface(index)
+        .scope(RouteScope::Link)
+        .protocol(PROTOCOL)
+        .build();
+    handle.route().add(route).replace().execute().await
+}
+
+fn pair(name: &str, pid: i32, ip: Ipv4Addr, mtu: u32) -> LinkMessage {
     let peer = LinkMessageBuilder::<LinkUnspec>::new()
         .name(POD_NAME)
         .address(pod_mac(ip).to_vec())
+        .mtu(mtu)
         .setns_by_pid(pid as u32)
         .build();
     LinkVeth::new(name, POD_NAME)
         .set_info_data(InfoData::Veth(InfoVeth::Peer(peer)))
         .address(HOST_MAC.to_vec())
+        .mtu(mtu)
         .up()
         .build()
 }
@@ -87,16 +102,9 @@ fn pair(name: &str, pid: i32, ip: Ipv4Addr) -> LinkMessage {
 /// Removes the pair. The kernel removes its routes and neighbor entries. Succeeds if the pair does
 /// not exist.
 pub(super) async fn detach(name: &str) -> Result<(), RuntimeError> {
-    let Ok(index) = nix::net::if_::if_nametoindex(name) else { return Ok(()) };
-    let (handle, connection) = connect()?;
-    let deleted = handle.link().del(index).execute().await;
-    connection.abort();
-    match deleted {
-        Err(error) if errno(&error) != Some(libc::ENODEV) => {
-            Err(network_error("removing the veth pair")(error))
-        }
-        _ => Ok(()),
-    }
+    let Ok(index) = host_links::index_by_name(name) else { return Ok(()) };
+    let (handle, _connection) = connect()?;
+    host_links::delete(&handle, index).await
 }
 
 /// Configures the pod end on a separate thread, which stays in the pod's network namespace.
@@ -119,9 +127,8 @@ fn enter_and_set_up(pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
 }
 
 async fn set_up(ip: Ipv4Addr) -> Result<(), RuntimeError> {
-    let (handle, connection) = connect()?;
-    let index = nix::net::if_::if_nametoindex(POD_NAME)
-        .map_err(|error| RuntimeError::Network(format!("finding {POD_NAME}: {error}")))?;
+    let (handle, _connection) = connect()?;
+    let index = host_links::index_by_name(POD_NAME)?;
     let add = handle.address().add(index, IpAddr::V4(ip), 32).execute();
     add.await.map_err(network_error("adding the pod's address"))?;
     let up = LinkUnspec::new_with_index(index).up().build();
@@ -141,6 +148,5 @@ async fn set_up(ip: Ipv4Addr) -> Result<(), RuntimeError> {
     handle.route().add(to_gateway).execute().await.map_err(network_error("adding the pod's route"))?;
     let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(GATEWAY).output_interface(index).build();
     handle.route().add(default).execute().await.map_err(network_error("adding the pod's default route"))?;
-    connection.abort();
     Ok(())
 }

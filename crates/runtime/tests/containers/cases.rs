@@ -4,6 +4,7 @@ mod attach;
 mod containers;
 mod devices;
 mod exec;
+mod host_network;
 mod images;
 mod isolation;
 mod late_start;
@@ -67,6 +68,9 @@ pub(crate) fn all() -> Vec<Trial> {
         containers::system_image,
         images::pulled_image_runs_and_is_kept_while_in_use,
         network::routes,
+        host_network::iptables_keeps_working,
+        host_network::only_firewalls_get_the_rule,
+        host_network::removal_leaves_the_host_as_it_was,
         tunnel::pods_behind_a_router,
         recovery::cgroups_that_are_not_mounted,
         recovery::unified_cgroups,

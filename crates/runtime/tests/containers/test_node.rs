@@ -84,8 +84,7 @@ impl TestNode {
             registries: Default::default(),
         });
         let runtime = runtime.await.expect("opens");
-        let network =
-            NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], peers: Vec::new(), cluster_cidr: None };
+        let network = NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], ..NodeNetwork::default() };
         runtime.set_network(network).await.expect("sets the network");
         TestNode { runtime, dir: dir.to_owned(), _dir: None }
     }

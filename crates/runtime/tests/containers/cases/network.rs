@@ -46,7 +46,7 @@ pub(super) async fn routes() {
         let network = NodeNetwork {
             pod_cidrs: vec!["10.77.1.0/24".into()],
             peers: peers.collect(),
-            cluster_cidr: None,
+            ..NodeNetwork::default()
         };
         let result = node.runtime.set_network(network).await;
         let table = ip("route show proto 118").lines().map(|line| format!("{}\n", line.trim_end())).collect();

@@ -45,7 +45,7 @@ impl Drop for Router {
 
 fn network(own: u8, peer: u8) -> NodeNetwork {
     let peers = vec![(format!("10.77.{peer}.0/24"), format!("10.88.{peer}.1").parse().expect("an address"))];
-    NodeNetwork { pod_cidrs: vec![format!("10.77.{own}.0/24")], peers, cluster_cidr: None }
+    NodeNetwork { pod_cidrs: vec![format!("10.77.{own}.0/24")], peers, ..NodeNetwork::default() }
 }
 
 /// Runs node 2 in its own network namespace, with a pod that serves a file. Returns its thread, the
@@ -96,11 +96,24 @@ pub(super) async fn pods_behind_a_router() {
         output.trim().parse::<usize>().ok().filter(|bytes| *bytes > 0)
     });
     assert_eq!(body.await, BODY_BYTES);
+    // The path narrows while both pods keep the MTU that they started with.
+    ip("link set up1 mtu 1300");
+    ip(&format!("-n {} link set r1 mtu 1300", router.0));
+    node.runtime.set_network(network(1, 2)).await.expect("sets the network");
+    assert!(ip("link show xebec.vxlan").contains(" mtu 1250 "));
+    let long_request = script.replace("/ |", &format!("/ --header 'X: {}' |", "x".repeat(3000)));
+    assert_eq!(node.exec("near", "ask-0", &long_request).await.1.trim(), BODY_BYTES.to_string());
+    node.runtime.run_sandbox(node.sandbox("new")).await.expect("runs");
+    node.runtime.start_container("new", node.container("ask-0", "exec sleep 1000")).await.expect("starts");
+    for (pod, mtu) in [("near", "1450\n"), ("new", "1250\n")] {
+        assert_eq!(node.exec(pod, "ask-0", "cat /sys/class/net/eth0/mtu").await.1, mtu);
+    }
+    node.runtime.remove_sandbox("new").await.expect("removes");
     node.runtime.remove_sandbox("near").await.expect("removes");
     stop.send(()).expect("node 2 waits");
     thread.join().expect("node 2 does not panic");
     // The tunnel is removed with its last peer.
-    let alone = NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], peers: Vec::new(), cluster_cidr: None };
+    let alone = NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], ..NodeNetwork::default() };
     node.runtime.set_network(alone).await.expect("sets the network");
     assert!(!ip("-o link").contains("vxlan"));
     assert_eq!(node.leaked_resources(), Vec::<String>::new());

@@ -1,0 +1,46 @@
+//! Keeps our rule in the `filter` table of iptables-legacy, which nftables does not see.
+
+use super::{ACCEPT_MARK, RULE_COMMENT, host_program};
+use crate::RuntimeError;
+
+const PROGRAM: &str = "iptables-legacy";
+/// Lists the tables in use. Asking the program instead would create the table.
+const TABLE_NAMES: &str = "/proc/thread-self/net/ip_tables_names";
+const CHAINS: [&str; 3] = ["INPUT", "FORWARD", "OUTPUT"];
+
+/// Adds the rule to every chain that needs it, or removes it from all.
+pub(super) async fn sync(accept: bool, warnings: &mut Vec<String>) -> Result<(), RuntimeError> {
+    if !std::fs::read_to_string(TABLE_NAMES).unwrap_or_default().lines().any(|name| name == "filter") {
+        return Ok(());
+    }
+    let rule = format!(
+        "-m mark --mark {ACCEPT_MARK:#x}/{ACCEPT_MARK:#x} -m comment --comment {RULE_COMMENT} -j ACCEPT"
+    );
+    let Some(listing) = host_program::run(PROGRAM, &["--wait", "-S"]).await? else {
+        if accept {
+            warnings.push(format!(
+                "this host has legacy iptables rules, which may drop the cluster's traffic: install {PROGRAM}, \
+                 or start INPUT, FORWARD and OUTPUT with `{rule}`"
+            ));
+        }
+        return Ok(());
+    };
+    for chain in CHAINS {
+        for action in plan_chain(&listing, chain, accept) {
+            let arguments: Vec<&str> = ["--wait", action, chain].into_iter().chain(rule.split(' ')).collect();
+            host_program::run(PROGRAM, &arguments).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The insertions or deletions that a chain needs, from the output of `iptables -S`.
+fn plan_chain(listing: &str, chain: &str, accept: bool) -> Vec<&'static str> {
+    let lines = listing.lines().filter(|line| line.split(' ').nth(1) == Some(chain));
+    let (own, foreign): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains(RULE_COMMENT));
+    let is_needed = accept && foreign != [format!("-P {chain} ACCEPT")];
+    match own.len().checked_sub(usize::from(is_needed)) {
+        Some(surplus) => vec!["--delete"; surplus],
+        None => vec!["--insert"],
+    }
+}

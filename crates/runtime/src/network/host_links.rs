@@ -1,0 +1,88 @@
+//! Reads and deletes the host's network interfaces.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use futures::TryStreamExt;
+use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage};
+use rtnetlink::Handle;
+
+use super::{ignore_errno, network_error};
+use crate::RuntimeError;
+
+/// The name of the tunnel device.
+pub(super) const TUNNEL_NAME: &str = "xebec.vxlan";
+/// How the names of the host ends of pods' links start.
+pub(super) const POD_LINK_PREFIX: &str = "xbc";
+/// The number of hexadecimal digits that follow.
+pub(super) const POD_LINK_DIGITS: usize = 11;
+
+/// The interfaces by their index.
+pub(super) type HostLinks = BTreeMap<u32, HostLink>;
+
+/// An interface.
+#[derive(Default)]
+pub(super) struct HostLink {
+    pub(super) name: String,
+    pub(super) mac: Vec<u8>,
+    pub(super) mtu: u32,
+    pub(super) is_up: bool,
+    pub(super) is_loopback: bool,
+    /// The source address of a VXLAN device.
+    pub(super) tunnel_source: Option<Ipv4Addr>,
+}
+
+impl HostLink {
+    fn parse(message: LinkMessage) -> Self {
+        let flags = message.header.flags;
+        let (is_up, is_loopback) = (flags.contains(LinkFlags::Up), flags.contains(LinkFlags::Loopback));
+        let mut link = Self { is_up, is_loopback, ..Self::default() };
+        for attribute in message.attributes {
+            match attribute {
+                LinkAttribute::IfName(name) => link.name = name,
+                LinkAttribute::Address(mac) => link.mac = mac,
+                LinkAttribute::Mtu(mtu) => link.mtu = mtu,
+                LinkAttribute::LinkInfo(infos) => link.tunnel_source = infos.iter().find_map(tunnel_source),
+                _ => {}
+            }
+        }
+        link
+    }
+
+    /// Whether this runtime made the interface.
+    pub(super) fn leads_to_pods(&self) -> bool {
+        let is_hash =
+            |text: &str| text.len() == POD_LINK_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        self.name == TUNNEL_NAME || self.name.strip_prefix(POD_LINK_PREFIX).is_some_and(is_hash)
+    }
+}
+
+fn tunnel_source(info: &LinkInfo) -> Option<Ipv4Addr> {
+    let LinkInfo::Data(InfoData::Vxlan(settings)) = info else { return None };
+    settings.iter().find_map(|setting| match setting {
+        InfoVxlan::Local(address) => Some(*address),
+        _ => None,
+    })
+}
+
+pub(super) async fn list(handle: &Handle) -> Result<HostLinks, RuntimeError> {
+    let links = handle.link().get().execute().map_ok(|link| (link.header.index, HostLink::parse(link)));
+    links.try_collect().await.map_err(network_error("listing interfaces"))
+}
+
+/// Finds an interface and its index.
+pub(super) fn find<'a>(links: &'a HostLinks, name: &str) -> Option<(u32, &'a HostLink)> {
+    links.iter().find(|(_, link)| link.name == name).map(|(index, link)| (*index, link))
+}
+
+/// Asks the kernel for the index of a new interface.
+pub(super) fn index_by_name(name: &str) -> Result<u32, RuntimeError> {
+    nix::net::if_::if_nametoindex(name)
+        .map_err(|error| RuntimeError::Network(format!("finding {name}: {error}")))
+}
+
+/// Deletes an interface with its routes and neighbor entries, if it still exists.
+pub(super) async fn delete(handle: &Handle, index: u32) -> Result<(), RuntimeError> {
+    ignore_errno(handle.link().del(index).execute().await, libc::ENODEV)
+        .map_err(network_error("removing an interface"))
+}

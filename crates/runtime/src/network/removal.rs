@@ -1,0 +1,33 @@
+//! Removes all that a node and its proxy added to the host's network. It finds everything by names
+//! and protocol numbers, so it needs no configuration.
+
+use xebec_netlink::nftables::{PROXY_TABLE, Transaction};
+use xebec_netlink::policy_routing;
+
+use super::firewall::{remove_firewall_rules, run_netlink};
+use super::host_state::HostState;
+use super::{host_links, routes};
+use crate::RuntimeError;
+
+/// Removes every table, firewall rule, routing rule, route and interface of Xebec. Sysctls stay,
+/// since other programs may rely on them. Stop the agent and the proxy first: both restore what is
+/// missing.
+///
+/// # Errors
+/// The first failure. The other steps still run.
+pub async fn remove_host_network() -> Result<(), RuntimeError> {
+    let proxy = run_netlink(|| {
+        let mut transaction = Transaction::new(PROXY_TABLE);
+        transaction.delete_table();
+        transaction.commit().and(policy_routing::remove_mark_routing())
+    });
+    let mut outcome = proxy.await.and(remove_firewall_rules().await);
+    let host = HostState::read().await?;
+    for route in host.routes.iter().filter(|route| route.leads_to_pods() || route.leads_to_services()) {
+        outcome = outcome.and(routes::delete(&host.handle, route).await);
+    }
+    for (index, _) in host.links.iter().filter(|(_, link)| link.leads_to_pods()) {
+        outcome = outcome.and(host_links::delete(&host.handle, *index).await);
+    }
+    outcome
+}
