@@ -1,6 +1,8 @@
 //! Services on the demo cluster: multiple and named ports, UDP, manually managed endpoints, readiness,
 //! session affinity, headless Services, and backends that are killed or replaced under load.
 
+mod host_network;
+
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
@@ -108,6 +110,12 @@ fn main() -> ExitCode {
             unready_pod_gets_no_traffic,
             killed_pod_fails_requests_only_briefly,
             rolling_update_loses_no_request,
+            host_network::cluster_works_with_a_forward_policy_of_drop,
+            host_network::cluster_works_with_an_input_policy_of_drop,
+            host_network::removed_rules_and_routes_come_back,
+            host_network::masquerade_needs_no_proxy,
+            host_network::one_node_asks_for_direct_routes,
+            host_network::host_with_an_overlapping_network_cannot_join,
             services_and_their_pods_can_be_deleted
         ],
     )
@@ -116,6 +124,7 @@ fn main() -> ExitCode {
 fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     demo.apply(PAGES);
+    host_network::start_servers(&demo);
     demo.wait_for_all_pods();
     for node in NODE_ADDRESSES {
         eventually("the guestbook on every node", TIMEOUT, || {
