@@ -7,6 +7,7 @@
 
 pub mod config_text;
 pub mod error;
+pub mod host_port;
 pub mod name;
 pub mod node_affinity;
 pub mod node_labels;
@@ -20,4 +21,5 @@ pub mod taint;
 pub mod text_file;
 pub mod time;
 pub mod tls_secret;
+pub mod trusted_proxies;
 pub mod well_known;

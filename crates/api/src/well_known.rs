@@ -17,3 +17,6 @@ pub const ACCOUNT_TOKEN_SECRET: &str = "kubernetes.io/service-account-token";
 pub const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
 /// The annotation of such a Secret with the uid of its ServiceAccount.
 pub const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+
+/// The condition of a Service whose load balancer does not serve all of its ports.
+pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";

@@ -9,7 +9,6 @@
 mod decision;
 mod filter;
 mod filter_failure;
-mod host_port;
 mod namespace_labels;
 mod node_info;
 mod pod_affinity_term;

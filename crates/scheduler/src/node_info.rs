@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
+use xebec_api::host_port::HostPort;
 use xebec_api::object::Object;
 use xebec_api::pod::{Resources, is_terminal};
 use xebec_api::taint::{Taint, taints};
 
-use crate::host_port::HostPort;
 use crate::pod_info::PodInfo;
 
 /// A node and the resources that its pods use.

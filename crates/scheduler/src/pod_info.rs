@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use xebec_api::host_port::{HostPort, host_ports};
 use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
 use xebec_api::pod::{Resources, is_terminal, node_name, requests};
 use xebec_api::selector::LabelSelector;
 use xebec_api::taint::{Toleration, tolerations};
 
-use crate::host_port::{HostPort, host_ports};
 use crate::pod_affinity_term::PodAffinityTerm;
 use crate::spread_constraint::SpreadConstraint;
 
