@@ -10,6 +10,8 @@
 //! - The port of a master belongs to the master, also while it is down.
 //! - If several Services name an address and port, the oldest one gets it. A node port counts for
 //!   every address, as any may belong to a node.
+//! - Host ports, the ingress and the ports that the leader granted to load balancers are open on
+//!   all addresses of this node, loopback included. Host ports come before every Service.
 //!
 //! The proxy's nftables rules protect the sockets of this node itself.
 
@@ -52,12 +54,32 @@ impl<'a> AddressClaims<'a> {
         self.node_ports.extend(port.node_port.map(|number| (protocol, number)));
     }
 
+    /// Claims a port on one address of this node, or on all for `0.0.0.0`. Returns where it was free.
+    pub(crate) fn claim_on_node(&mut self, protocol: Protocol, requested: SocketAddrV4) -> Vec<SocketAddrV4> {
+        let own = &self.node.own_addresses;
+        let mut addresses = match requested.ip() {
+            &Ipv4Addr::UNSPECIFIED => {
+                own.iter().map(|host| SocketAddrV4::new(*host, requested.port())).collect()
+            }
+            host if host.is_loopback() || own.contains(host) => vec![requested],
+            _ => Vec::new(),
+        };
+        addresses.retain(|address| {
+            !self.is_master(protocol, *address) && self.claimed.insert((protocol, *address))
+        });
+        addresses
+    }
+
+    fn is_master(&self, protocol: Protocol, address: SocketAddrV4) -> bool {
+        protocol == Protocol::Tcp && self.masters.contains(&address)
+    }
+
     fn belongs_to_other(&self, protocol: Protocol, address: SocketAddrV4) -> bool {
         let host = address.ip();
         is_special_address(*host)
             || self.node.cluster_networks.iter().any(|network| network.contains(host))
             || self.other_hosts.contains(host)
-            || protocol == Protocol::Tcp && self.masters.contains(&address)
+            || self.is_master(protocol, address)
             || self.node_ports.contains(&(protocol, address.port()))
     }
 }

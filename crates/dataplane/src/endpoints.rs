@@ -24,6 +24,25 @@ pub enum Protocol {
     Udp,
 }
 
+impl Protocol {
+    /// The name in API objects.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "TCP",
+            Self::Udp => "UDP",
+        }
+    }
+
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "" | "TCP" => Some(Self::Tcp),
+            "UDP" => Some(Self::Udp),
+            _ => None,
+        }
+    }
+}
+
 /// An address and port that serves a Service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
@@ -54,11 +73,7 @@ impl<'a> SlicesByService<'a> {
 
 /// The protocol of a port in a Service or slice; `None` if it is not supported.
 pub(crate) fn parse_protocol(port: &Value) -> Option<Protocol> {
-    match text(port, "protocol") {
-        "" | "TCP" => Some(Protocol::Tcp),
-        "UDP" => Some(Protocol::Udp),
-        _ => None,
-    }
+    Protocol::from_name(text(port, "protocol"))
 }
 
 /// How usable an endpoint is, from worst to best.

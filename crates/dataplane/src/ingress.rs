@@ -9,6 +9,7 @@
 mod backend;
 mod class;
 mod ingress_table;
+mod own_service;
 mod path_normalization;
 mod problem;
 mod rules;
@@ -17,6 +18,7 @@ mod table_builder;
 pub use backend::IngressBackend;
 pub use class::{CONTROLLER, is_served};
 pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
+pub use own_service::{is_ingress_service, needs_true_peers};
 pub use problem::IngressProblem;
 pub use table_builder::{IngressSources, build_ingress_table};
 

@@ -6,11 +6,14 @@
 mod address_claims;
 pub mod dns;
 mod endpoints;
+mod host_port_routes;
 pub mod ingress;
 mod json_fields;
+pub mod load_balancer;
 mod proxy_node;
 mod route_table;
 
 pub use endpoints::{Endpoint, Protocol};
-pub use proxy_node::{ProxyNode, node_addresses};
+pub use host_port_routes::{HOST_PORTS, HostPortRoute};
+pub use proxy_node::{NodeNetwork, ProxyNode};
 pub use route_table::{ServicePort, build_route_table};

@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 use xebec_api::object::Object;
 
+use crate::host_port_routes::HostPortRoute;
 use crate::json_fields::{list, text};
 
 /// What a proxy knows of its node and cluster.
@@ -19,6 +20,10 @@ pub struct ProxyNode {
     pub own_addresses: BTreeSet<Ipv4Addr>,
     /// The addresses of all Nodes, including this one.
     pub node_addresses: BTreeSet<Ipv4Addr>,
+    /// The network of this node's pods.
+    pub pod_range: Option<Ipv4Net>,
+    /// The host ports of this node's pods. Of two that overlap, the first one counts.
+    pub host_ports: Vec<HostPortRoute>,
 }
 
 impl ProxyNode {
@@ -29,9 +34,26 @@ impl ProxyNode {
     }
 }
 
-/// The IPv4 addresses in a Node's status.
-#[must_use]
-pub fn node_addresses(node: &Object) -> BTreeSet<Ipv4Addr> {
-    let addresses = list(node, &["status", "addresses"]);
-    addresses.filter_map(|address| text(address, "address").parse().ok()).collect()
+/// The parts of a Node that proxies use.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct NodeNetwork {
+    /// The IPv4 addresses in its status.
+    pub addresses: BTreeSet<Ipv4Addr>,
+    /// The network of its pods.
+    pub pod_range: Option<Ipv4Net>,
+    /// The host ports of its pods.
+    pub host_ports: Vec<HostPortRoute>,
+}
+
+impl NodeNetwork {
+    /// Extracts the parts.
+    #[must_use]
+    pub fn from_node(node: &Object) -> Self {
+        let addresses = list(node, &["status", "addresses"]);
+        Self {
+            addresses: addresses.filter_map(|address| text(address, "address").parse().ok()).collect(),
+            pod_range: node.text(&["spec", "podCIDR"]).parse().ok(),
+            host_ports: HostPortRoute::for_node(node),
+        }
+    }
 }

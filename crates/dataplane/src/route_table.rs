@@ -20,13 +20,18 @@ use crate::address_claims::AddressClaims;
 use crate::endpoints::{
     Endpoint, Protocol, SlicesByService, collect_endpoints, parse_protocol, select_endpoints,
 };
+use crate::host_port_routes::HostPortRoute;
+use crate::ingress::{is_ingress_service, needs_true_peers};
 use crate::json_fields::{list, number, text};
+use crate::load_balancer::{
+    TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses,
+};
 use crate::proxy_node::ProxyNode;
 
 /// The affinity timeout of a Service that sets none.
 const DEFAULT_AFFINITY_SECONDS: u64 = 10_800;
 
-/// One port of a Service.
+/// One port of a Service, or a host port.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServicePort {
     /// `NAMESPACE/SERVICE:PORT`, where the port's name may be empty.
@@ -45,6 +50,8 @@ pub struct ServicePort {
     pub node_port: Option<u16>,
     /// The timeout of client affinity (`sessionAffinity: ClientIP`).
     pub affinity: Option<Duration>,
+    /// Whether to try the endpoints of this node first, because they see every client's address.
+    pub prefers_local: bool,
     /// Endpoints for connections to `addresses`.
     pub endpoints: Vec<Endpoint>,
     /// Endpoints for clients outside the cluster that use `node_port` or an external address.
@@ -56,8 +63,8 @@ pub struct ServicePort {
     pub retired: Vec<Endpoint>,
 }
 
-/// Compiles the ports of every Service with a ClusterIP for the proxy of `node`, the oldest Service
-/// first.
+/// Compiles the host ports of `node`, then the ports of every Service with a ClusterIP, the oldest
+/// Service first.
 #[must_use]
 pub fn build_route_table<O: Borrow<Object>>(
     services: &[O],
@@ -66,10 +73,12 @@ pub fn build_route_table<O: Borrow<Object>>(
 ) -> Vec<ServicePort> {
     let by_service = SlicesByService::new(slices);
     let mut services: Vec<&Object> = services.iter().map(Borrow::borrow).collect();
-    services.sort_by(|one, other| creation_order(one).cmp(&creation_order(other)));
+    services.sort_by_cached_key(|service| claim_order(service));
     let cluster_ips: BTreeSet<Ipv4Addr> = services.iter().copied().flat_map(cluster_addresses).collect();
     let mut claims = AddressClaims::new(node, master_addresses(&by_service));
-    let mut ports = Vec::new();
+    let granted = services.iter().copied().flat_map(granted_ports).collect();
+    let mut ports: Vec<_> =
+        node.host_ports.iter().map(|route| compile_host_port(route, &mut claims)).collect();
     for service in services {
         let slices = by_service.for_service(service.namespace(), service.name());
         let addresses = ServiceAddresses::from_service(service, &cluster_ips);
@@ -77,18 +86,43 @@ pub fn build_route_table<O: Borrow<Object>>(
         if addresses.cluster.is_empty() {
             continue;
         }
-        let all = list(service, &["spec", "ports"]);
-        for mut port in all.filter_map(|port| compile_port(service, port, &addresses, slices, &node.name)) {
+        let open_on_node = ports_on_node(service, &granted);
+        for declared in list(service, &["spec", "ports"]) {
+            let on_node =
+                TransportPort::from_field(declared, "port").filter(|port| open_on_node.contains(port));
+            let Some(mut port) = compile_port(service, declared, &addresses, slices, &node.name) else {
+                continue;
+            };
             claims.claim(&mut port);
+            if let Some(TransportPort { number, protocol }) = on_node {
+                let everywhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, number);
+                port.load_balancer_addresses.extend(claims.claim_on_node(protocol, everywhere));
+            }
             ports.push(port);
         }
     }
     ports
 }
 
-/// Orders Services by age, and those of the same second by name, so that all nodes agree.
-fn creation_order(service: &Object) -> (&str, &str, &str) {
-    (service.text(&["metadata", "creationTimestamp"]), service.namespace(), service.name())
+/// The ports of a Service that are open on the node's addresses. `granted` are those of all load
+/// balancers.
+fn ports_on_node(service: &Object, granted: &BTreeSet<TransportPort>) -> BTreeSet<TransportPort> {
+    if !is_ingress_service(service) {
+        return granted_ports(service);
+    }
+    declared_ports(service).map(|(port, _)| port).filter(|port| !granted.contains(port)).collect()
+}
+
+fn compile_host_port(route: &HostPortRoute, claims: &mut AddressClaims<'_>) -> ServicePort {
+    let endpoints = vec![Endpoint { address: route.pod, local: true }];
+    ServicePort {
+        name: format!("hostPort {}/{}", route.host, route.protocol.name()),
+        protocol: route.protocol,
+        external_addresses: claims.claim_on_node(route.protocol, route.host),
+        outside_endpoints: endpoints.clone(),
+        inside_endpoints: endpoints,
+        ..ServicePort::default()
+    }
 }
 
 /// The addresses of the masters: the endpoints of the Service `default/kubernetes`.
@@ -119,7 +153,9 @@ impl ServiceAddresses {
     /// `cluster_ips` are the ClusterIPs of all Services, which no other Service may use.
     fn from_service(service: &Object, cluster_ips: &BTreeSet<Ipv4Addr>) -> Self {
         let external = list(service, &["spec", "externalIPs"]).filter_map(Value::as_str);
-        let load_balancer = list(service, &["status", "loadBalancer", "ingress"]);
+        // The addresses of the nodes count only with the granted ports.
+        let is_foreign = has_foreign_addresses(service);
+        let load_balancer = list(service, &["status", "loadBalancer", "ingress"]).filter(|_| is_foreign);
         // A load balancer in `Proxy` mode connects to another address of the node.
         let load_balancer = load_balancer.filter(|ingress| text(ingress, "ipMode") != "Proxy");
         Self {
@@ -157,13 +193,14 @@ fn compile_port(
     let is_local_policy = |field: &str| service.text(&["spec", field]) == "Local";
     let has_node_port = matches!(service.text(&["spec", "type"]), "NodePort" | "LoadBalancer");
     let node_port = number(port, "nodePort").filter(|_| has_node_port);
-    let has_outside_clients = node_port.is_some() || addresses.has_external_addresses();
+    let has_outside_clients = has_node_port || addresses.has_external_addresses();
     let select = |needed: bool, local_only| match needed {
         true => select_endpoints(&endpoints, local_only),
         false => Vec::new(),
     };
     let internal = select(true, is_local_policy("internalTrafficPolicy"));
-    let outside = select(has_outside_clients, is_local_policy("externalTrafficPolicy"));
+    let outside =
+        select(has_outside_clients, is_local_policy("externalTrafficPolicy") || needs_true_peers(service));
     let inside = select(has_outside_clients, false);
     let used = |endpoint: &Endpoint| [&internal, &outside, &inside].iter().any(|all| all.contains(endpoint));
     let retired = endpoints.keys().copied().filter(|endpoint| !used(endpoint)).collect();
@@ -179,6 +216,7 @@ fn compile_port(
         source_ranges: source_ranges(service),
         node_port,
         affinity: affinity(service),
+        prefers_local: is_ingress_service(service),
         retired,
         endpoints: internal,
         outside_endpoints: outside,

@@ -4,14 +4,12 @@
 //! passes them to [`Engine::apply`]. [`Engine::stop`] removes the engine's state from the kernel;
 //! dropping the engine does not.
 
-use std::collections::BTreeSet;
 use std::io;
-use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use ipnet::Ipv4Net;
-use xebec_dataplane::ServicePort;
+use xebec_dataplane::{ProxyNode, ServicePort};
 use xebec_netlink::{NetlinkError, policy_routing};
 
 use crate::forward::Forwarder;
@@ -98,13 +96,10 @@ impl Engine {
 
     /// Switches to new routes and node addresses. Writes only the changed elements to the kernel's
     /// sets; if that fails, rebuilds the table.
-    pub(crate) async fn apply(
-        &mut self,
-        ports: &[ServicePort],
-        nodes: &BTreeSet<Ipv4Addr>,
-    ) -> Result<(), EngineError> {
+    pub(crate) async fn apply(&mut self, ports: &[ServicePort], node: &ProxyNode) -> Result<(), EngineError> {
         let previous = self.forwarder.routes();
-        let routes = Arc::new(Routes::build(&previous, ports).with_nodes(nodes));
+        let routes = Routes::build(&previous, ports).with_nodes(&node.host_addresses());
+        let routes = Arc::new(routes.with_pod_range(node.pod_range));
         let (old, new) = (self.elements.take(), routes.elements());
         // Routes come first, so that the sets never redirect a packet that has no route.
         self.forwarder.set_routes(Arc::clone(&routes));

@@ -25,6 +25,25 @@ const MAX_ATTEMPTS: usize = 4;
 /// How long an endpoint that failed is tried last.
 const SUSPECT_TIME: Duration = Duration::from_secs(5);
 
+/// Where a connection or flow to an endpoint comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SourceAddress {
+    /// The client's address.
+    Client(Ipv4Addr),
+    /// The node's address.
+    Node,
+    /// The node's address, with connection tracking. The host's firewall needs that to let in the
+    /// replies of an endpoint that is not a pod.
+    TrackedNode,
+}
+
+impl SourceAddress {
+    /// Whether the socket is transparent. The kernel does not track such a socket.
+    pub(crate) fn is_transparent(self) -> bool {
+        self != Self::TrackedNode
+    }
+}
+
 /// What all connections and UDP flows share.
 pub(crate) struct Forwarder {
     routes: RwLock<Arc<Routes>>,
@@ -146,14 +165,20 @@ impl Forwarder {
         backend.mark_suspect(self.now_ms() + upstream::millis(SUSPECT_TIME));
     }
 
-    /// The source address for a connection to an endpoint; `None` means the node's address. The
-    /// client's address is preserved only for local pods, whose replies return through this node.
-    /// It cannot be the pod's own address or a loopback address, because the pod drops such
-    /// packets.
-    pub(crate) fn source_address(&self, backend: &Backend, client: Ipv4Addr) -> Option<Ipv4Addr> {
+    /// The source address for a connection to an endpoint. The client's address is preserved if the
+    /// replies return through this node: the endpoint is a pod, and it or the client is a pod of this
+    /// node. It cannot be the endpoint's own address or a loopback address, because the endpoint
+    /// drops such packets.
+    pub(crate) fn source_address(&self, backend: &Backend, client: Ipv4Addr) -> SourceAddress {
         let endpoint = *backend.endpoint.address.ip();
-        let can_preserve = self.pods.contains(&endpoint) && endpoint != client && !client.is_loopback();
-        (backend.endpoint.local && can_preserve).then_some(client)
+        if !self.pods.contains(&endpoint) {
+            return SourceAddress::TrackedNode;
+        }
+        let replies_return = backend.endpoint.local || self.routes().is_local_pod(client);
+        match replies_return && endpoint != client && !client.is_loopback() {
+            true => SourceAddress::Client(client),
+            false => SourceAddress::Node,
+        }
     }
 
     /// Milliseconds since the proxy started.

@@ -25,6 +25,8 @@ pub(crate) struct Route {
     /// The timeout of client affinity, if the Service has it.
     pub(crate) affinity: Option<Duration>,
     pub(crate) backends: Vec<Arc<Backend>>,
+    /// The endpoints to try first, if the Service prefers those of this node to others.
+    nearby: Vec<SocketAddrV4>,
 }
 
 /// Where a client comes from.
@@ -82,6 +84,8 @@ pub(crate) struct Routes {
     endpoints_by_port: HashMap<Arc<str>, Vec<Endpoint>>,
     /// The addresses of the cluster's nodes. Clients from there count as inside.
     nodes: BTreeSet<Ipv4Addr>,
+    /// The network of this node's pods.
+    pod_range: Option<Ipv4Net>,
 }
 
 impl Routes {
@@ -109,6 +113,16 @@ impl Routes {
         Self { nodes: nodes.clone(), ..self }
     }
 
+    /// Sets the network of this node's pods.
+    pub(crate) fn with_pod_range(self, pod_range: Option<Ipv4Net>) -> Self {
+        Self { pod_range, ..self }
+    }
+
+    /// Whether an address belongs to a pod of this node.
+    pub(crate) fn is_local_pod(&self, address: Ipv4Addr) -> bool {
+        self.pod_range.is_some_and(|range| range.contains(&address))
+    }
+
     /// The existing state of an endpoint, such as its connection count, or a new one.
     fn backend(&self, endpoint: Endpoint) -> Arc<Backend> {
         self.backends.get(&endpoint).cloned().unwrap_or_else(|| Arc::new(Backend::new(endpoint)))
@@ -118,7 +132,10 @@ impl Routes {
         let backends = &self.backends;
         let route = |endpoints: &[Endpoint]| {
             let backends = endpoints.iter().filter_map(|endpoint| backends.get(endpoint).cloned()).collect();
-            let route = Route { name: Arc::clone(name), affinity: port.affinity, backends };
+            let has_preference = port.prefers_local && endpoints.iter().any(|endpoint| !endpoint.local);
+            let nearby = endpoints.iter().filter(|endpoint| has_preference && endpoint.local);
+            let nearby = nearby.map(|endpoint| endpoint.address).collect();
+            let route = Route { name: Arc::clone(name), affinity: port.affinity, backends, nearby };
             (!endpoints.is_empty()).then(|| Arc::new(route))
         };
         if let Some(route) = route(&port.endpoints) {
@@ -203,8 +220,8 @@ impl Routes {
 }
 
 impl Route {
-    /// Picks an endpoint: the `preferred` one, else the less busy of two drawn at random. Never
-    /// picks one of `tried`. Picks one that failed recently only if there is no other.
+    /// Picks an endpoint: the `preferred` one or a nearby one, else the less busy of two drawn at
+    /// random. Never picks one of `tried`. Picks one that failed recently only if there is no other.
     pub(crate) fn pick(
         &self,
         preferred: Option<SocketAddrV4>,
@@ -212,6 +229,8 @@ impl Route {
         now_ms: u64,
         draw: &mut impl FnMut(usize) -> usize,
     ) -> Option<&Arc<Backend>> {
+        let nearby = || (!self.nearby.is_empty()).then(|| self.nearby[draw(self.nearby.len())]);
+        let preferred = preferred.or_else(nearby);
         let is_untried = |backend: &&Arc<Backend>| !tried.contains(&backend.endpoint.address);
         let is_eligible = |backend: &&Arc<Backend>| is_untried(backend) && !backend.is_suspect(now_ms);
         let is_preferred = |backend: &&Arc<Backend>| Some(backend.endpoint.address) == preferred;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
-use xebec_dataplane::{ProxyNode, build_route_table, node_addresses};
+use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
 use xebec_netlink::NetworkWatch;
 
 use crate::config::ProxyConfig;
@@ -77,8 +77,8 @@ async fn serve(
     engine.stop().await
 }
 
-/// Applies the current routes, then keeps the kernel's state intact until the cluster changes or
-/// `cancel` fires.
+/// Applies the current routes, then keeps the kernel's state intact until the cluster or the node's
+/// addresses change, or `cancel` fires.
 async fn apply_until_changed(
     engine: &mut Engine,
     host: &mut NetworkWatch,
@@ -89,12 +89,15 @@ async fn apply_until_changed(
 ) -> Result<(), EngineError> {
     let node = caches.proxy_node(config);
     let ports = build_route_table(&caches.services.list(), &caches.slices.list(), &node);
-    engine.apply(&ports, &node.host_addresses()).await?;
+    engine.apply(&ports, &node).await?;
     let mut changed = std::pin::pin!(group.changed(cancel));
     loop {
         tokio::select! {
             _ = &mut changed => return Ok(()),
             () = host.check_due() => engine.restore_kernel_state().await?,
+        }
+        if own_addresses() != node.own_addresses {
+            return Ok(());
         }
     }
 }
@@ -103,8 +106,7 @@ async fn apply_until_changed(
 struct ProxyCaches {
     services: Arc<Cache>,
     slices: Arc<Cache>,
-    /// The addresses of each Node.
-    nodes: Arc<Cache<BTreeSet<Ipv4Addr>>>,
+    nodes: Arc<Cache<NodeNetwork>>,
 }
 
 impl ProxyCaches {
@@ -112,23 +114,35 @@ impl ProxyCaches {
         Self {
             services: group.start(client, CacheSelection::all(("", "services"))),
             slices: group.start(client, CacheSelection::all(("discovery.k8s.io", "endpointslices"))),
-            nodes: group.start_with(client, CacheSelection::all(("", "nodes")), |node| node_addresses(&node)),
+            nodes: group
+                .start_with(client, CacheSelection::all(("", "nodes")), |node| NodeNetwork::from_node(&node)),
         }
     }
 
     /// This node and the addresses of the hosts around it.
     fn proxy_node(&self, config: &ProxyConfig) -> ProxyNode {
-        let own_addresses = host_networks::own_addresses().unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot list the node's addresses: Services are not served on them");
-            BTreeSet::new()
-        });
+        let own = self.nodes.get("", &config.node_name).unwrap_or_default();
         ProxyNode {
             name: config.node_name.clone(),
             cluster_networks: vec![config.pod_cidr, config.service_cidr],
-            own_addresses,
-            node_addresses: self.nodes.list().iter().flat_map(|node| node.iter().copied()).collect(),
+            own_addresses: own_addresses(),
+            node_addresses: self
+                .nodes
+                .list()
+                .iter()
+                .flat_map(|node| node.addresses.iter().copied())
+                .collect(),
+            pod_range: own.pod_range,
+            host_ports: own.host_ports.clone(),
         }
     }
+}
+
+fn own_addresses() -> BTreeSet<Ipv4Addr> {
+    host_networks::own_addresses().unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot list the node's addresses: Services are not served on them");
+        BTreeSet::new()
+    })
 }
 
 /// How many connections fit into the limit on open files. A connection takes two file descriptors,

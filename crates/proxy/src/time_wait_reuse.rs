@@ -1,6 +1,6 @@
 //! Lets the node reuse ports in TIME-WAIT for new connections.
 //!
-//! A connection that the client closes occupies its port for a minute. All clients of a node reach
+//! A connection that the client closes occupies its port for a minute. Clients from outside reach
 //! endpoints on other nodes from the node's one address, so about 470 connections a second
 //! would use up the ports. With TCP timestamps a port is safe to reuse after a second (RFC 6191),
 //! but by default the kernel does so only on loopback.

@@ -108,6 +108,9 @@ fn listener(port: u16) -> io::Result<std::net::TcpListener> {
     let socket = TcpSocket::new_v4()?;
     setsockopt(&socket, sockopt::IpTransparent, &true)?;
     socket.set_reuseport(true)?;
+    // Accepted connections inherit this. Without it, one to port 80 would keep a server of the host
+    // from binding that port, up to a minute after its end.
+    socket.set_reuseaddr(true)?;
     socket.bind(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port))?;
     // Accepted sockets inherit these options.
     upstream::set_tcp_options(&socket, upstream::CLIENT_IDLE_SECONDS);

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use xebec_api::trusted_proxies::TrustedProxies;
+
 use super::backend::IngressBackend;
 use super::problem::IngressProblem;
 use super::rules::HostRules;
@@ -20,6 +22,8 @@ pub struct IngressTable {
     pub(super) any: HostRules,
     /// Secrets by host. `*.example.com` covers one more label.
     pub certificates: BTreeMap<String, SecretName>,
+    /// The load balancers that may name their clients.
+    pub trusted_proxies: TrustedProxies,
     /// The problems, sorted.
     pub problems: Vec<IngressProblem>,
 }

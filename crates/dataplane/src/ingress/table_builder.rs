@@ -10,6 +10,7 @@ use xebec_api::object::Object;
 use super::backend::{IngressBackend, ServiceIndex};
 use super::class::is_served;
 use super::ingress_table::{IngressTable, SecretName};
+use super::own_service::trusted_proxies;
 use super::problem::IngressProblem;
 use super::rules::{HostRules, PathType};
 use crate::json_fields::text;
@@ -42,7 +43,8 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
         (ingress.text(&["metadata", "creationTimestamp"]), ingress.namespace(), ingress.name())
     });
     let services = ServiceIndex::new(sources.services, sources.slices);
-    let mut table = IngressTable::default();
+    let mut table =
+        IngressTable { trusted_proxies: trusted_proxies(sources.services), ..IngressTable::default() };
     for ingress in served {
         let owner = format!("{}/{}", ingress.namespace(), ingress.name()).into();
         TableBuilder { table: &mut table, services: &services, ingress, owner }.add(sources.secrets);

@@ -1,5 +1,7 @@
 //! Tests of whole tables of small clusters.
 
+mod node_addresses;
+
 use expect_test::expect;
 use proptest::prelude::*;
 use serde_json::json;
@@ -37,6 +39,7 @@ fn node() -> ProxyNode {
             .into(),
         own_addresses: [own, Ipv4Addr::LOCALHOST].into(),
         node_addresses: [own, other].into(),
+        ..ProxyNode::default()
     }
 }
 

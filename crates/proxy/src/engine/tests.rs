@@ -63,16 +63,24 @@ fn connections_reach_endpoints_from_pods_the_host_and_outside() {
     );
     assert_eq!(net.request("pod2", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.42.0.3");
     engine.apply(&[web(&ENDPOINTS[1..])]);
-    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.1.2:8080 from 10.99.0.1");
+    assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.1.2:8080 from 10.42.0.3");
+    net.ip_in("node", "route add 10.42.2.2/32 dev outside");
+    net.ip_in("outside", "addr add 10.42.2.2/32 dev eth0");
+    net.ip_in("outside", "route add 10.43.0.5/32 via 10.99.0.1 src 10.42.2.2");
+    assert_eq!(
+        net.request("outside", "10.43.0.5:80"),
+        "10.42.1.2:8080 from 10.99.0.1",
+        "replies to a pod of a third node would not pass this node"
+    );
     assert_eq!(net.request("outside", "10.99.0.1:30080"), "10.42.1.2:8080 from 10.99.0.1");
     engine.stop();
     drop((local_pod, remote_pod));
 }
 
-/// Only masqueraded connections may appear in the connection tracking table, which costs time and
-/// has a limit.
+/// Only connections to other hosts may appear in the connection tracking table, which costs time
+/// and has a limit.
 #[test]
-fn the_kernel_tracks_no_connection_of_the_proxy() {
+fn the_kernel_tracks_no_connection_to_a_pod() {
     let Some(net) = TestNetwork::new() else { return };
     let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let outside = net.serve("outside", "10.99.0.9:7000");
@@ -90,6 +98,9 @@ fn the_kernel_tracks_no_connection_of_the_proxy() {
     }
     net.request("pod2", "10.99.0.9:7000");
     assert_eq!(tracked(), "1", "a pod's egress is masqueraded");
+    engine.apply(&[web(&[("10.99.0.9:7000", false)])]);
+    net.request("pod2", "10.43.0.5:80");
+    assert_eq!(tracked(), "2", "a firewall must know a connection to another host");
     engine.stop();
     drop((local_pod, remote_pod, outside));
 }
@@ -120,6 +131,21 @@ fn addresses_without_a_service_are_refused() {
     );
     engine.stop();
     drop(daemon);
+}
+
+#[test]
+fn a_preferred_local_endpoint_serves_until_it_fails() {
+    let Some(net) = TestNetwork::new() else { return };
+    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let engine = net.engine();
+    engine.apply(&[ServicePort { prefers_local: true, ..web(&ENDPOINTS) }]);
+    for _ in 0..16 {
+        assert_eq!(net.request("outside", "10.99.0.1:30080"), "10.42.0.2:8080 from 10.99.0.9");
+    }
+    drop(local_pod);
+    assert_eq!(net.request("outside", "10.99.0.1:30080"), "10.42.1.2:8080 from 10.99.0.1");
+    engine.stop();
+    drop(remote_pod);
 }
 
 /// An endpoint that refuses or never answers costs the client only time.

@@ -1,7 +1,7 @@
 //! Connects to endpoints, and sets the socket options that all connections share.
 
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::os::fd::AsFd;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use nix::sys::socket::{setsockopt, sockopt};
 use rand::Rng as _;
 use tokio::net::{TcpSocket, TcpStream};
 
+use super::SourceAddress;
 use crate::routes::Backend;
 
 /// How long to wait for an endpoint when others remain to be tried.
@@ -36,10 +37,10 @@ pub(super) fn connect_timeout(remaining_attempts: usize) -> Duration {
     if remaining_attempts == 0 { LAST_CONNECT_TIMEOUT } else { CONNECT_TIMEOUT }
 }
 
-/// Connects within `connect_timeout`. With a `source`, connects from that address and a random port.
+/// Connects within `connect_timeout`. A client's address gets a random port.
 pub(super) async fn connect(
     backend: &Backend,
-    source: Option<Ipv4Addr>,
+    source: SourceAddress,
     connect_timeout: Duration,
 ) -> io::Result<TcpStream> {
     let connecting = connect_from(SocketAddr::V4(backend.endpoint.address), source);
@@ -48,8 +49,8 @@ pub(super) async fn connect(
     Ok(stream)
 }
 
-async fn connect_from(endpoint: SocketAddr, source: Option<Ipv4Addr>) -> io::Result<TcpStream> {
-    if let Some(address) = source {
+async fn connect_from(endpoint: SocketAddr, source: SourceAddress) -> io::Result<TcpStream> {
+    if let SourceAddress::Client(address) = source {
         for _ in 0..MAX_PORT_ATTEMPTS {
             let port = rand::rng().random_range(CLIENT_SOURCE_PORTS);
             let connected = match open_from_client_address(SocketAddr::new(address.into(), port)) {
@@ -65,19 +66,18 @@ async fn connect_from(endpoint: SocketAddr, source: Option<Ipv4Addr>) -> io::Res
         }
         tracing::debug!(%endpoint, "cannot preserve the client's address: no free source port");
     }
-    open()?.connect(endpoint).await
+    open(source.is_transparent())?.connect(endpoint).await
 }
 
-/// A transparent socket, which the kernel does not track, whatever its address.
-fn open() -> io::Result<TcpSocket> {
+fn open(transparent: bool) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
-    setsockopt(&socket, sockopt::IpTransparent, &true)?;
+    setsockopt(&socket, sockopt::IpTransparent, &transparent)?;
     Ok(socket)
 }
 
 /// A socket bound to a client's address. Others may share the port if they connect elsewhere.
 fn open_from_client_address(source: SocketAddr) -> io::Result<TcpSocket> {
-    let socket = open()?;
+    let socket = open(true)?;
     socket.set_reuseaddr(true)?;
     socket.bind(source)?;
     Ok(socket)
@@ -105,7 +105,7 @@ pub(super) fn millis(duration: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::net::SocketAddrV4;
+    use std::net::{Ipv4Addr, SocketAddrV4};
 
     use nix::sys::socket::getsockopt;
     use tokio::net::TcpListener;
@@ -124,7 +124,7 @@ mod tests {
         let port = listener.local_addr().expect("bound").port();
         let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
         let backend = Backend::new(Endpoint { address, local: true });
-        let stream = connect(&backend, None, CONNECT_TIMEOUT).await.expect("connected");
+        let stream = connect(&backend, SourceAddress::Node, CONNECT_TIMEOUT).await.expect("connected");
         assert_eq!(getsockopt(&stream, sockopt::TcpUserTimeout), Ok(0));
         assert_eq!(getsockopt(&stream, sockopt::KeepAlive), Ok(true));
     }

@@ -1,12 +1,14 @@
 //! The three kinds of UDP sockets.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, SockaddrIn, bind, connect, setsockopt, socket, sockopt,
 };
+
+use crate::forward::SourceAddress;
 
 /// The receive buffer of the socket that all clients share.
 const LISTENER_BYTES: usize = 4 << 20;
@@ -38,12 +40,11 @@ pub(super) fn reply_socket(address: SocketAddrV4) -> io::Result<OwnedFd> {
     Ok(socket)
 }
 
-/// A socket connected to an endpoint, from the client's address if `source` is given. It is always
-/// transparent, so that the kernel does not track it.
-pub(super) fn upstream(endpoint: SocketAddrV4, source: Option<Ipv4Addr>) -> io::Result<OwnedFd> {
+/// A socket connected to an endpoint.
+pub(super) fn upstream(endpoint: SocketAddrV4, source: SourceAddress) -> io::Result<OwnedFd> {
     let socket = open()?;
-    setsockopt(&socket, sockopt::IpTransparent, &true)?;
-    if let Some(source) = source {
+    setsockopt(&socket, sockopt::IpTransparent, &source.is_transparent())?;
+    if let SourceAddress::Client(source) = source {
         bind(socket.as_raw_fd(), &SockaddrIn::from(SocketAddrV4::new(source, 0)))?;
     }
     connect(socket.as_raw_fd(), &SockaddrIn::from(endpoint))?;

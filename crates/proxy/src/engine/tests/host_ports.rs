@@ -49,6 +49,20 @@ fn tcp_ports_of_the_host_take_precedence() {
     drop(local_pod);
 }
 
+/// A server of the host that restarts gets its port back, although the proxy accepted a client.
+#[test]
+fn open_connections_do_not_keep_the_host_from_binding_their_port() {
+    let Some(net) = TestNetwork::new() else { return };
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let engine = net.engine();
+    engine.apply(&[web_on_port_22()]);
+    let connection = net.connect("outside", "10.99.0.1:22").expect("connected");
+    let ssh = net.serve("node", "0.0.0.0:22");
+    assert!(net.request("outside", "10.99.0.1:22").starts_with("0.0.0.0:22 "));
+    engine.stop();
+    drop((local_pod, ssh, connection));
+}
+
 /// The same for UDP, which has no connections that would identify the host's traffic.
 #[test]
 fn udp_ports_of_the_host_take_precedence() {

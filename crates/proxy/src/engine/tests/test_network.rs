@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns};
 
-use xebec_dataplane::{Protocol, ServicePort};
+use xebec_dataplane::{Protocol, ProxyNode, ServicePort};
 use xebec_tests::skips::root_or_skip;
 
 use crate::engine::Engine;
@@ -214,8 +214,10 @@ impl TestNetwork {
             done.send(()).expect("the test is waiting");
             while let Some(command) = inbox.recv().await {
                 match command {
-                    EngineCommand::Apply(ports, nodes) => {
-                        engine.apply(&ports, &nodes).await.expect("applied")
+                    EngineCommand::Apply(ports, node_addresses) => {
+                        let pod_range = Some(network("10.42.0.0/24"));
+                        let node = ProxyNode { node_addresses, pod_range, ..ProxyNode::default() };
+                        engine.apply(&ports, &node).await.expect("applied")
                     }
                     EngineCommand::RestoreKernelState => {
                         engine.restore_kernel_state().await.expect("restored")

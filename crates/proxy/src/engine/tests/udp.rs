@@ -68,7 +68,7 @@ fn replies_come_from_the_requested_address() {
         assert_eq!(request(&net, from, to), format!("who? 10.42.0.2:5353 from {expected}"), "{from} to {to}");
     }
     engine.apply(&[dns(&ENDPOINTS[1..])]);
-    assert_eq!(request(&net, "pod2", "10.43.0.10:53"), "who? 10.42.1.2:5353 from 10.99.0.1");
+    assert_eq!(request(&net, "pod2", "10.43.0.10:53"), "who? 10.42.1.2:5353 from 10.42.0.3");
     assert_eq!(request(&net, "outside", "10.99.0.1:30053"), "who? 10.42.1.2:5353 from 10.99.0.1");
     engine.stop();
     drop((local_pod, remote_pod));
@@ -111,7 +111,7 @@ fn a_flow_keeps_its_endpoint_until_that_is_removed() {
         assert_eq!(exchange(&client, "who?"), first);
     }
     let (remaining, expected) = match first.contains("10.42.0.2") {
-        true => (&ENDPOINTS[1..], "who? 10.42.1.2:5353 from 10.99.0.1"),
+        true => (&ENDPOINTS[1..], "who? 10.42.1.2:5353 from 10.42.0.3"),
         false => (&ENDPOINTS[..1], "who? 10.42.0.2:5353 from 10.42.0.3"),
     };
     engine.apply(&[dns(remaining)]);

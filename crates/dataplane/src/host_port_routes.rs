@@ -1,0 +1,69 @@
+//! The host ports of a node's pods, as an annotation of the Node.
+//!
+//! The leader writes the annotation and the node's proxy serves it. So the proxy, whose token every
+//! node has, needs no permission to read pods.
+
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use xebec_api::host_port::{HostPort, host_ports};
+use xebec_api::object::Object;
+use xebec_api::pod::{is_host_network, is_terminal};
+
+use crate::endpoints::Protocol;
+
+/// The annotation: routes such as `TCP 0.0.0.0:80 10.42.0.2:8080`, separated by commas.
+pub const HOST_PORTS: &str = "xebec.io/host-ports";
+
+/// A port of a node that leads to one of its pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HostPortRoute {
+    /// The protocol.
+    pub protocol: Protocol,
+    /// `hostIP` and `hostPort`. `0.0.0.0` stands for every address of the node.
+    pub host: SocketAddrV4,
+    /// The pod's address and `containerPort`.
+    pub pod: SocketAddrV4,
+}
+
+impl HostPortRoute {
+    /// The routes to a pod that has a network of its own. They cover TCP and UDP over IPv4.
+    #[must_use]
+    pub fn for_pod(pod: &Object) -> Vec<Self> {
+        let route = |port: &HostPort| {
+            Some(Self {
+                protocol: Protocol::from_name(&port.protocol)?,
+                host: SocketAddrV4::new(port.address.parse().ok()?, port.port),
+                pod: SocketAddrV4::new(pod.text(&["status", "podIP"]).parse().ok()?, port.container_port),
+            })
+        };
+        if is_host_network(pod) || is_terminal(pod) {
+            return Vec::new();
+        }
+        host_ports(pod).iter().filter_map(route).collect()
+    }
+
+    /// The routes in a Node's annotation.
+    #[must_use]
+    pub fn for_node(node: &Object) -> Vec<Self> {
+        node.annotation(HOST_PORTS).unwrap_or_default().split(',').filter_map(Self::parse).collect()
+    }
+
+    /// Whether the port is open on this address of the node.
+    #[must_use]
+    pub fn covers(&self, address: Ipv4Addr) -> bool {
+        self.host.ip().is_unspecified() || *self.host.ip() == address
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut words = text.split_whitespace();
+        let protocol = Protocol::from_name(words.next()?)?;
+        Some(Self { protocol, host: words.next()?.parse().ok()?, pod: words.next()?.parse().ok()? })
+    }
+}
+
+impl fmt::Display for HostPortRoute {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {} {}", self.protocol.name(), self.host, self.pod)
+    }
+}
