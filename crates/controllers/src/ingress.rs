@@ -4,20 +4,24 @@
 //! routes (`xebec_dataplane::ingress`), and write nothing. Rules of different Ingresses can
 //! conflict, so a single key stands for all of them.
 
+mod entry_points;
+
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::tls_secret;
 use xebec_dataplane::ingress::{IngressProblem, IngressSources, build_ingress_table, is_served};
+use xebec_dataplane::load_balancer::IN_USE_SINCE;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{ingress, node, secret};
-use crate::node_health;
+use crate::fields::{ingress, object, secret};
+use crate::load_balancer::PORT_CONFLICT;
 use crate::plan::Plan;
 use crate::resources::{INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
+use crate::system_components::ingress_service;
 use crate::view::ClusterView;
+use entry_points::EntryPoints;
 
 const COMPONENT: &str = "ingress-controller";
 /// The type of Secrets that hold a certificate.
@@ -39,20 +43,26 @@ impl Controller for Ingress {
         }
     }
 
-    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
+    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let ingresses = view.list(INGRESSES, None);
+        let classes = view.list(INGRESS_CLASSES, None);
+        let served: Vec<&Object> = ingresses.iter().filter(|ingress| is_served(ingress, &classes)).collect();
+        record_use(view, !served.is_empty(), now, &mut plan);
         if ingresses.is_empty() {
             return plan;
         }
-        let classes = view.list(INGRESS_CLASSES, None);
-        let status = load_balancer_status(view);
-        for ingress in ingresses.iter().filter(|ingress| is_served(ingress, &classes)) {
+        let services = view.list(SERVICES, None);
+        let entry_points = EntryPoints::new(view, &services);
+        for ingress in served {
             let mut new = ingress.clone();
-            ingress::LOAD_BALANCER.set(&mut new, status.clone());
+            ingress::LOAD_BALANCER.set(&mut new, entry_points.status());
             plan.update_status(ingress, new);
+            for message in entry_points.conflicts.values() {
+                plan.warn_once(view, COMPONENT, ingress, PORT_CONFLICT, message.clone());
+            }
         }
-        for problem in problems(view, &ingresses, &classes) {
+        for problem in problems(view, &ingresses, &classes, &services) {
             record_problem(view, &ingresses, &problem, &mut plan);
         }
         plan
@@ -63,35 +73,31 @@ impl Controller for Ingress {
     }
 }
 
-/// `status.loadBalancer` with the addresses of all ready nodes, since each node serves the ingress
-/// node ports.
-fn load_balancer_status(view: &dyn ClusterView) -> Value {
-    let addresses: BTreeSet<String> = view
-        .list(NODES, None)
-        .iter()
-        .filter(|node| node_health::is_ready(node))
-        .filter_map(internal_address)
-        .collect();
-    if addresses.is_empty() {
-        return json!({});
+/// Notes on the ingress's Service since when it has Ingresses to serve. From then on, no other
+/// Service gets its ports of the nodes.
+fn record_use(view: &dyn ClusterView, in_use: bool, now: Timestamp, plan: &mut Plan) {
+    let Some(service) = ingress_service(view) else { return };
+    let mut new = service.clone();
+    if !in_use {
+        object::ANNOTATIONS.remove_key(&mut new, IN_USE_SINCE);
+    } else if service.annotation(IN_USE_SINCE).is_none() {
+        object::ANNOTATIONS.insert(&mut new, IN_USE_SINCE, format!("{now:.0}"));
     }
-    json!({"ingress": addresses.iter().map(|address| json!({"ip": address})).collect::<Vec<_>>()})
+    plan.update(&service, new);
 }
 
-fn internal_address(node: &Object) -> Option<String> {
-    let entry =
-        node::ADDRESSES.get(node).iter().find(|entry| node::ADDRESS_TYPE.get(entry) == "InternalIP")?;
-    node::ADDRESS.find(entry).map(str::to_owned)
-}
-
-fn problems(view: &dyn ClusterView, ingresses: &[Object], classes: &[Object]) -> Vec<IngressProblem> {
-    let services = view.list(SERVICES, None);
+fn problems(
+    view: &dyn ClusterView,
+    ingresses: &[Object],
+    classes: &[Object],
+    services: &[Object],
+) -> Vec<IngressProblem> {
     let secrets = view.list(SECRETS, None);
     let secrets = secrets.iter().filter(|secret| is_tls_secret(secret));
     let secrets: Vec<_> =
         secrets.map(|secret| (secret.namespace().to_owned(), secret.name().to_owned())).collect();
     // Problems do not depend on ready endpoints.
-    let sources = IngressSources { ingresses, classes, services: &services, slices: &[], secrets: &secrets };
+    let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets };
     let mut problems = build_ingress_table(&sources).problems;
     for ingress in ingresses.iter().filter(|ingress| is_served(ingress, classes)) {
         problems.extend(certificate_problems(view, ingress));

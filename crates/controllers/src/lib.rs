@@ -18,13 +18,16 @@ mod controller;
 mod daemon_set;
 mod deployment;
 mod disruption_budget;
+mod edge_nodes;
 mod endpoint_slice;
 mod endpoints;
 mod ensure;
 mod fields;
 mod garbage_collector;
 mod hash;
+mod host_ports;
 mod ingress;
+mod load_balancer;
 mod namespace;
 mod node_health;
 mod node_ipam;
@@ -68,6 +71,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(endpoint_slice::mirroring::EndpointSliceMirroring),
         Box::new(endpoints::Endpoints),
         Box::new(ingress::Ingress),
+        Box::new(load_balancer::LoadBalancer),
+        Box::new(host_ports::HostPorts),
         Box::new(disruption_budget::DisruptionBudget),
         Box::new(resource_quota::ResourceQuota),
         Box::new(garbage_collector::GarbageCollector),

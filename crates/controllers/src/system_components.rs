@@ -26,6 +26,8 @@ use crate::resources::{
 };
 use crate::view::ClusterView;
 
+pub(crate) use ingress_servers::ingress_service;
+
 const RESYNC_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The controller of the system components.

@@ -5,6 +5,7 @@ pub(crate) mod disruption_budget;
 pub(crate) mod generic;
 pub(crate) mod ingress;
 pub(crate) mod job;
+pub(crate) mod load_balancer;
 pub(crate) mod namespace;
 pub(crate) mod node;
 pub(crate) mod pod;

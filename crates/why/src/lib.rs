@@ -23,8 +23,8 @@ pub use evidence::cluster_facts::{ClusterFacts, LogKey};
 pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
 use kinds::{
-    config_map, disruption_budget, generic, ingress, job, namespace, node, pod, service, volume_claim,
-    workload,
+    config_map, disruption_budget, generic, ingress, job, load_balancer, namespace, node, pod, service,
+    volume_claim, workload,
 };
 pub use similar::similar_name;
 
@@ -37,6 +37,9 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" => workload::explain(facts, object),
         "Job" => job::explain_job(facts, object),
         "CronJob" => job::explain_cron_job(facts, object),
+        "Service" if object.text(&["spec", "type"]) == "LoadBalancer" => {
+            load_balancer::explain(facts, object)
+        }
         "Service" => service::explain(facts, object),
         "Ingress" => ingress::explain(facts, object),
         "Node" => node::explain(facts, object),

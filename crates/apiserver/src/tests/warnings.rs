@@ -25,7 +25,7 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     let api = api().await;
     let env = json!([{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]);
     let container =
-        json!({"name": "a", "image": "b", "env": env, "ports": [{"containerPort": 80, "hostPort": 80}]});
+        json!({"name": "a", "image": "b", "env": env, "resources": {"limits": {"ephemeral-storage": "1Gi"}}});
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container]}});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     let deployment = object(json!({"metadata": {"name": "web"}, "spec": spec}));
@@ -44,7 +44,7 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     expect![[r#"
         create
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.containers[0].ports[0].hostPort has no effect: the node does not listen on this port; use a Service of type NodePort
+        spec.template.spec.containers[0].resources.limits[ephemeral-storage] has no effect: the limit is not enforced
         {"metadata":{"labels":{"a":"b"}}}
 
         {"spec":{"replicas":2}}

@@ -1,6 +1,7 @@
 //! Tests for the status of Ingresses and the events about their problems.
 
 use expect_test::expect;
+use serde_json::{Value, json};
 
 use super::*;
 use crate::tests::TestCluster;

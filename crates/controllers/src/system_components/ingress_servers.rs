@@ -1,20 +1,24 @@
 //! The ingress: an IngressClass, a Deployment with two replicas, and a Service with node ports. Its
 //! permissions are the built-in role `system:ingress`.
+//!
+//! While trusted proxies are configured, a DaemonSet adds a pod to every node: only a pod on the
+//! node that a client connects to sees its address.
 
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::well_known::IS_DEFAULT_INGRESS_CLASS;
-use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB};
+use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
 
 use super::manifests::KUBE_SYSTEM;
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
-use crate::resources::{DEPLOYMENTS, INGRESS_CLASSES, SERVICE_ACCOUNTS, SERVICES};
+use crate::resources::{DAEMON_SETS, DEPLOYMENTS, INGRESS_CLASSES, SERVICE_ACCOUNTS, SERVICES};
 use crate::view::{ClusterSettings, ClusterView};
 
 const NAME: &str = "ingress";
+const PER_NODE: &str = "ingress-per-node";
 const CLASS: &str = "xebec";
 /// Two, so that the ingress works while one pod is replaced.
 const REPLICAS: u32 = 2;
@@ -31,6 +35,7 @@ pub(super) fn is_managed(resource: &str, object: &Object) -> bool {
         DEPLOYMENTS | SERVICES | SERVICE_ACCOUNTS => {
             object.namespace() == KUBE_SYSTEM && object.name() == NAME
         }
+        DAEMON_SETS => object.namespace() == KUBE_SYSTEM && object.name() == PER_NODE,
         _ => false,
     }
 }
@@ -42,6 +47,16 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     ensure(view, SERVICES, service(), plan);
     ensure(view, DEPLOYMENTS, deployment(view.settings()), plan);
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
+    if ingress_service(view).is_some_and(|service| needs_true_peers(&service)) {
+        ensure(view, DAEMON_SETS, daemon_set(view.settings()), plan);
+    } else if let Some(stored) = view.get(DAEMON_SETS, KUBE_SYSTEM, PER_NODE) {
+        plan.delete(DAEMON_SETS, &stored);
+    }
+}
+
+/// The stored Service of the ingress.
+pub(crate) fn ingress_service(view: &dyn ClusterView) -> Option<Object> {
+    view.get(SERVICES, KUBE_SYSTEM, NAME)
 }
 
 fn class() -> Object {
@@ -70,10 +85,40 @@ fn service() -> Object {
     }))
 }
 
-/// The pods run on different nodes if possible. They reach the masters through the Service
-/// `kubernetes`, so that a change of the masters does not restart them.
+/// The pods run on different nodes if possible.
 fn deployment(settings: &ClusterSettings) -> Object {
     let labels = json!({"k8s-app": NAME});
+    let spec = pod_spec(settings, ("topologySpreadConstraints", node_spread::spread_constraints(NAME)));
+    object(json!({
+        "apiVersion": "apps/v1", "kind": "Deployment",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": labels},
+        "spec": {
+            "replicas": REPLICAS,
+            "selector": {"matchLabels": labels},
+            "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": 1}},
+            "template": {"metadata": {"labels": labels}, "spec": spec},
+        },
+    }))
+}
+
+/// A pod on every node. An update starts the new pod first, as no other node can stand in.
+fn daemon_set(settings: &ClusterSettings) -> Object {
+    let labels = json!({"k8s-app": NAME, "component": PER_NODE});
+    let spec = pod_spec(settings, ("tolerations", json!([{"operator": "Exists"}])));
+    object(json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": PER_NODE, "labels": labels},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": "10%"}},
+            "template": {"metadata": {"labels": labels}, "spec": spec},
+        },
+    }))
+}
+
+/// The pods reach the masters through the Service `kubernetes`, so that a change of the masters
+/// does not restart them.
+fn pod_spec(settings: &ClusterSettings, (placement_field, placement): (&str, Value)) -> Value {
     let container = json!({
         "name": NAME, "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
         "command": ["/xebec", "ingress"],
@@ -87,22 +132,10 @@ fn deployment(settings: &ClusterSettings) -> Object {
         "resources": {"requests": {"cpu": "50m", "memory": "32Mi"}, "limits": {"memory": format!("{MEMORY_LIMIT_GIB}Gi")}},
         "securityContext": privileges::server_container_context(),
     });
-    object(json!({
-        "apiVersion": "apps/v1", "kind": "Deployment",
-        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": labels},
-        "spec": {
-            "replicas": REPLICAS,
-            "selector": {"matchLabels": labels},
-            "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": 1}},
-            "template": {
-                "metadata": {"labels": labels},
-                "spec": {
-                    "serviceAccountName": NAME, "priorityClassName": "system-cluster-critical",
-                    "terminationGracePeriodSeconds": GRACE_SECONDS, "securityContext": privileges::server_pod_context(),
-                    "topologySpreadConstraints": node_spread::spread_constraints(NAME),
-                    "containers": [container],
-                },
-            },
-        },
-    }))
+    json!({
+        "serviceAccountName": NAME, "priorityClassName": "system-cluster-critical",
+        "terminationGracePeriodSeconds": GRACE_SECONDS, "securityContext": privileges::server_pod_context(),
+        placement_field: placement,
+        "containers": [container],
+    })
 }

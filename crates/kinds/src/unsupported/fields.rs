@@ -32,7 +32,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "template",
         ignored: &[],
     },
-    // As in Kubernetes, a separate load balancer controller uses these fields.
+    // As in Kubernetes, `loadBalancerIP` is for load balancers that can choose their address.
     TypeSupport {
         types: "core.v1.ServiceSpec",
         supported: "\

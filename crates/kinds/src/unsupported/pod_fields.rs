@@ -63,9 +63,9 @@ pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
         types: "core.v1.Container",
         supported: "\
-            args command envFrom image imagePullPolicy livenessProbe name readinessProbe restartPolicy startupProbe \
-            stdin stdinOnce terminationMessagePath terminationMessagePolicy tty workingDir",
-        partial: "env lifecycle ports resizePolicy resources securityContext volumeMounts",
+            args command envFrom image imagePullPolicy livenessProbe name ports readinessProbe restartPolicy \
+            startupProbe stdin stdinOnce terminationMessagePath terminationMessagePolicy tty workingDir",
+        partial: "env lifecycle resizePolicy resources securityContext volumeMounts",
         ignored: &[
             ignored("restartPolicyRules", NonZero, "only restartPolicy applies"),
             ignored("volumeDevices", NonZero, "the container gets no block devices"),
@@ -93,17 +93,6 @@ pub(super) const ROWS: &[TypeSupport] = &[
         supported: "exec httpGet sleep",
         partial: "",
         ignored: &[ignored("tcpSocket", NonZero, "TCP hooks are not supported; use exec or httpGet")],
-    },
-    // hostIP applies to hostPort.
-    TypeSupport {
-        types: "core.v1.ContainerPort",
-        supported: "containerPort hostIP name protocol",
-        partial: "",
-        ignored: &[ignored(
-            "hostPort",
-            NonZero,
-            "the node does not listen on this port; use a Service of type NodePort",
-        )],
     },
     TypeSupport {
         types: "core.v1.ContainerResizePolicy",

@@ -10,8 +10,6 @@ use super::{FieldSupport, find_row};
 /// Collects a warning for each field without effect, in the order of the object.
 #[derive(Default)]
 pub(super) struct UnsupportedFieldSearch {
-    /// The pod uses the host network, so a container port is a port of the node.
-    host_network: bool,
     warnings: Vec<String>,
 }
 
@@ -29,13 +27,9 @@ impl UnsupportedFieldSearch {
         path: &str,
     ) {
         let Some(row) = find_row(schema.name) else { return };
-        if schema.name == "api.core.v1.PodSpec" {
-            self.host_network = new.get("hostNetwork") == Some(&Value::Bool(true));
-        }
         for (name, value) in new {
             let before = old.and_then(|old| old.get(name));
-            let is_host_port = self.host_network && name == "hostPort";
-            if before == Some(value) || is_host_port {
+            if before == Some(value) {
                 continue;
             }
             let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };

@@ -134,7 +134,6 @@ fn unsupported_pod_fields_cause_warnings() {
         spec.containers[0].env[0].valueFrom.fileKeyRef has no effect: variables are not read from files, and the container waits
         spec.containers[0].lifecycle.preStop.tcpSocket has no effect: TCP hooks are not supported; use exec or httpGet
         spec.containers[0].lifecycle.stopSignal has no effect: a container gets the stop signal of its image
-        spec.containers[0].ports[1].hostPort has no effect: the node does not listen on this port; use a Service of type NodePort
         spec.containers[0].resizePolicy[0].restartPolicy has no effect: containers are not resized while they run
         spec.containers[0].resources.claims has no effect: no devices are allocated
         spec.containers[0].resources.limits[ephemeral-storage] has no effect: the limit is not enforced
@@ -201,9 +200,6 @@ fn values_that_match_the_behavior_cause_no_warnings() {
         "securityContext": {"supplementalGroupsPolicy": "Merge", "fsGroupChangePolicy": "OnRootMismatch"},
     });
     check("pods", json!({"spec": spec}), &expect![[""]]);
-    let on_host =
-        json!({"hostNetwork": true, "containers": [{"ports": [{"containerPort": 80, "hostPort": 80}]}]});
-    check("pods", json!({"spec": on_host}), &expect![[""]]);
     let ports = json!([{"port": 80, "protocol": "UDP"}]);
     let service = json!({"type": "LoadBalancer", "allocateLoadBalancerNodePorts": true, "ports": ports,
         "ipFamilies": ["IPv4"], "ipFamilyPolicy": "PreferDualStack", "healthCheckNodePort": 0});
@@ -234,10 +230,9 @@ fn updates_cause_warnings_only_for_changes() {
     assert_eq!(warning_text("pods", &old, Some(&old)), "");
     let mut new = old.clone();
     new["spec"]["containers"][0]["image"] = "b".into();
-    new["spec"]["containers"][0]["ports"][1]["hostPort"] = 82.into();
+    new["spec"]["containers"][0]["lifecycle"]["stopSignal"] = "SIGHUP".into();
     new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
-    let expected = "spec.containers[0].ports[1].hostPort has no effect: the node does not listen on this port; use a Service \
-                  of type NodePort";
+    let expected = "spec.containers[0].lifecycle.stopSignal has no effect: a container gets the stop signal of its image";
     assert_eq!(warning_text("pods", &new, Some(&old)), expected);
 }
 

@@ -9,7 +9,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::{items, object_items, text};
 use crate::explanation::Explanation;
 use crate::similar;
-use crate::wording::{alternatives, count, kind_and_name, list, singular_or_plural};
+use crate::wording::{alternatives, count, inline_message, kind_and_name, list, singular_or_plural};
 
 /// Explains the state of an Ingress. Lists all problems, since the rules are independent.
 pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
@@ -26,7 +26,7 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
     let mut problems = problems.into_iter();
     match problems.next() {
         Some(first) => problems.fold(first, Explanation::merge),
-        None => explain_healthy(ingress, &backends),
+        None => explain_healthy(ingress, &backends).reason_if_some(describe_port_conflict(facts, ingress)),
     }
 }
 
@@ -43,6 +43,17 @@ fn explain_healthy(ingress: &Object, backends: &[IngressBackend<'_>]) -> Explana
         singular_or_plural(services.len(), "has", "all have"),
     );
     Explanation::healthy(ingress, summary)
+}
+
+/// The status tells whether there is a conflict. An event, while it lasts, names the port's owner.
+fn describe_port_conflict(facts: &ClusterFacts, ingress: &Object) -> Option<String> {
+    let entries = object_items(ingress, &["status", "loadBalancer", "ingress"]);
+    let mut ports = entries.flat_map(|entry| items(entry, "/ports")).filter_map(|port| port["port"].as_u64());
+    let unusual = ports.find(|port| ![80, 443].contains(port))?;
+    Some(match facts.latest_event(ingress, "PortConflict") {
+        Some(event) => format!("But {}.", inline_message(event.text(&["message"]))),
+        None => format!("It answers at port {unusual} where a Service or a hostPort has the usual port."),
+    })
 }
 
 fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {

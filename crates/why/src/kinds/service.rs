@@ -9,7 +9,7 @@ use xebec_api::well_known::SERVICE_NAME;
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, format_ports, ports};
-use crate::evidence::json_fields::{items, object_items, text};
+use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{alternatives, count, kind_and_name, list, singular_or_plural};
@@ -248,16 +248,5 @@ fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: us
         kind_and_name(service),
         list(&ports),
     );
-    let lacks_load_balancer = service.text(&["spec", "type"]) == "LoadBalancer"
-        && items(service.get(&["status", "loadBalancer"]).unwrap_or(&Value::Null), "/ingress")
-            .next()
-            .is_none();
-    let explanation = Explanation::healthy(service, summary);
-    if lacks_load_balancer {
-        return explanation.reason(
-            "This cluster has no load balancer provider, so the external address stays pending: use the \
-             node port.",
-        );
-    }
-    explanation
+    Explanation::healthy(service, summary)
 }

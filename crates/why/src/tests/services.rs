@@ -59,6 +59,15 @@ fn wrong_target_ports() {
 }
 
 #[test]
+fn load_balancer_with_a_port_conflict() {
+    let mut web = valid_service();
+    web["spec"]["type"] = "LoadBalancer".into();
+    web["status"]["conditions"] = json!([{"type": "LoadBalancerPortsError", "status": "True",
+        "message": "port 80/TCP belongs to Service default/old: choose another port in spec.ports"}]);
+    situation().with(web).with(ready("web-1")).with(slice()).check("Service/web", &expect!["Service web lacks an external port: port 80/TCP belongs to Service default/old; choose another port in spec.ports."]);
+}
+
+#[test]
 fn healthy_services() {
     situation().with(valid_service()).with(ready("web-1")).with(slice()).check(
         "Service/web",
@@ -67,7 +76,7 @@ fn healthy_services() {
     let mut outside = valid_service();
     outside["spec"]["type"] = "LoadBalancer".into();
     outside["spec"]["ports"][0]["nodePort"] = 30080.into();
-    situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(healthy) Service web is healthy: it routes 10.43.0.7 port 80 and node port 30080 to its ready pods (1 of 1). This cluster has no load balancer provider, so the external address stays pending: use the node port."]);
+    situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(healthy) Service web is healthy: it routes 10.43.0.7 port 80 and node port 30080 to its ready pods (1 of 1). It has no external address yet: use the node port."]);
     let mut alias = service(&json!(null), &json!(80));
     alias["spec"]["type"] = "ExternalName".into();
     alias["spec"]["externalName"] = "db.example.com".into();

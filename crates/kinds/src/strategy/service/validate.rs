@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_api::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
 
 use super::is_externally_accessible;
 use crate::address::non_special;
@@ -31,6 +32,10 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
         errors.push(timeout.invalid("must be greater than 0 and less than 86400"));
     }
     validate_policies(&spec, &mut errors);
+    let proxies = FieldRef::field(object, "metadata").key("annotations").key(TRUSTED_PROXIES);
+    if let Err(error) = proxies.text().parse::<TrustedProxies>() {
+        errors.push(proxies.invalid(&error.to_string()));
+    }
     errors
 }
 

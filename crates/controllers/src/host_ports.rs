@@ -1,0 +1,69 @@
+//! Publishes the host ports of a node's pods in an annotation of the Node, for the node's proxy.
+
+use jiff::Timestamp;
+use xebec_api::host_port::host_ports;
+use xebec_api::object::Object;
+use xebec_dataplane::{HOST_PORTS, HostPortRoute};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, pod};
+use crate::plan::Plan;
+use crate::resources::{NODES, PODS};
+use crate::view::ClusterView;
+
+const COMPONENT: &str = "host-port-controller";
+/// So many routes take less than half of the 256 KiB that an object has for annotations.
+const MAX_ROUTES: usize = 2048;
+
+/// The controller of host ports.
+pub(crate) struct HostPorts;
+
+impl Controller for HostPorts {
+    fn name(&self) -> &'static str {
+        "host-ports"
+    }
+
+    fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let node = match resource {
+            NODES => Some(object.name()),
+            PODS if !host_ports(object).is_empty() => pod::NODE_NAME.find(object),
+            _ => None,
+        };
+        node.map(|name| ObjectKey::new(NODES, "", name)).into_iter().collect()
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let Some(node) = view.get(NODES, "", &key.name) else { return plan };
+        let mut routes = routes_by_precedence(view.pods_on(node.name()));
+        if routes.len() > MAX_ROUTES {
+            routes.truncate(MAX_ROUTES);
+            let message = format!(
+                "only the {MAX_ROUTES} oldest host ports are open: use hostNetwork for pods with many ports"
+            );
+            plan.warn_once(view, COMPONENT, &node, "TooManyHostPorts", message);
+        }
+        let mut new = node.clone();
+        match routes.is_empty() {
+            true => object::ANNOTATIONS.remove_key(&mut new, HOST_PORTS),
+            false => object::ANNOTATIONS.insert(&mut new, HOST_PORTS, routes.join(", ")),
+        }
+        plan.update(&node, new);
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.list(NODES, None).iter().map(|node| ObjectKey::from_object(NODES, node)).collect()
+    }
+}
+
+/// Pods that bypass the scheduler may ask for the same port. The proxy serves the first route.
+fn routes_by_precedence(mut pods: Vec<Object>) -> Vec<String> {
+    pods.sort_by_cached_key(|pod| {
+        (pod.is_terminating(), object::CREATION_TIMESTAMP.get(pod), pod.uid().to_owned())
+    });
+    pods.iter().flat_map(HostPortRoute::for_pod).map(|route| route.to_string()).collect()
+}
+
+#[cfg(test)]
+mod tests;
