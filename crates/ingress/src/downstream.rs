@@ -3,6 +3,7 @@
 
 pub(crate) mod connection;
 pub(crate) mod listener;
+mod proxy_protocol;
 pub(crate) mod response_progress;
 pub(crate) mod transport;
 pub(crate) mod write_timeout;

@@ -1,4 +1,5 @@
 //! The parts of a forwarded HTTP message: header fields are rewritten, and bodies are streamed.
 
 pub(crate) mod body;
+pub(crate) mod forwarded;
 pub(crate) mod headers;

@@ -17,6 +17,7 @@ use xebec_dataplane::ingress::{IngressBackend, IngressTable};
 
 use crate::access_log::{AccessLog, AccessRecord, RequestLine};
 use crate::message::body::{BodyError, RequestBody, ResponseBody, UploadProgress};
+use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
     has_valid_host, host, is_websocket, prepare_for_endpoint, set_websocket, strip_hop_by_hop,
 };
@@ -46,12 +47,14 @@ pub(crate) struct ClientInfo {
     /// The address as a header value, formatted once per connection.
     pub(crate) address: HeaderValue,
     pub(crate) tls: bool,
+    /// The trusted load balancer that sends requests for its clients, if there is one.
+    pub(crate) load_balancer: Option<IpAddr>,
 }
 
 impl ClientInfo {
     pub(crate) fn new(address: IpAddr, tls: bool) -> Self {
         let address = HeaderValue::try_from(address.to_string());
-        Self { address: address.expect("an IP address is a valid header value"), tls }
+        Self { address: address.expect("an IP address is a valid header value"), tls, load_balancer: None }
     }
 
     /// The address as text, for the log.
@@ -80,6 +83,7 @@ impl RequestHandler {
         client: ClientInfo,
         upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
+        let client = self.identify_client(&request, client);
         let mut record = AccessRecord::new(&self.log, &request_line(&request, &client));
         let (version, is_head) = (request.version(), request.method() == Method::HEAD);
         let mut response = match self.forward(request, client, &mut record).await {
@@ -114,6 +118,18 @@ impl RequestHandler {
         response
     }
 
+    /// Replaces a load balancer by the client that it names, unless it lost the trust since it
+    /// connected.
+    fn identify_client(&self, request: &Request<Incoming>, sender: ClientInfo) -> ClientInfo {
+        let Some(peer) = sender.load_balancer else { return sender };
+        let table = self.table.load();
+        if !table.trusted_proxies.contains(peer) {
+            return ClientInfo { load_balancer: None, ..sender };
+        }
+        let address = original_client(request.headers(), peer, &table.trusted_proxies);
+        ClientInfo { load_balancer: Some(peer), ..ClientInfo::new(address, sender.tls) }
+    }
+
     /// Forwards the request to an endpoint of its rule.
     async fn forward(
         &self,
@@ -136,7 +152,9 @@ impl RequestHandler {
             backend.read_timeout_seconds.map_or(READ_TIMEOUT, |seconds| Duration::from_secs(seconds.into()));
         let (mut head, body) = request.into_parts();
         let websocket = is_websocket(head.version, &head.headers);
+        let believed = client.load_balancer.map(|_| believed_fields(&head.headers));
         prepare_for_endpoint(&mut head, &client.address, client.tls);
+        head.headers.extend(believed.unwrap_or_default());
         if !body.is_end_stream() && body.size_hint().exact().is_none() {
             // Without this, hyper would drop the body of a GET.
             head.headers.insert(header::TRANSFER_ENCODING, HeaderValue::from_static("chunked"));

@@ -11,4 +11,5 @@ mod shutdown;
 mod test_endpoint;
 mod test_ingress;
 mod tls;
+mod trusted_proxies;
 mod uploads;

@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io;
-use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -47,8 +46,7 @@ pub(crate) struct ConnectionContext {
 type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<ResponseBody>, Infallible>> + Send>>;
 
 /// Serves a connection to its end.
-pub(crate) async fn serve(context: ConnectionContext, transport: Transport, address: IpAddr) {
-    let client = ClientInfo::new(address, transport.is_tls());
+pub(crate) async fn serve(context: ConnectionContext, transport: Transport, client: ClientInfo) {
     let mut guard = RequestGuard::new(transport);
     let finish = context.finish.clone();
     let http2 = tokio::select! {

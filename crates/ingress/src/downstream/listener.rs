@@ -15,9 +15,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::downstream::connection::{ConnectionContext, serve};
+use crate::downstream::proxy_protocol::{ProxyHeader, read_header};
 use crate::downstream::transport::Transport;
 use crate::guard::HEAD_TIMEOUT;
 use crate::keepalive::enable_keepalive;
+use crate::request_handler::{ClientInfo, RequestHandler};
 
 /// The accept backlog.
 const BACKLOG: u32 = 4096;
@@ -68,8 +70,9 @@ impl Listener {
                     let (tls, context, abort) = (self.tls.clone(), self.context.clone(), self.abort.clone());
                     self.connections.spawn(async move {
                         let connection = async {
-                            if let Some(transport) = Box::pin(accept_transport(stream, peer, tls)).await {
-                                serve(context, transport, peer.ip()).await;
+                            let accepted = Box::pin(accept_client(stream, peer, tls, &context.handler)).await;
+                            if let Some((transport, client)) = accepted {
+                                serve(context, transport, client).await;
                             }
                         };
                         abort.run_until_cancelled_owned(connection).await;
@@ -83,6 +86,29 @@ impl Listener {
             }
         }
     }
+}
+
+/// Finds out who the client is, and sets up its transport. Only a trusted peer may name another
+/// client with the PROXY protocol.
+async fn accept_client(
+    mut stream: TcpStream,
+    peer: SocketAddr,
+    tls: Option<TlsAcceptor>,
+    handler: &RequestHandler,
+) -> Option<(Transport, ClientInfo)> {
+    let is_trusted = |address| handler.table.load().trusted_proxies.contains(address);
+    let mut sender = Some(peer.ip());
+    if is_trusted(peer.ip()) {
+        let header = timeout(HEAD_TIMEOUT, read_header(&mut stream)).await.ok()?;
+        let header =
+            header.inspect_err(|error| tracing::debug!(%peer, %error, "cannot read the PROXY header"));
+        if let Some(ProxyHeader { client }) = header.ok()? {
+            sender = client;
+        }
+    }
+    let transport = accept_transport(stream, peer, tls).await?;
+    let client = ClientInfo::new(sender.unwrap_or(peer.ip()), transport.is_tls());
+    Some((transport, ClientInfo { load_balancer: sender.filter(|address| is_trusted(*address)), ..client }))
 }
 
 /// Performs the TLS handshake, if TLS is enabled.
