@@ -1,6 +1,8 @@
 //! The ingress on the demo cluster: routing through every node, TLS, HTTP/2, WebSockets, failing
 //! backends, rule changes under load, and request smuggling.
 
+mod edge;
+mod peer_echo;
 mod raw_http;
 mod websocket;
 
@@ -43,7 +45,14 @@ fn main() -> ExitCode {
             killed_ingress_pod_recovers,
             broken_ingress_does_not_affect_others,
             smuggled_requests_are_refused,
-            oversized_headers_are_refused
+            oversized_headers_are_refused,
+            edge::ports_80_and_443_reach_the_ingress,
+            edge::a_server_of_the_host_keeps_port_80,
+            edge::pods_keep_their_address_across_nodes,
+            edge::load_balancers_answer_on_the_nodes,
+            edge::host_ports_are_open_while_their_pod_exists,
+            edge::only_configured_load_balancers_are_believed,
+            edge::port_80_goes_to_whoever_needs_it_first
         ],
     )
 }
