@@ -44,6 +44,9 @@ pub enum StoreError {
     /// The write may have been applied or may still be: wait for a barrier and read again.
     #[error("the outcome is unknown: {0}")]
     Unknown(String),
+    /// Nothing was written: the transaction is too large, so a retry cannot succeed.
+    #[error("{0}")]
+    TooLarge(String),
     /// This process is shutting down.
     #[error("stopping: {0}")]
     Stopped(String),
@@ -54,6 +57,9 @@ impl From<StoreError> for ApiError {
         match &error {
             StoreError::NoLeader(_) | StoreError::Stopped(_) => {
                 Self::new(Reason::ServiceUnavailable, format!("{error}; try again"))
+            }
+            StoreError::TooLarge(_) => {
+                Self::new(Reason::RequestEntityTooLarge, format!("{error}: write fewer or smaller objects"))
             }
             StoreError::Unknown(detail) => {
                 let message = format!(

@@ -31,9 +31,9 @@ impl Store for RaftStore {
 
 fn store_error(error: ProposeError) -> StoreError {
     match error {
-        ProposeError::NoLeader(_) | ProposeError::NotLeading | ProposeError::Refused(_) => {
-            StoreError::NoLeader(error.to_string())
-        }
+        ProposeError::NoLeader(_) | ProposeError::NotLeading => StoreError::NoLeader(error.to_string()),
+        // Raft refuses a transaction only for its size.
+        ProposeError::Refused(why) => StoreError::TooLarge(why),
         ProposeError::Unknown(_) => StoreError::Unknown(error.to_string()),
         ProposeError::Stopped(_) => StoreError::Stopped(error.to_string()),
     }
