@@ -142,6 +142,7 @@ fn create_cluster(
     files: PkiFiles,
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
+    config.cluster.check_room_for_nodes().map_err(MasterError::Refused)?;
     let cluster_id = uuid::Uuid::new_v4().to_string();
     let authority = CertificateAuthority::create(&cluster_id, now)?;
     let sealing_key = SealingKey::generate()?;
@@ -185,6 +186,8 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
         serving_csr,
         peer_csr,
         feature_level: FEATURE_LEVEL,
+        pod_cidr: config.cluster.pod_cidr.clone(),
+        service_cidr: config.cluster.service_cidr.clone(),
     };
     let response = request_join(&config.join, &token.ca_hash, request).await?;
     if xebec_rpc::pinned::hash(&crate::pki::certificate_der(&response.ca_certificate)?) != token.ca_hash {
@@ -252,7 +255,7 @@ pub(crate) fn port_certificate_purposes(config: &MasterConfig) -> (CertificatePu
     let host = |address: &str| {
         address.parse::<std::net::SocketAddr>().map(|address| address.ip().to_string()).unwrap_or_default()
     };
-    let [first, second] = config.service_prefix().unwrap_or([10, 43]);
+    let [first, second] = config.cluster.service_prefix().unwrap_or([10, 43]);
     let mut names =
         vec![host(&config.client_address), "127.0.0.1".to_owned(), format!("{first}.{second}.0.1")];
     for name in [
@@ -301,8 +304,8 @@ pub(crate) fn member_from_config(config: &MasterConfig) -> Member {
     }
 }
 
-/// Updates this master's address in the cluster if it is the only member. With other members it
-/// logs how to restore the old address.
+/// Records a new address before the leader's loops start, if this master is the only member. With
+/// other members its announcements do that, once there is a leader.
 ///
 /// # Errors
 /// [`MasterError::Propose`].
@@ -311,30 +314,11 @@ pub(crate) async fn update_own_address(
     node: &RaftNode,
     own_id: u64,
 ) -> Result<(), MasterError> {
-    let members = node.members();
-    let known = members.iter().find(|known| known.raft_id == own_id);
-    let Some(why) = known.and_then(|known| address_mismatch(config, &known.member)) else { return Ok(()) };
-    if members.len() > 1 {
-        tracing::error!("{why}");
-        return Ok(());
+    let own = member_from_config(config);
+    if matches!(&node.members()[..], [only] if only.raft_id == own_id && only.member != own) {
+        node.update_sole_member(own).await?;
     }
-    node.update_sole_member(member_from_config(config)).await?;
-    tracing::info!(address = config.client_address, "updated the address of the cluster's only master");
     Ok(())
-}
-
-/// The message to log if the cluster knows this master under another name or address than its
-/// configuration says. The cluster records both when the master joins.
-pub(crate) fn address_mismatch(config: &MasterConfig, known: &Member) -> Option<String> {
-    let Member { name, client_address, peer_address } = known;
-    (member_from_config(config) != *known).then(|| {
-        format!(
-            "the cluster knows this master as {name:?}, with client_address = {client_address:?} and \
-             peer_address = {peer_address:?}: restore these values in its configuration, or remove it \
-             (`xctl cluster remove-master {name}`), {}",
-            xebec_raft::identity::fresh_join_instructions(&config.data_dir)
-        )
-    })
 }
 
 fn random_id() -> u64 {

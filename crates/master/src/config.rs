@@ -1,12 +1,15 @@
 //! A master's configuration, one TOML file. An unknown key is an error that names it.
 
+mod cluster_config;
+
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
 use xebec_api::{config_text, text_file};
-use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 
+pub use self::cluster_config::ClusterConfig;
 use crate::error::MasterError;
 
 /// The configuration of a master.
@@ -26,50 +29,19 @@ pub struct MasterConfig {
     /// then joins it if it has a token, and otherwise refuses to start.
     #[serde(default)]
     pub bootstrap: bool,
-    /// The client addresses of masters to join on the first start.
+    /// The client addresses of masters to join on the first start. Later, the hosts on which to look
+    /// for masters that have moved.
     #[serde(default)]
     pub join: Vec<String>,
     /// The file that contains a master token, for joining.
     #[serde(default)]
     pub token_file: Option<PathBuf>,
-    /// Where the bootstrap master writes the admin's kubeconfig.
+    /// Where this master writes the admin's kubeconfig, if the file is missing.
     #[serde(default)]
     pub admin_kubeconfig: Option<PathBuf>,
     /// Settings of the whole cluster.
     #[serde(default)]
     pub cluster: ClusterConfig,
-}
-
-/// Settings that must be equal on all masters of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct ClusterConfig {
-    /// The address range of pods.
-    pub pod_cidr: String,
-    /// The address range of Services, a /16.
-    pub service_cidr: String,
-    /// Seconds without a heartbeat until a node is not Ready.
-    pub node_timeout_seconds: u64,
-    /// Seconds without a heartbeat until a node's pods are replaced.
-    pub eviction_timeout_seconds: u64,
-    /// The ranges that `externalIPs` of Services may use. An empty list forbids them. If missing,
-    /// every address is allowed, as in Kubernetes.
-    pub external_ip_ranges: Option<Vec<String>>,
-    /// The Pod Security levels of namespaces without such labels.
-    pub pod_security: PodSecurityDefaults,
-}
-
-impl Default for ClusterConfig {
-    fn default() -> Self {
-        Self {
-            pod_cidr: "10.42.0.0/16".to_owned(),
-            service_cidr: "10.43.0.0/16".to_owned(),
-            node_timeout_seconds: 5,
-            eviction_timeout_seconds: 10,
-            external_ip_ranges: None,
-            pod_security: PodSecurityDefaults::default(),
-        }
-    }
 }
 
 impl MasterConfig {
@@ -100,63 +72,26 @@ impl MasterConfig {
         for (field, address) in
             [("client_address", &self.client_address), ("peer_address", &self.peer_address)]
         {
-            address.parse::<std::net::SocketAddr>().map_err(|_| {
+            address.parse::<SocketAddr>().map_err(|_| {
                 format!("{field} = {address:?}: expected an IP address and a port, such as \"10.0.0.1:6443\"")
             })?;
         }
-        self.cluster.pod_security.check().map_err(|why| format!("cluster.pod_security.{why}"))?;
-        self.external_ip_ranges().map_err(|why| format!("cluster.external_ip_ranges: {why}"))?;
-        if self.service_prefix().is_none() {
-            let found = &self.cluster.service_cidr;
-            return Err(format!(
-                "cluster.service_cidr = {found:?}: expected a /16, such as \"10.43.0.0/16\""
-            ));
-        }
-        let found = &self.cluster.pod_cidr;
-        match self.pod_cidr_overlaps_service_cidr() {
-            None => Err(format!("cluster.pod_cidr = {found:?}: expected a CIDR, such as \"10.42.0.0/16\"")),
-            Some(true) => Err(format!(
-                "cluster.pod_cidr = {found:?} overlaps cluster.service_cidr = {:?}: choose another range",
-                self.cluster.service_cidr
-            )),
-            Some(false) => Ok(()),
-        }
+        self.cluster.check()
     }
 
-    /// `None` if either range is invalid.
-    fn pod_cidr_overlaps_service_cidr(&self) -> Option<bool> {
-        let [first, second] = self.service_prefix()?;
-        let (address, length) = self.cluster.pod_cidr.split_once('/')?;
-        let pods = u32::from(address.parse::<std::net::Ipv4Addr>().ok()?);
-        let length = length.parse::<u32>().ok().filter(|length| (1..=32).contains(length))?;
-        // Compare by the shorter prefix.
-        let bits = 32 - length.min(16);
-        let services = u32::from(std::net::Ipv4Addr::new(first, second, 0, 0));
-        Some(pods >> bits == services >> bits)
-    }
-
-    /// The first two bytes of the Service address range.
-    #[must_use]
-    pub fn service_prefix(&self) -> Option<[u8; 2]> {
-        let (address, length) = self.cluster.service_cidr.split_once('/')?;
-        let [first, second, 0, 0] = address.parse::<std::net::Ipv4Addr>().ok()?.octets() else { return None };
-        (length == "16").then_some([first, second])
-    }
-
-    /// The ranges that `externalIPs` may use, or `None` for any address.
-    ///
-    /// # Errors
-    /// The invalid range.
-    pub fn external_ip_ranges(&self) -> Result<Option<Vec<AddressRange>>, AddressRangeError> {
-        let ranges = self.cluster.external_ip_ranges.as_ref();
-        ranges.map(|ranges| ranges.iter().map(|range| range.parse()).collect()).transpose()
+    /// The IP addresses in `join`.
+    pub(crate) fn join_hosts(&self) -> Vec<IpAddr> {
+        self.join.iter().filter_map(|address| Some(address.parse::<SocketAddr>().ok()?.ip())).collect()
     }
 
     /// How long a node may be silent before it is not ready, and before its pods are replaced.
     #[must_use]
     pub fn node_timeouts(&self) -> (Duration, Duration) {
         let seconds = Duration::from_secs;
-        (seconds(self.cluster.node_timeout_seconds), seconds(self.cluster.eviction_timeout_seconds))
+        (
+            seconds(self.cluster.node_timeout_seconds.unwrap_or(5)),
+            seconds(self.cluster.eviction_timeout_seconds.unwrap_or(10)),
+        )
     }
 }
 
@@ -167,6 +102,8 @@ fn environment(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use xebec_apiserver::PodSecurityDefaults;
+
     use super::*;
 
     const VALID: &str = "name = \"m1\"\ndata_dir = \"${BASE}/m1\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\n";
@@ -203,13 +140,24 @@ mod tests {
     }
 
     #[test]
+    fn new_pod_network_needs_room_for_a_node() {
+        let check = |pods: &str| {
+            ClusterConfig { pod_cidr: Some(pods.to_owned()), ..ClusterConfig::default() }
+                .check_room_for_nodes()
+        };
+        assert_eq!(check("10.8.0.0/24"), Ok(()));
+        let refusal = "cluster.pod_cidr = \"10.8.0.0/25\": each node needs a /24: choose a larger range";
+        assert_eq!(check("10.8.0.0/25"), Err(refusal.to_owned()));
+    }
+
+    #[test]
     fn cluster_settings_are_parsed() {
         let text = "[cluster]\nexternal_ip_ranges = []\n[cluster.pod_security]\nenforce = \"baseline\"\n";
         let config = parse(&format!("{VALID}{text}")).expect("valid");
-        assert_eq!(config.external_ip_ranges(), Ok(Some(Vec::new())));
+        assert_eq!(config.cluster.external_ip_ranges(), Ok(Some(Vec::new())));
         let levels = PodSecurityDefaults { enforce: "baseline".to_owned(), ..PodSecurityDefaults::default() };
-        assert_eq!(config.cluster.pod_security, levels);
-        assert_eq!(parse(VALID).expect("valid").external_ip_ranges(), Ok(None));
+        assert_eq!(config.cluster.pod_security, Some(levels));
+        assert_eq!(parse(VALID).expect("valid").cluster.external_ip_ranges(), Ok(None));
     }
 
     #[test]

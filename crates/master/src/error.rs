@@ -24,7 +24,7 @@ pub enum MasterError {
         source: io::Error,
     },
     /// A port is in use, or its address does not belong to this host.
-    #[error("{field} = {address:?}: {source}: choose a free port on this host, or stop the process using it")]
+    #[error("{field} = {address:?}: {source}: {}", listen_advice(.source))]
     Listen {
         /// The configuration's field.
         field: &'static str,
@@ -80,6 +80,13 @@ pub enum MasterError {
     /// The operation is not possible, such as a first start without `bootstrap` or `join`.
     #[error("{0}")]
     Refused(String),
+}
+
+fn listen_advice(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::AddrNotAvailable => "set an address that this host has now",
+        _ => "choose a free port on this host, or stop the process using it",
+    }
 }
 
 impl From<rcgen::Error> for MasterError {

@@ -84,8 +84,8 @@ impl LeaderContext {
     fn from_master(shared: &Arc<MasterContext>) -> Self {
         let (node_timeout, eviction_timeout) = shared.config.node_timeouts();
         let settings = ClusterSettings {
-            pod_cidr: shared.config.cluster.pod_cidr.clone(),
-            service_cidr: shared.config.cluster.service_cidr.clone(),
+            pod_cidr: shared.config.cluster.pod_cidr().to_owned(),
+            service_cidr: shared.config.cluster.service_cidr().to_owned(),
             node_timeout,
             eviction_timeout,
             ca_pem: shared.keys.authority.certificate().to_owned(),

@@ -9,6 +9,7 @@
 mod admin;
 mod agents;
 mod bootstrap;
+mod cluster_settings;
 pub mod config;
 mod error;
 mod leader;

@@ -8,12 +8,14 @@
 //! - Ready: both ports serve.
 //! - Stopping: it transfers leadership, ends its tasks within a time limit, and closes the store.
 
+mod address_publisher;
 mod certificate_renewal;
 mod store_adapter;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::task::JoinSet;
@@ -28,12 +30,13 @@ use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
-use crate::config::MasterConfig;
+use crate::cluster_settings;
+use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::leader;
-use crate::master::certificate_renewal::{renew_port_certificates, renew_port_certificates_daily};
+use crate::master::certificate_renewal::{renew_port_certificate, renew_port_certificates_daily};
 use crate::master::store_adapter::RaftStore;
-use crate::pki::{ClusterKeys, ServingCertificate, write_private};
+use crate::pki::{ClusterKeys, ServingCertificate};
 use crate::ports::listen;
 use crate::ports::serve;
 use crate::services::AgentUsageClient;
@@ -46,11 +49,12 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The delay between two requests for a vote.
 const PROMOTE_RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// How often to check whether the masters' addresses have changed.
-const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a restarted master waits for current settings. Without a leader it uses those on its disk.
+const SETTINGS_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The state that a master's services and loops share.
 pub(crate) struct MasterContext {
-    /// Its configuration.
+    /// Its configuration, completed with the cluster's settings.
     pub config: Arc<MasterConfig>,
     /// The cluster's id.
     pub cluster_id: String,
@@ -81,7 +85,9 @@ impl MasterContext {
     #[must_use]
     pub(crate) fn master_addresses(&self) -> Vec<String> {
         let mut all = vec![self.config.client_address.clone()];
-        let others = self.node.members().into_iter().map(|member| member.member.client_address);
+        // The membership may still have this master's previous address.
+        let others = self.node.members().into_iter().filter(|known| known.member.name != self.config.name);
+        let others = others.map(|known| known.member.client_address);
         all.extend(others.filter(|address| *address != self.config.client_address));
         all
     }
@@ -114,7 +120,10 @@ async fn run_master(config: MasterConfig, shutdown: CancellationToken) -> Result
     };
     match outcome {
         Ok(()) => transfer_leadership(&shared.node).await,
-        Err(MasterError::Removed { .. }) => wait_until_follower(&shared.node).await,
+        Err(MasterError::Removed { .. }) => {
+            wait_until_follower(&shared.node).await;
+            address_publisher::publish_removal(&shared);
+        }
         Err(_) => {}
     }
     stop.cancel();
@@ -123,7 +132,7 @@ async fn run_master(config: MasterConfig, shutdown: CancellationToken) -> Result
 }
 
 async fn start(
-    config: MasterConfig,
+    mut config: MasterConfig,
     stop: CancellationToken,
 ) -> Result<(Arc<MasterContext>, JoinSet<()>), MasterError> {
     // Bind both ports first, so that a port conflict leaves no half-created cluster behind.
@@ -141,7 +150,7 @@ async fn start(
     let mut tasks = JoinSet::new();
 
     // Serve Raft at once: a joining master receives the cluster's keys through it.
-    let peer_certificate = certificate.clone();
+    let peer_port = ("peer", certificate.clone());
     let tls = listen::server_config(certificate, &ca_der, false, listen::HTTP2)?;
     let (peer_incoming, accepting) = listen::accept(peers, tls, stop.clone());
     tasks.spawn(accepting);
@@ -151,7 +160,11 @@ async fn start(
 
     let keys = obtain_cluster_keys(&config, &membership, &node).await?;
     let own_id = membership.identity.raft_id;
-    bootstrap::update_own_address(&config, &node, own_id).await?;
+    // The other masters accept this one at a new address only with a certificate for that address.
+    renew_port_certificate(&config, &keys, &membership.files, &peer_port)?;
+    tasks.spawn(until_stopped(&stop, node.clone().announce_addresses(config.join_hosts())));
+    let settings = complete_membership(&config, &membership, &node).await?;
+    let configured = std::mem::replace(&mut config.cluster, settings);
     let api = create_api_server(&config, &node, &keys, &stop)?;
     let shared = Arc::new(MasterContext {
         cluster_id: membership.identity.cluster_id.clone(),
@@ -174,19 +187,27 @@ async fn start(
         // the cluster again, which would lose acknowledged writes.
         membership.identity.store(&shared.config.data_dir)?;
     }
+    write_missing_kubeconfig(&shared);
     let certificate = load_port_certificate(&shared.config, &membership, "serving", &ca)?;
-    let ports = [("serving", certificate.clone()), ("peer", peer_certificate)];
-    renew_port_certificates(&shared, &membership.files, &ports)?;
+    let client_port = ("serving", certificate.clone());
+    renew_port_certificate(&shared.config, &shared.keys, &membership.files, &client_port)?;
+    let ports = [client_port, peer_port];
     tasks.spawn(renew_port_certificates_daily(shared.clone(), membership.files.clone(), ports));
     let tls = listen::server_config(certificate, &ca_der, true, listen::HTTP2_OR_1)?;
     let (incoming, accepting) = listen::accept(clients, tls, stop.clone());
     tasks.spawn(accepting);
     tasks.spawn(serve::serve_clients(incoming, shared.clone()));
-    tasks.spawn(publish_master_addresses(shared.clone()));
+    tasks.spawn(until_stopped(&stop, address_publisher::publish_changes(shared.clone())));
+    tasks.spawn(until_stopped(&stop, address_publisher::warn_if_unrecorded(shared.clone())));
+    tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
     tasks.spawn(heartbeat_reports::run(shared.clone()));
     tasks.spawn(leader::run(shared.clone()));
     tracing::info!(name = shared.config.name, address = shared.config.client_address, "ready");
     Ok((shared, tasks))
+}
+
+fn until_stopped<F: Future>(stop: &CancellationToken, task: F) -> impl Future<Output = ()> + use<F> {
+    stop.clone().run_until_cancelled_owned(task).map(drop)
 }
 
 /// Creates the cluster if necessary, and waits until this master has the cluster's keys.
@@ -198,8 +219,10 @@ async fn obtain_cluster_keys(
     match &membership.origin {
         MembershipOrigin::Founder(keys) => {
             node.bootstrap(bootstrap::member_from_config(config)).await?;
-            let transaction =
+            let mut transaction =
                 keys.bootstrap_transaction(&membership.identity.cluster_id, &membership.cipher)?;
+            let settings = cluster_settings::initial_record(membership.identity.raft_id, &config.cluster)?;
+            transaction.operations.push(settings);
             node.propose(&transaction).await?;
         }
         MembershipOrigin::Joiner | MembershipOrigin::Member => {}
@@ -218,30 +241,43 @@ async fn obtain_cluster_keys(
             return Err(MasterError::Join(why));
         }
     };
-    let id = membership.identity.raft_id;
-    let is_learner =
-        |node: &RaftNode| node.members().iter().any(|member| member.raft_id == id && !member.voter);
-    if matches!(membership.origin, MembershipOrigin::Joiner) {
-        // Store the identity before the vote: a master that may have voted must remember that.
-        membership.identity.store(&config.data_dir)?;
-        promote(node, id).await?;
-    } else if is_learner(node) {
-        // An earlier start ended between joining and the vote.
-        promote(node, id).await?;
-    }
     Ok(keys)
 }
 
-/// Requests a vote once this master has caught up. Retries while another membership change is in
-/// progress.
-async fn promote(node: &RaftNode, id: u64) -> Result<(), MasterError> {
+/// Catches up with the cluster, and returns the settings to run with. A new master gets its vote only
+/// if they agree with its configuration.
+async fn complete_membership(
+    config: &MasterConfig,
+    membership: &BootstrappedMaster,
+    node: &RaftNode,
+) -> Result<ClusterConfig, MasterError> {
+    let id = membership.identity.raft_id;
+    let is_joiner = matches!(membership.origin, MembershipOrigin::Joiner);
+    if is_joiner {
+        // Store the identity before the vote: a master that may have voted must remember that.
+        membership.identity.store(&config.data_dir)?;
+    }
+    // An earlier start may have ended between joining and the vote.
+    if is_joiner || node.members().iter().any(|member| member.raft_id == id && !member.voter) {
+        retry_join_step(|| node.barrier()).await?;
+        let settings = cluster_settings::resolve(node, id, &config.cluster)?;
+        retry_join_step(|| node.promote(id)).await?;
+        return Ok(settings);
+    }
+    let _ = tokio::time::timeout(SETTINGS_TIMEOUT, node.barrier()).await;
+    let settings = cluster_settings::resolve(node, id, &config.cluster)?;
+    bootstrap::update_own_address(config, node, id).await?;
+    Ok(settings)
+}
+
+/// Retries while there is no leader, or another membership change is in progress.
+async fn retry_join_step<F>(step: impl Fn() -> F) -> Result<(), MasterError>
+where
+    F: Future<Output = Result<(), xebec_raft::ProposeError>>,
+{
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
     loop {
-        let promotion = async {
-            node.barrier().await?;
-            node.promote(id).await
-        };
-        match promotion.await {
+        match step().await {
             Ok(()) => return Ok(()),
             Err(error) if tokio::time::Instant::now() >= deadline => return Err(error.into()),
             Err(error) => tracing::debug!(%error, "promotion to voter failed; will retry"),
@@ -257,10 +293,10 @@ fn create_api_server(
     stop: &CancellationToken,
 ) -> Result<Arc<ApiServer>, MasterError> {
     let settings = ApiServerSettings {
-        service_cidr: parse_setting(config.cluster.service_cidr.parse())?,
-        pod_cidr: parse_setting(config.cluster.pod_cidr.parse())?,
-        external_ip_ranges: parse_setting(config.external_ip_ranges())?,
-        pod_security: config.cluster.pod_security.clone(),
+        service_cidr: parse_setting(config.cluster.service_cidr().parse())?,
+        pod_cidr: parse_setting(config.cluster.pod_cidr().parse())?,
+        external_ip_ranges: parse_setting(config.cluster.external_ip_ranges())?,
+        pod_security: config.cluster.pod_security.clone().unwrap_or_default(),
         token_keys: Some(keys.token_keys()?),
         shutdown: stop.clone(),
         ..ApiServerSettings::default()
@@ -299,38 +335,23 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
         let created = shared.api.apply_missing(&context, object).await;
         created.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
     }
+    write_kubeconfig(shared)
+}
+
+/// Writes `admin_kubeconfig` if it is set and missing. The master can serve without it.
+fn write_missing_kubeconfig(shared: &MasterContext) {
+    if shared.config.admin_kubeconfig.as_ref().is_some_and(|path| !path.exists())
+        && let Err(error) = write_kubeconfig(shared)
+    {
+        tracing::warn!(%error, "failed to write the admin kubeconfig");
+    }
+}
+
+fn write_kubeconfig(shared: &MasterContext) -> Result<(), MasterError> {
     let (key, certificate) = shared.keys.authority.issue(&admin::certificate_purpose(), shared.now())?;
     let servers = shared.master_addresses();
     let text = admin::kubeconfig::render(&servers, shared.keys.authority.certificate(), &certificate, &key);
     admin::store_kubeconfig(&admin::kubeconfig_path(&shared.config), &text)
-}
-
-/// Updates the list of masters in the admin's kubeconfig, if this master wrote it.
-fn refresh_kubeconfig(shared: &MasterContext) {
-    let path = admin::kubeconfig_path(&shared.config);
-    let old = std::fs::read_to_string(&path).unwrap_or_default();
-    if let Some(new) = admin::kubeconfig::with_servers(&old, &shared.master_addresses())
-        && let Err(error) = write_private(&path, new.as_bytes())
-    {
-        tracing::warn!(%error, "failed to update the admin kubeconfig");
-    }
-}
-
-/// Passes every change of the masters' addresses on to the agents and to the admin's kubeconfig.
-async fn publish_master_addresses(shared: Arc<MasterContext>) {
-    let mut interval = tokio::time::interval(ADDRESS_CHECK_INTERVAL);
-    let mut published = Vec::new();
-    while shared.stop.run_until_cancelled(interval.tick()).await.is_some() {
-        let addresses = shared.master_addresses();
-        if addresses == published {
-            continue;
-        }
-        if shared.config.bootstrap {
-            refresh_kubeconfig(&shared);
-        }
-        shared.sessions.announce_masters(&addresses);
-        published = addresses;
-    }
 }
 
 /// Transfers leadership before shutdown, so that writes pause only briefly instead of for an

@@ -1,6 +1,7 @@
 //! One member of the replicated store, and the public interface of this crate. Every member accepts
 //! every request, and forwards to the leader what only the leader can do.
 
+mod announcement;
 pub(crate) mod leadership;
 pub(crate) mod membership;
 pub(crate) mod options;
@@ -10,8 +11,9 @@ pub(crate) mod removal;
 pub(crate) mod start_error;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures::FutureExt as _;
 use openraft::async_runtime::WatchReceiver;
@@ -59,6 +61,8 @@ pub struct RaftNode {
     barrier: ReadBarrier,
     leadership: watch::Receiver<Leadership>,
     stop: CancellationToken,
+    /// Why this master stopped Raft by itself.
+    stop_reason: OnceLock<String>,
     tasks: Vec<JoinHandle<()>>,
     log_closed: oneshot::Receiver<()>,
 }
@@ -97,6 +101,7 @@ impl RaftNode {
         let handle = RaftHandle {
             raft,
             peers,
+            own_member: Arc::new(options.member.clone()),
             log: observer,
             published,
             leadership: leadership.clone(),
@@ -113,7 +118,16 @@ impl RaftNode {
             // Ends when Raft ends, after it has published that this master does not lead.
             tokio::spawn(leadership::publish_leadership(handle.raft.clone(), handle.peers.clone(), sender)),
         ];
-        Ok(Self { handle, dir: options.dir, barrier, leadership, stop, tasks, log_closed })
+        Ok(Self {
+            handle,
+            dir: options.dir,
+            barrier,
+            leadership,
+            stop,
+            stop_reason: OnceLock::new(),
+            tasks,
+            log_closed,
+        })
     }
 
     /// Creates a cluster with this master as its only member. Requires an empty log.
@@ -189,11 +203,7 @@ impl RaftNode {
     #[must_use]
     pub fn members(&self) -> Vec<MemberStatus> {
         let metrics = self.handle.raft.metrics().borrow_watched().clone();
-        // openraft reports no members before its own task runs, but the applied membership is
-        // known.
-        let applied = self.handle.published.membership.borrow().clone();
-        let effective = metrics.membership_config.membership();
-        let membership = if effective.nodes().next().is_none() { applied.membership() } else { effective };
+        let membership = self.handle.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let matched = |id: &u64| match &metrics.replication {
             Some(progress) => progress.get(id).cloned().flatten().map(|log_id| log_id.index),
@@ -232,13 +242,22 @@ impl RaftNode {
         self.change(MembershipChange::Remove(id)).await
     }
 
-    /// Updates the name and addresses of the cluster's only master.
+    /// Records this master's name and addresses at once. Only for the cluster's only master.
     ///
     /// # Errors
-    /// [`ProposeError::Refused`] if there are other members.
+    /// [`ProposeError`].
     pub async fn update_sole_member(&self, member: Member) -> Result<(), ProposeError> {
         self.wait_for_leader().await?;
-        self.handle.update_sole_member(member).await
+        self.handle.update_member(self.handle.peers.own_id, member).await
+    }
+
+    /// Keeps the other masters informed of this one's addresses, and looks for silent ones on
+    /// `seed_hosts`. Returns only if this master is a copy of one that runs. [`RaftNode::stopped`]
+    /// reports that.
+    pub async fn announce_addresses(self: Arc<Self>, seed_hosts: Vec<IpAddr>) {
+        let why = self.handle.keep_announcing(&seed_hosts).await;
+        self.stop_reason.get_or_init(|| why);
+        self.stop().await;
     }
 
     /// Transfers leadership to a voter, or to any other voter with `None`.
@@ -254,6 +273,9 @@ impl RaftNode {
     pub async fn stopped(&self) -> String {
         let mut metrics = self.handle.raft.metrics();
         loop {
+            if let Some(why) = self.stop_reason.get() {
+                return why.clone();
+            }
             if let Err(fatal) = &metrics.borrow_watched().running_state {
                 let why = fatal.to_string();
                 let fault = DataDirError::from_message(&self.dir, &why);
@@ -297,8 +319,8 @@ impl RaftNode {
     ///
     /// # Errors
     /// If the member's address is invalid.
-    pub fn peer_channel(&self, member: &Member) -> Result<Channel, ProposeError> {
-        self.handle.peer_channel(member, TrafficClass::Data)
+    pub fn peer_channel(&self, id: u64, member: &Member) -> Result<Channel, ProposeError> {
+        self.handle.peers.channel(id, member, TrafficClass::Data).map_err(ProposeError::NoLeader)
     }
 
     /// The envelope of a message to a peer: the cluster's id, the sender and the receiver.
@@ -330,7 +352,7 @@ impl RaftNode {
             envelope: self.handle.peers.envelope(id),
             change: Some(change.to_wire()),
         };
-        let mut client = self.handle.peer_client(&member, TrafficClass::Control)?;
+        let mut client = self.handle.peer_client(id, &member, TrafficClass::Control)?;
         client.change_membership(request).await.map_err(|status| from_status(&status))?;
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! gRPC between masters: [`network`] sends Raft messages, and [`service`] receives them.
 
+mod address_book;
 pub(crate) mod channels;
 mod heartbeat;
 pub(crate) mod network;

@@ -1,12 +1,12 @@
 //! The Pod Security levels of namespaces without labels, like the defaults of Kubernetes' admission
 //! plugin. A label always takes precedence.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_security::{Level, label};
 
 /// The level and version of each mode, and the exempt namespaces.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PodSecurityDefaults {
     /// Pods that violate this level are refused.

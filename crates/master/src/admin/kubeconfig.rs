@@ -22,11 +22,13 @@ pub(crate) fn render(servers: &[String], ca: &str, certificate: &str, key: &str)
 }
 
 /// Replaces the servers of a kubeconfig. `None` if nothing changes, or if [`render`] did not write
-/// the text.
+/// the text for this CA.
 #[must_use]
-pub(crate) fn with_servers(old: &str, servers: &[String]) -> Option<String> {
+pub(crate) fn with_servers(old: &str, ca: &str, servers: &[String]) -> Option<String> {
     let mut config: Value = serde_json::from_str(old).ok()?;
-    config.get("clusters")?.get(0)?.get("cluster")?;
+    if config["clusters"][0]["cluster"]["certificate-authority-data"] != STANDARD.encode(ca) {
+        return None;
+    }
     set_servers(&mut config, servers);
     let new = text(&config);
     (new != old).then_some(new)
@@ -53,10 +55,12 @@ mod tests {
     #[test]
     fn server_list_follows_the_masters() {
         let one = render(&["10.0.0.1:6443".into()], "ca", "crt", "key");
-        assert_eq!(with_servers(&one, &["10.0.0.1:6443".into()]), None);
-        let two = with_servers(&one, &["10.0.0.1:6443".into(), "10.0.0.2:6443".into()]).expect("changed");
+        assert_eq!(with_servers(&one, "ca", &["10.0.0.1:6443".into()]), None);
+        let two =
+            with_servers(&one, "ca", &["10.0.0.1:6443".into(), "10.0.0.2:6443".into()]).expect("changed");
         assert!(two.contains("https://10.0.0.2:6443"), "{two}");
-        assert_eq!(with_servers(&two, &["10.0.0.1:6443".into()]), Some(one));
-        assert_eq!(with_servers("clusters: []", &[]), None);
+        assert_eq!(with_servers(&two, "ca", &["10.0.0.1:6443".into()]), Some(one));
+        assert_eq!(with_servers("clusters: []", "ca", &[]), None);
+        assert_eq!(with_servers(&two, "another CA", &[]), None);
     }
 }

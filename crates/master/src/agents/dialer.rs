@@ -66,7 +66,7 @@ async fn dial_through_peer(
     member: &xebec_raft::Member,
     node: &str,
 ) -> Result<DuplexStream, String> {
-    let channel = shared.node.peer_channel(member).map_err(|error| error.to_string())?;
+    let channel = shared.node.peer_channel(id, member).map_err(|error| error.to_string())?;
     let (sender, receiver) = tokio::sync::mpsc::channel(16);
     let first = raft::DialFrame {
         envelope: shared.node.envelope(id),

@@ -40,7 +40,8 @@ async fn report_to_leader(raft: &RaftNode, ages: BTreeMap<String, Duration>) -> 
         age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
     });
     let request = v1::ReportSessionsRequest { envelope: raft.envelope(leader_id), nodes: nodes.collect() };
-    let channel = raft.peer_channel(&leader).map_err(|error| Status::unavailable(error.to_string()))?;
+    let channel =
+        raft.peer_channel(leader_id, &leader).map_err(|error| Status::unavailable(error.to_string()))?;
     match tokio::time::timeout(REPORT_TIMEOUT, SessionsClient::new(channel).report_sessions(request)).await {
         Ok(response) => response.map(drop),
         Err(_) => Err(Status::deadline_exceeded(format!("no response within {REPORT_TIMEOUT:?}"))),

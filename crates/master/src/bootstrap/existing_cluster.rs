@@ -46,8 +46,9 @@ pub(crate) fn second_cluster_error(config: &MasterConfig, evidence: &str) -> Mas
         "data_dir = {dir} contains no master data, but a cluster already exists ({evidence}): bootstrap \
          would create a second one; if the data disk is not mounted, mount it and restart; if the data is \
          lost, to rejoin: remove the old member (`xctl cluster remove-master {name}`), save a master token \
-         (`xctl token create --master`) to token_file, list the other masters in join, and restart; to \
-         abandon the old cluster instead: stop its masters and remove the admin's kubeconfig"
+         (`xctl token create --master`) to token_file, list the other masters in join, and restart; in a \
+         cluster of one or two masters, restore a backup instead; to abandon the old cluster instead: \
+         stop its masters and remove the admin's kubeconfig"
     ))
 }
 

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_apiserver::clock::{Clock as _, SystemClock};
 
 use crate::bootstrap;
+use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::master::MasterContext;
-use crate::pki::{PkiFiles, ServingCertificate};
+use crate::pki::{ClusterKeys, PkiFiles, ServingCertificate};
 
 /// The interval of certificate renewals, in wall-clock time. The certificates are valid for a week.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -16,24 +18,33 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// the host is suspended, and ignores changes of the clock.
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The certificates of both ports, with the names of their files.
-type PortCertificates = [(&'static str, Arc<ServingCertificate>); 2];
+/// The certificate of a port, with the name of its files.
+type PortCertificate = (&'static str, Arc<ServingCertificate>);
+type PortCertificates = [PortCertificate; 2];
 
-/// Issues new certificates for both ports, used from the next connection on. Also runs at every
-/// start, so that a master works again after a month offline.
+/// Issues new certificates for both ports, used from the next connection on.
 pub(super) fn renew_port_certificates(
     shared: &MasterContext,
     files: &PkiFiles,
     ports: &PortCertificates,
 ) -> Result<(), MasterError> {
-    let (serving_purpose, peer_purpose) = bootstrap::port_certificate_purposes(&shared.config);
-    for ((name, port), purpose) in ports.iter().zip([serving_purpose, peer_purpose]) {
-        let (key, certificate) = shared.keys.authority.issue(&purpose, shared.now())?;
-        port.replace(&key, &certificate, shared.keys.authority.certificate())?;
-        files.write(&format!("{name}.key"), key)?;
-        files.write(&format!("{name}.crt"), certificate)?;
-    }
-    Ok(())
+    ports.iter().try_for_each(|port| renew_port_certificate(&shared.config, &shared.keys, files, port))
+}
+
+/// Issues a new certificate for one port. Also runs at every start, so that a master works again at a
+/// new address, or after a month offline.
+pub(super) fn renew_port_certificate(
+    config: &MasterConfig,
+    keys: &ClusterKeys,
+    files: &PkiFiles,
+    (name, port): &PortCertificate,
+) -> Result<(), MasterError> {
+    let (serving, peer) = bootstrap::port_certificate_purposes(config);
+    let purpose = if *name == "peer" { peer } else { serving };
+    let (key, certificate) = keys.authority.issue(&purpose, SystemClock.now())?;
+    port.replace(&key, &certificate, keys.authority.certificate())?;
+    files.write(&format!("{name}.key"), key)?;
+    files.write(&format!("{name}.crt"), certificate)
 }
 
 pub(super) async fn renew_port_certificates_daily(

@@ -8,13 +8,17 @@ use rustls::pki_types::CertificateDer;
 use tempfile::TempDir;
 use tonic::Request;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
+use xebec_api::error::{ApiError, Reason};
 use xebec_apiserver::User;
 use xebec_apiserver::grpc::PeerCertificates;
+use xebec_apiserver::store::Store as _;
 use xebec_rpc::raft::v1::IssueAdminRequest;
 use xebec_rpc::raft::v1::host_server::Host as _;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_server::Nodes as _;
+use xebec_state::{Key, Operation, Transaction};
 
+use super::certificate_renewal::renew_port_certificates;
 use super::*;
 use crate::pki::{CertificatePurpose, PkiFiles, certificate_der, generate_key_and_csr};
 use crate::services::{HostService, NodesService};
@@ -62,7 +66,7 @@ fn config(dir: &TempDir) -> MasterConfig {
         join: Vec::new(),
         token_file: None,
         admin_kubeconfig: None,
-        cluster: crate::config::ClusterConfig::default(),
+        cluster: ClusterConfig::default(),
     }
 }
 
@@ -155,17 +159,17 @@ async fn master_renews_the_certificates_of_both_its_ports() {
     master.stop().await;
 }
 
-#[test]
-fn address_mismatch_is_explained() {
-    let dir = tempfile::tempdir().expect("temporary folder");
-    let config = config(&dir);
-    let known = bootstrap::member_from_config(&config);
-    assert_eq!(bootstrap::address_mismatch(&config, &known), None);
-    let before = xebec_raft::Member { peer_address: "10.0.0.1:6444".to_owned(), ..known };
-    let output = bootstrap::address_mismatch(&config, &before).expect("another address");
-    let start = "the cluster knows this master as \"m1\", with client_address = \"127.0.0.1:0\" and peer_address = \
-                 \"10.0.0.1:6444\": restore these values in its configuration, or remove it";
-    assert!(output.starts_with(start), "{output}");
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn oversized_transaction_is_reported_as_too_large() {
+    let master = TestMaster::start().await;
+    let value = vec![b'x'; xebec_raft::MAX_TRANSACTION_BYTES].into();
+    let operations = vec![Operation::Put(Key::new("configmaps", "default", "large"), value)];
+    let transaction = Transaction { operations, ..Transaction::default() };
+    let outcome = RaftStore(master.shared.node.clone()).propose(transaction).await;
+    let error = ApiError::from(outcome.expect_err("too large"));
+    assert_eq!(error.reason, Reason::RequestEntityTooLarge);
+    assert!(error.message.contains("exceeds the limit of 16777216"), "{error}");
+    master.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

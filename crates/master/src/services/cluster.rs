@@ -13,6 +13,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 
 use crate::bootstrap::FEATURE_LEVEL;
+use crate::config::ClusterConfig;
 use crate::master::MasterContext;
 use crate::pki::CertificatePurpose;
 use crate::tokens::TokenUse;
@@ -162,6 +163,9 @@ impl MasterContext {
         };
         parse_address(&request.client_address)?;
         parse_address(&request.peer_address)?;
+        let (pod_cidr, service_cidr) = (request.pod_cidr, request.service_cidr);
+        let networks = ClusterConfig { pod_cidr, service_cidr, ..ClusterConfig::default() };
+        networks.check_networks_match(&self.config.cluster).map_err(bad_request)?;
         let mut config = (*self.config).clone();
         config.name.clone_from(&request.name);
         config.client_address.clone_from(&request.client_address);

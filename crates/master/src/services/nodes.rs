@@ -220,7 +220,7 @@ impl MasterContext {
 
     /// The first message to an agent.
     fn describe_cluster(&self) -> v1::SessionDown {
-        let pod_cidr = self.config.cluster.pod_cidr.clone();
+        let pod_cidr = self.config.cluster.pod_cidr().to_owned();
         let masters = v1::Masters { client_addresses: self.master_addresses(), pod_cidr };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }

@@ -128,7 +128,10 @@ impl Identity {
 #[must_use]
 pub fn rejoin_instructions(path: &Path, name: &str) -> String {
     let join_steps = fresh_join_instructions(path.parent().unwrap_or(path));
-    format!("to rejoin: remove the old member (`xctl cluster remove-master {name}`), {join_steps}")
+    format!(
+        "to rejoin: remove the old member (`xctl cluster remove-master {name}`), {join_steps}; in a cluster \
+         of one or two masters, restore a backup instead"
+    )
 }
 
 /// Instructions for joining with a free name and an unusable data folder.

@@ -15,7 +15,7 @@ use xebec_rpc::raft::v1;
 
 use crate::node::leadership::has_lost_quorum;
 use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_majority_error};
-use crate::types::{self, Member, TypeConfig};
+use crate::types::{self, Member, Membership, TypeConfig};
 
 /// A member must have answered within this time to get a vote or the leadership.
 const RESPONSE_WINDOW: Duration = Duration::from_secs(2);
@@ -90,18 +90,32 @@ impl RaftHandle {
         outcome.map(drop).map_err(change_error)
     }
 
-    /// Updates this master's own name and addresses. Refused if there are other members, because
-    /// they would keep using the old address.
-    pub(crate) async fn update_sole_member(&self, member: Member) -> Result<(), ProposeError> {
-        let _guard = self.membership_lock.lock().await;
-        let (own_id, metrics) = (self.peers.own_id, self.raft.metrics().borrow_watched().clone());
-        if metrics.membership_config.membership().nodes().any(|(id, _)| *id != own_id) {
-            return Err(ProposeError::Refused(
-                "a master's address can change only if it is the sole member".to_owned(),
-            ));
+    /// The newest membership in this master's log.
+    pub(crate) fn membership(&self) -> Membership {
+        let effective = self.raft.metrics().borrow_watched().membership_config.clone();
+        // openraft reports no members before its own task runs, but the applied membership is known.
+        if effective.membership().nodes().next().is_none() {
+            return self.published.membership.borrow().membership().clone();
         }
-        let update = ChangeMembers::SetNodes(BTreeMap::from([(own_id, member)]));
-        self.raft.change_membership(update, true).await.map(drop).map_err(change_error)
+        effective.membership().clone()
+    }
+
+    /// Records a member's name and addresses. Only the leader can.
+    pub(crate) async fn update_member(&self, id: u64, member: Member) -> Result<(), ProposeError> {
+        let _guard = self.membership_lock.lock().await;
+        let membership = self.membership();
+        if membership.get_node(&id) == Some(&member) {
+            return Ok(());
+        }
+        check_update(&membership, id, &member).map_err(|why| ProposeError::Refused(why.to_owned()))?;
+        let update = ChangeMembers::SetNodes(BTreeMap::from([(id, member.clone())]));
+        self.raft.change_membership(update, true).await.map_err(change_error)?;
+        tracing::info!(
+            name = member.name,
+            address = member.client_address,
+            "recorded a master's new address"
+        );
+        Ok(())
     }
 
     /// Removes a voter in a single change, so that a leader can remove itself.
@@ -181,6 +195,21 @@ impl RaftHandle {
     }
 }
 
+/// Checks that an update changes nothing else: openraft would add an unknown id as a learner, and keep
+/// a voter that is being removed as one.
+fn check_update(membership: &Membership, id: u64, member: &Member) -> Result<(), &'static str> {
+    if membership.get_node(&id).is_none() {
+        return Err("the master is not a member");
+    }
+    if membership.get_joint_config().len() > 1 {
+        return Err("another membership change is in progress");
+    }
+    if membership.nodes().any(|(other_id, other)| *other_id != id && other.name == member.name) {
+        return Err("another master has this name");
+    }
+    Ok(())
+}
+
 /// Chooses the next leader: a voter that answers and has the most of the log.
 fn choose_successor(metrics: &RaftMetrics<TypeConfig>, own_id: u64) -> Option<u64> {
     let voters = metrics.membership_config.membership().voter_ids().filter(|id| *id != own_id);
@@ -231,7 +260,7 @@ mod tests {
     use openraft::metrics::SerdeInstant;
 
     use super::*;
-    use crate::types::{Membership, StoredMembership, log_id};
+    use crate::types::{StoredMembership, log_id};
 
     /// The metrics of a leader of three voters, from each follower's id, heartbeat age and log index.
     fn metrics(followers: [(u64, Duration, u64); 2]) -> RaftMetrics<TypeConfig> {
@@ -243,6 +272,18 @@ mod tests {
         metrics.replication = Some(followers.map(|(id, _, index)| (id, Some(log_id(1, index)))).into());
         metrics.heartbeat = Some(followers.map(|(id, age, _)| (id, last_response(age))).into());
         metrics
+    }
+
+    #[test]
+    fn update_neither_revives_a_member_nor_duplicates_a_name() {
+        let named = |id: u64| Member { name: format!("m{id}"), ..Member::default() };
+        let members = BTreeMap::from([1, 2].map(|id| (id, named(id))));
+        let stable = Membership::new(vec![[1, 2].into()], members.clone()).expect("all are members");
+        let joint = Membership::new(vec![[1, 2].into(), [1].into()], members).expect("all are members");
+        assert_eq!(check_update(&stable, 2, &named(2)), Ok(()));
+        assert_eq!(check_update(&stable, 3, &named(3)), Err("the master is not a member"));
+        assert_eq!(check_update(&stable, 2, &named(1)), Err("another master has this name"));
+        assert_eq!(check_update(&joint, 2, &named(2)), Err("another membership change is in progress"));
     }
 
     #[test]

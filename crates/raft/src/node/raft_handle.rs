@@ -83,6 +83,8 @@ impl From<LocalProposeError> for ProposeError {
 pub(crate) struct RaftHandle {
     pub(crate) raft: RaftInstance,
     pub(crate) peers: PeerNetwork,
+    /// The name and addresses that this master runs with.
+    pub(crate) own_member: Arc<Member>,
     pub(crate) log: LogObserver,
     pub(crate) published: Arc<PublishedState>,
     pub(crate) leadership: watch::Receiver<Leadership>,
@@ -159,7 +161,7 @@ impl RaftHandle {
         bytes: Bytes,
     ) -> Result<TransactionReply, ProposeError> {
         let request = v1::ProposeRequest { envelope: self.peers.envelope(id), transaction: bytes };
-        let mut client = self.peer_client(leader, TrafficClass::Data)?;
+        let mut client = self.peer_client(id, leader, TrafficClass::Data)?;
         let response = timeout(2 * PROPOSE_TIMEOUT, client.propose(request)).await;
         let response = response
             .map_err(|_| ProposeError::Unknown(format!("{} did not answer", leader.name)))?
@@ -195,7 +197,7 @@ impl RaftHandle {
 
     async fn read_index_from_leader(&self, id: u64, leader: &Member) -> Result<u64, ProposeError> {
         let request = v1::ReadIndexRequest { envelope: self.peers.envelope(id) };
-        let mut client = self.peer_client(leader, TrafficClass::Control)?;
+        let mut client = self.peer_client(id, leader, TrafficClass::Control)?;
         let response = timeout(READ_ATTEMPT_TIMEOUT, client.read_index(request)).await;
         let response =
             response.map_err(|_| ProposeError::NoLeader(format!("{} did not answer", leader.name)))?;
@@ -263,21 +265,14 @@ impl RaftHandle {
         }
     }
 
-    pub(crate) fn peer_channel(
-        &self,
-        member: &Member,
-        traffic: TrafficClass,
-    ) -> Result<Channel, ProposeError> {
-        let channel = self.peers.channels.get(member, traffic);
-        channel.map_err(|error| ProposeError::NoLeader(format!("{}: {error}", member.peer_address)))
-    }
-
     pub(crate) fn peer_client(
         &self,
+        id: u64,
         member: &Member,
         traffic: TrafficClass,
     ) -> Result<PeerClient<Channel>, ProposeError> {
-        let client = PeerClient::new(self.peer_channel(member, traffic)?);
+        let client =
+            PeerClient::new(self.peers.channel(id, member, traffic).map_err(ProposeError::NoLeader)?);
         Ok(client.max_decoding_message_size(MAX_MESSAGE_BYTES).max_encoding_message_size(MAX_MESSAGE_BYTES))
     }
 }
@@ -365,7 +360,7 @@ mod tests {
         let peers = PeerNetwork::new("test", 1, None);
         let member = Member { peer_address: address.to_string(), ..Member::default() };
         let mut client =
-            PeerClient::new(peers.channels.get(&member, TrafficClass::Control).expect("an address"));
+            PeerClient::new(peers.channel(2, &member, TrafficClass::Control).expect("an address"));
         let status = client.propose(v1::ProposeRequest::default()).await.expect_err("nobody listens");
         assert!(matches!(from_status(&status), ProposeError::NoLeader(_)), "{status:?}");
     }

@@ -10,7 +10,8 @@ use std::time::Duration;
 use tonic::transport::{Channel, Endpoint, Error};
 use xebec_rpc::tls::Connector;
 
-use crate::types::Member;
+/// The number of cached channels. Only addresses that masters have left can fill the cache.
+const MAX_CHANNELS: usize = 256;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,20 +48,23 @@ impl PeerChannels {
     /// A channel that connects on first use, and reconnects when the connection breaks.
     ///
     /// # Errors
-    /// If the member's address is invalid.
-    pub(crate) fn get(&self, member: &Member, traffic: TrafficClass) -> Result<Channel, Error> {
+    /// If the address is invalid.
+    pub(crate) fn get(&self, address: &str, traffic: TrafficClass) -> Result<Channel, Error> {
         let mut channels = self.channels.lock().expect("lock is not poisoned");
-        let key = (member.peer_address.clone(), traffic);
+        let key = (address.to_owned(), traffic);
         if let Some(channel) = channels.get(&key) {
             return Ok(channel.clone());
         }
-        let channel = self.connect(member, traffic)?;
+        let channel = self.connect(address, traffic)?;
+        if channels.len() >= MAX_CHANNELS {
+            channels.clear();
+        }
         channels.insert(key, channel.clone());
         Ok(channel)
     }
 
-    fn connect(&self, member: &Member, traffic: TrafficClass) -> Result<Channel, Error> {
-        let endpoint = Endpoint::from_shared(format!("http://{}", member.peer_address))?
+    fn connect(&self, address: &str, traffic: TrafficClass) -> Result<Channel, Error> {
+        let endpoint = Endpoint::from_shared(format!("http://{address}"))?
             .connect_timeout(Duration::from_millis(500))
             .tcp_nodelay(true)
             .http2_keep_alive_interval(Duration::from_secs(1))

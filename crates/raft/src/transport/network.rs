@@ -23,6 +23,7 @@ use xebec_rpc::tls::Connector;
 
 use crate::node::removal::{MembershipObservation, RemovalEvidence};
 use crate::state::machine::SnapshotState;
+use crate::transport::address_book::AddressBook;
 use crate::transport::channels::{PeerChannels, TrafficClass};
 use crate::types::{self, Member, TypeConfig, Vote};
 
@@ -40,6 +41,7 @@ pub(crate) struct PeerNetwork {
     pub(crate) cluster_id: Arc<str>,
     pub(crate) own_id: u64,
     pub(crate) channels: PeerChannels,
+    pub(crate) addresses: AddressBook,
     /// What peers reported about this master's membership.
     pub(crate) removal_evidence: Arc<watch::Sender<RemovalEvidence>>,
     /// The time of the first vote request since the last contact from a leader.
@@ -54,6 +56,7 @@ impl PeerNetwork {
             cluster_id: cluster_id.into(),
             own_id,
             channels,
+            addresses: AddressBook::default(),
             removal_evidence,
             seeking_votes_since: Arc::default(),
         }
@@ -73,6 +76,12 @@ impl PeerNetwork {
     fn record_vote_request(&self) {
         let mut since = self.seeking_votes_since.lock().expect("lock is not poisoned");
         since.get_or_insert_with(Instant::now);
+    }
+
+    /// A channel to a member's current address.
+    pub(crate) fn channel(&self, id: u64, member: &Member, traffic: TrafficClass) -> Result<Channel, String> {
+        let address = self.addresses.resolve(id, member);
+        self.channels.get(&address, traffic).map_err(|error| format!("{address}: {error}"))
     }
 
     pub(crate) fn envelope(&self, to: u64) -> Option<v1::Envelope> {
@@ -97,9 +106,8 @@ pub(crate) struct PeerConnection {
 
 impl PeerConnection {
     fn client(&self, traffic: TrafficClass) -> Result<RaftClient<Channel>, RpcError> {
-        let channel = self.peers.channels.get(&self.member, traffic).map_err(|error| {
-            RPCError::Unreachable(Unreachable::from_string(format!("{}: {error}", self.member.peer_address)))
-        })?;
+        let channel = self.peers.channel(self.target, &self.member, traffic);
+        let channel = channel.map_err(|why| RPCError::Unreachable(Unreachable::from_string(why)))?;
         let client = RaftClient::new(channel);
         Ok(client.max_decoding_message_size(MAX_MESSAGE_BYTES).max_encoding_message_size(MAX_MESSAGE_BYTES))
     }

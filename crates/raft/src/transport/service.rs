@@ -195,6 +195,19 @@ impl v1::peer_server::Peer for PeerRpc {
         self.0.change_membership_as_leader(change).await.map_err(to_status)?;
         Ok(Response::new(v1::ChangeMembershipResponse {}))
     }
+
+    async fn announce(
+        &self,
+        request: Request<v1::AnnounceRequest>,
+    ) -> Result<Response<v1::AnnounceResponse>, Status> {
+        let wire = request.into_inner();
+        let envelope = wire.envelope.map(|envelope| v1::Envelope { to: self.0.peers.own_id, ..envelope });
+        self.0.admit(envelope.as_ref())?;
+        if let Some((envelope, member)) = envelope.zip(wire.member) {
+            self.0.accept_announcement(envelope.from, &types::member_from_wire(member)).await?;
+        }
+        Ok(Response::new(self.0.announcement_answer()))
+    }
 }
 
 /// Answers the leader's append requests.

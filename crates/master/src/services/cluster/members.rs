@@ -66,8 +66,10 @@ pub(crate) fn check_removal(
     let remaining = members.iter().filter(|member| member.voter && member.raft_id != id);
     let (online, offline): (Vec<&MemberStatus>, Vec<&MemberStatus>) =
         remaining.partition(|member| reachable.contains(&member.raft_id));
-    // Raft itself refuses to remove the last voter.
-    if offline.is_empty() || online.len() > offline.len() {
+    if online.is_empty() && offline.is_empty() {
+        return Err("the cluster's only master cannot be removed: add another one first".to_owned());
+    }
+    if online.len() > offline.len() {
         return Ok(());
     }
     let mut offline_names: Vec<&str> = offline.iter().map(|member| member.member.name.as_str()).collect();
@@ -131,8 +133,7 @@ mod tests {
         assert_eq!(check_removal(&with_learner, &BTreeSet::from([1]), 2), Ok(()));
         assert_eq!(
             check_removal(&[member(1, true)], &BTreeSet::from([1]), 1),
-            Ok(()),
-            "Raft checks the last voter"
+            Err("the cluster's only master cannot be removed: add another one first".to_owned())
         );
     }
 }
