@@ -90,7 +90,7 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
         csr: signing_request(&pki.load_or_create_key()?)?,
         certificate: String::from_utf8_lossy(&certificate).into_owned(),
     };
-    let response = send_join_request(&config.masters, ca_hash, request).await?;
+    let response = send_join_request(&masters::known_masters(config, pki), ca_hash, request).await?;
     // A node that has run with these networks only warns about them.
     if join_state == JoinState::New {
         xebec_runtime::check_cluster_networks(&response.pod_cidr, &response.service_cidr).await?;

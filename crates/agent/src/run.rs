@@ -78,6 +78,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let session = MasterSession {
         node_name: config.name.clone(),
         client: client.clone(),
+        pki: pki.clone(),
         tunnels,
         cluster_cidr: watch::Sender::default(),
         stop: stop.clone(),

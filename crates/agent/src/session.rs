@@ -16,17 +16,20 @@ use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
 
 use self::tunnel::TunnelServer;
-use crate::join::masters::parse_master_addresses;
+use crate::join::masters::update_masters;
+use crate::join::pki::NodePki;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The session ends if the master does not accept a heartbeat within this time.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+const MOVED_ADVICE: &str = "if the masters have new addresses, set masters in the configuration and restart";
 
 /// The session of this node with any one master.
 pub(crate) struct MasterSession {
     pub(crate) node_name: String,
     pub(crate) client: Client,
+    pub(crate) pki: NodePki,
     pub(crate) tunnels: TunnelServer,
     /// Publishes the range of all pod addresses when a master sends it.
     pub(crate) cluster_cidr: watch::Sender<String>,
@@ -38,7 +41,8 @@ impl MasterSession {
     pub(crate) async fn run(self) {
         loop {
             let session = async {
-                let channel = self.client.channel().await.map_err(|error| error.to_string())?;
+                let channel =
+                    self.client.channel().await.map_err(|error| format!("{error}; {MOVED_ADVICE}"))?;
                 self.run_session(channel).await.map_err(|status| status.message().to_owned())
             };
             tokio::select! {
@@ -82,9 +86,8 @@ impl MasterSession {
     fn handle_command(&self, channel: &Channel, command: Message) {
         match command {
             Message::Masters(masters) => {
-                match parse_master_addresses(&masters.client_addresses) {
-                    Ok(servers) => self.client.set_servers(servers),
-                    Err(error) => tracing::warn!(%error, "received invalid master addresses"),
+                if let Err(error) = update_masters(&self.client, &self.pki, masters.client_addresses) {
+                    tracing::warn!(%error, "failed to update the list of masters");
                 }
                 if !masters.pod_cidr.is_empty() {
                     self.cluster_cidr.send_replace(masters.pod_cidr);

@@ -13,6 +13,7 @@ mod config;
 mod engine;
 mod forward;
 mod host_networks;
+mod master_list;
 mod nft;
 mod pipe_pool;
 mod relay;

@@ -39,7 +39,10 @@ pub enum ProxyError {
 /// waits for them at the start, and later serves its last known state.
 pub async fn run(config: ProxyConfig, cancel: CancellationToken) -> Result<(), ProxyError> {
     let client = config.api.connect()?;
-    Ok(watch_and_serve(client, &config, &cancel).await?)
+    tokio::select! {
+        outcome = watch_and_serve(client.clone(), &config, &cancel) => Ok(outcome?),
+        never = crate::master_list::follow(client) => match never {},
+    }
 }
 
 /// Watches the cluster through `client`, and serves once the first lists are complete.

@@ -1,10 +1,16 @@
-//! Creates the client with which a node that has joined calls the masters.
+//! Creates the client with which a node that has joined calls the masters. The node remembers the masters
+//! that it was last told, because those in its configuration may be gone at its next start.
+
+use std::net::SocketAddr;
 
 use xebec_client::{Client, Server};
 
 use super::pki::NodePki;
 use crate::config::AgentConfig;
 use crate::error::AgentError;
+
+/// The file with one master's address per line. It lies beside the CA of their cluster.
+const MASTERS_FILE: &str = "masters";
 
 /// Returns a client with the identity of this node, which must have joined.
 ///
@@ -16,8 +22,32 @@ pub fn client(config: &AgentConfig) -> Result<Client, AgentError> {
 
 /// Returns a client with the credentials in `pki`.
 pub(crate) fn connect(config: &AgentConfig, pki: &NodePki) -> Result<Client, AgentError> {
-    let client = Client::new(parse_master_addresses(&config.masters)?, &pki.credentials()?);
+    let client = Client::new(parse_master_addresses(&known_masters(config, pki))?, &pki.credentials()?);
     client.map_err(|error| AgentError::Certificate(error.to_string()))
+}
+
+/// The configured masters, then the remembered ones.
+pub(super) fn known_masters(config: &AgentConfig, pki: &NodePki) -> Vec<String> {
+    let text = String::from_utf8(pki.read(MASTERS_FILE).unwrap_or_default()).unwrap_or_default();
+    let remembered = text.lines().filter(|line| line.parse::<SocketAddr>().is_ok()).map(str::to_owned);
+    let others = remembered.filter(|address| !config.masters.contains(address));
+    config.masters.iter().cloned().chain(others).collect()
+}
+
+/// Makes the client use these masters, and remembers them.
+pub(crate) fn update_masters(
+    client: &Client,
+    pki: &NodePki,
+    mut addresses: Vec<String>,
+) -> Result<(), AgentError> {
+    client.set_servers(parse_master_addresses(&addresses)?);
+    // Each master lists itself first, which is no reason to write.
+    addresses.sort();
+    let text = addresses.join("\n");
+    if text.is_empty() || pki.read(MASTERS_FILE).is_ok_and(|stored| stored == text.as_bytes()) {
+        return Ok(());
+    }
+    pki.write(MASTERS_FILE, text.as_bytes())
 }
 
 /// Parses master addresses of the form `host:port`.

@@ -13,6 +13,7 @@ use super::certificate::{CertificateAction, CertificateValidity};
 use crate::error::AgentError;
 
 /// The `pki` folder, with the node's key and certificates.
+#[derive(Clone)]
 pub(crate) struct NodePki(PathBuf);
 
 impl NodePki {

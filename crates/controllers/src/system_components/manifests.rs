@@ -87,7 +87,7 @@ pub(super) fn masters_config_map(masters: &[String]) -> Object {
 }
 
 /// The proxy on every node. It starts with the addresses of the masters, since the Service
-/// `kubernetes` needs a running proxy, and switches to the Service afterwards. The template refers
+/// `kubernetes` needs a running proxy, and reads later changes from a volume. The template refers
 /// to a ConfigMap instead of the addresses: a change of the template would restart all proxies and
 /// interrupt connections.
 pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
@@ -105,7 +105,10 @@ pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
         // No memory limit: exceeding it would interrupt all connections of the node.
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
         "securityContext": privileges::proxy_container_context(),
-        "volumeMounts": [{"name": "settings", "mountPath": "/run/xebec/ipv4"}],
+        "volumeMounts": [
+            {"name": "settings", "mountPath": "/run/xebec/ipv4"},
+            {"name": MASTERS, "mountPath": "/run/xebec/masters", "readOnly": true},
+        ],
     });
     object(json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet",
@@ -120,8 +123,11 @@ pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
                     "terminationGracePeriodSeconds": 5,
                     "tolerations": [{"operator": "Exists"}],
                     "containers": [container],
-                    // Mounted outside of /proc, which is read-only in unprivileged containers.
-                    "volumes": [{"name": "settings", "hostPath": {"path": "/proc/sys/net/ipv4", "type": "Directory"}}],
+                    "volumes": [
+                        // Mounted outside of /proc, which is read-only in unprivileged containers.
+                        {"name": "settings", "hostPath": {"path": "/proc/sys/net/ipv4", "type": "Directory"}},
+                        {"name": MASTERS, "configMap": {"name": MASTERS}},
+                    ],
                 },
             },
         },
