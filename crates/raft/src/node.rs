@@ -239,7 +239,11 @@ impl RaftNode {
     /// # Errors
     /// [`ProposeError`].
     pub async fn remove(&self, id: u64) -> Result<(), ProposeError> {
-        self.change(MembershipChange::Remove(id)).await
+        self.change(MembershipChange::Remove(id)).await?;
+        if id == self.handle.peers.own_id {
+            self.handle.peers.removal_evidence.send_replace(removal::RemovalEvidence::CONFIRMED);
+        }
+        Ok(())
     }
 
     /// Records this master's name and addresses at once. Only for the cluster's only master.

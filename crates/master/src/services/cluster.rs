@@ -195,8 +195,15 @@ impl MasterContext {
     }
 
     async fn remove_master(&self, name: &str) -> Result<(), ApiError> {
-        // This master may lag, and resolve the name to an earlier member.
-        self.node.barrier().await.map_err(api_error)?;
+        tokio::select! {
+            biased;
+            // The previous command may have removed this master. The client then asks another one.
+            () = self.node.removed() => {
+                return Err(ApiError::new(Reason::ServiceUnavailable, "this master was removed".to_owned()));
+            }
+            // This master may lag, and resolve the name to an earlier member.
+            passed = self.node.barrier() => passed.map_err(api_error)?,
+        }
         let members = self.node.members();
         let id = members::find_by_name(&members, name).map_err(|why| ApiError::new(Reason::NotFound, why))?;
         let reachable = members::reachable_members(&members, &self.config.name).await;

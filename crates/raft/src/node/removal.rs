@@ -39,6 +39,10 @@ pub(crate) struct RemovalEvidence {
 }
 
 impl RemovalEvidence {
+    /// The leader has confirmed the removal to this master. No observation outweighs that.
+    pub(crate) const CONFIRMED: Self =
+        Self { last_index_as_member: Some(0), last_index_as_absent: Some(u64::MAX) };
+
     pub(crate) fn add(&mut self, observation: MembershipObservation) {
         let newest = if observation.is_member {
             &mut self.last_index_as_member
