@@ -48,7 +48,7 @@ impl Masters {
     /// With its log, if it does not come up.
     #[must_use]
     pub fn one() -> Self {
-        Self::boot(MachineLock::shared(), 1, None)
+        Self::boot(MachineLock::shared(), 1, None, "")
     }
 
     /// Three masters on loopback.
@@ -57,7 +57,16 @@ impl Masters {
     /// With their logs, if they do not come up.
     #[must_use]
     pub fn three() -> Self {
-        Self::boot(MachineLock::shared(), 3, None)
+        Self::three_with_settings("")
+    }
+
+    /// Three masters on loopback. The configuration of the first one ends with `settings`.
+    ///
+    /// # Panics
+    /// With their logs, if they do not come up.
+    #[must_use]
+    pub fn three_with_settings(settings: &str) -> Self {
+        Self::boot(MachineLock::shared(), 3, None, settings)
     }
 
     /// Three masters on three hosts. Without root, skips the test and returns `None`.
@@ -67,10 +76,10 @@ impl Masters {
     #[must_use]
     pub fn on_hosts() -> Option<Self> {
         let machine_lock = MachineLock::shared();
-        Some(Self::boot(machine_lock, 3, Some(HostNetwork::new(3)?)))
+        Some(Self::boot(machine_lock, 3, Some(HostNetwork::new(3)?), ""))
     }
 
-    fn boot(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>) -> Self {
+    fn boot(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>, settings: &str) -> Self {
         let dir = tempfile::tempdir().expect("the directory is created");
         let loopback = unique_loopback_addresses();
         let master = |number| MasterProcess {
@@ -81,16 +90,16 @@ impl Masters {
         let masters = (1..=count).map(master).collect();
         let mut cluster = Self { masters, hosts, dir, _machine_lock: machine_lock };
         for index in 0..cluster.masters.len() {
-            cluster.add_master(index);
+            cluster.add_master(index, if index == 0 { settings } else { "" });
         }
         cluster
     }
 
     /// Starts a master for the first time. The first one bootstraps the cluster, and the others join it.
-    fn add_master(&mut self, index: usize) {
+    fn add_master(&mut self, index: usize, settings: &str) {
         let name = self.masters[index].name.clone();
         fs::create_dir_all(self.master_dir(&name)).expect("the directory is accessible");
-        fs::write(self.master_dir(&name).join("master.toml"), self.config(index))
+        fs::write(self.master_dir(&name).join("master.toml"), self.config(index) + settings)
             .expect("the file is written");
         if index > 0 {
             let token =
@@ -118,8 +127,39 @@ impl Masters {
         );
         if index == 0 {
             text.push_str(&format!("bootstrap = true\nadmin_kubeconfig = {:?}\n", self.kubeconfig()));
+        } else {
+            text.push_str(&format!("admin_kubeconfig = {:?}\n", self.local_kubeconfig(name)));
         }
         text
+    }
+
+    /// Returns a master's configuration.
+    ///
+    /// # Panics
+    /// If it cannot be read.
+    #[must_use]
+    pub fn read_config(&self, name: &str) -> String {
+        fs::read_to_string(self.master_dir(name).join("master.toml")).expect("the file is readable")
+    }
+
+    /// Configures a stopped master with a new loopback address, and with these masters in `join`.
+    ///
+    /// # Panics
+    /// If its configuration cannot be written.
+    pub fn change_address(&mut self, name: &str, join: &[&str]) {
+        let (index, new) = (self.index(name), unique_loopback_addresses()(1));
+        let old = std::mem::replace(&mut self.masters[index].address, new.clone());
+        let join: Vec<String> = join.iter().map(|other| self.client_address(other)).collect();
+        let text = self.read_config(name).replace(&format!("{old}:"), &format!("{new}:"));
+        let kept: Vec<&str> = text.lines().filter(|line| !line.starts_with("join = ")).collect();
+        let text = format!("join = {join:?}\n{}\n", kept.join("\n"));
+        fs::write(self.master_dir(name).join("master.toml"), text).expect("the file is written");
+    }
+
+    /// The path of the admin kubeconfig that this master writes.
+    #[must_use]
+    pub fn local_kubeconfig(&self, name: &str) -> PathBuf {
+        if self.index(name) == 0 { self.kubeconfig() } else { self.master_dir(name).join("admin.kubeconfig") }
     }
 
     /// Starts a stopped master.

@@ -1,6 +1,8 @@
 //! `xebec up` on a host whose network comes up late and then changes its address. The cluster waits for
 //! the first address and moves to the second with all its pods.
 
+mod more_masters;
+
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -24,7 +26,11 @@ const NAMESPACE: &str = "xebt-address";
 fn main() -> ExitCode {
     suite::run(
         IsolatedHost::new,
-        test_cases![cluster_waits_for_the_host_to_get_an_address, cluster_follows_an_address_change],
+        test_cases![
+            cluster_waits_for_the_host_to_get_an_address,
+            cluster_follows_an_address_change,
+            more_masters::node_follows_while_one_master_becomes_three_and_one_again
+        ],
     )
 }
 
@@ -49,9 +55,7 @@ fn cluster_follows_an_address_change(host: &mut IsolatedHost) {
     };
     let before = uids(host.get(&["pods", "-n", "kube-system"]).expect("the get succeeds"));
 
-    ip("addr del 10.97.0.5/24 dev eth0");
-    ip("addr add 10.97.0.9/24 dev eth0");
-    ip("route replace default via 10.97.0.1");
+    host.change_address("10.97.0.9");
     host.wait_until_ready_at("10.97.0.9");
     assert_eq!(
         uids(host.get(&["pods", "-n", "kube-system"]).expect("the get succeeds")),
@@ -69,6 +73,8 @@ fn ip(args: &str) {
 struct IsolatedHost {
     dir: TempDir,
     child: Child,
+    kubeconfig: PathBuf,
+    address: &'static str,
     is_connected: bool,
     _machine_lock: MachineLock,
 }
@@ -85,13 +91,11 @@ impl IsolatedHost {
             .expect("the directory is accessible");
         run_command_line(&format!("ip netns add {NAMESPACE}"));
         ip("link set lo up");
-        let log = File::create(dir.path().join("log")).expect("the log is available");
-        let (name, value) = ENV_MARKER.split_once('=').expect("the marker has a value");
-        let mut command = command_in_namespace(&programs::xebec());
-        command.arg("up").arg("--data-dir").arg(dir.path().join("data")).env(name, value);
+        let data = dir.path().join("data");
         let child =
-            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("xebec starts");
-        Some(Self { dir, child, is_connected: false, _machine_lock })
+            xebec_command(dir.path()).arg("up").arg("--data-dir").arg(&data).spawn().expect("xebec starts");
+        let kubeconfig = data.join("admin.kubeconfig");
+        Some(Self { dir, child, kubeconfig, address: "10.97.0.5", is_connected: false, _machine_lock })
     }
 
     /// Gives the host a link, the address 10.97.0.5 and a default route, unless it has them.
@@ -107,13 +111,22 @@ impl IsolatedHost {
         self.is_connected = true;
     }
 
-    fn get(&self, args: &[&str]) -> Result<Vec<Value>> {
-        let kubeconfig = self.dir.path().join("data/admin.kubeconfig");
+    fn change_address(&mut self, address: &'static str) {
+        ip(&format!("addr del {}/24 dev eth0", self.address));
+        ip(&format!("addr add {address}/24 dev eth0"));
+        ip("route replace default via 10.97.0.1");
+        self.address = address;
+    }
+
+    fn xctl(&self, args: &[&str]) -> Result<String> {
         let mut command = command_in_namespace(&programs::xebec());
-        command.args(["ctl", "--kubeconfig"]).arg(kubeconfig).arg("get").args(args).args(["-o", "json"]);
-        let output = command.output()?;
+        let output = command.args(["ctl", "--kubeconfig"]).arg(&self.kubeconfig).args(args).output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let list: Value = serde_json::from_slice(&output.stdout)?;
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    fn get(&self, args: &[&str]) -> Result<Vec<Value>> {
+        let list: Value = serde_json::from_str(&self.xctl(&[&["get"], args, &["-o", "json"]].concat())?)?;
         Ok(list["items"].as_array().context("the result is not a list")?.clone())
     }
 
@@ -183,6 +196,15 @@ fn remove_cgroup(folder: &Path) -> std::io::Result<()> {
         remove_cgroup(&entry.path())?;
     }
     fs::remove_dir(folder)
+}
+
+/// A marked `xebec` process of the host, which writes to the log in `dir`.
+fn xebec_command(dir: &Path) -> Command {
+    let log = File::options().create(true).append(true).open(dir.join("log")).expect("the log is available");
+    let (name, value) = ENV_MARKER.split_once('=').expect("the marker has a value");
+    let mut command = command_in_namespace(&programs::xebec());
+    command.env(name, value).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+    command
 }
 
 fn command_in_namespace(program: &Path) -> Command {
