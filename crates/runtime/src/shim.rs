@@ -42,6 +42,7 @@ use std::path::{Path, PathBuf};
 use nix::unistd::ForkResult;
 
 pub(crate) use helper::oci::{cpu_quota_us, cpu_shares};
+pub use overlay::check_overlay_support;
 
 use self::protocol::{CONFIG, IDENTITY, SOCKET, ShimConfig, ShimIdentity, VERSION};
 

@@ -1,13 +1,19 @@
 //! Mounts the root of a container as an overlay of its image's layers and a writable directory.
 //!
 //! Uses `fsopen` if the kernel supports it. Each layer is then a separate `lowerdir+`, so that
-//! paths can have any length and characters. Otherwise uses `mount(2)` with short relative paths.
+//! paths can have any length and characters. Otherwise uses `mount(2)`, whose options must fit
+//! into one page.
 
-use std::fs;
+mod support;
+
+use std::fs::{self, File};
 use std::io;
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MntFlags, MsFlags};
+
+pub use support::check_overlay_support;
 
 use crate::mount_api::{FilesystemContext, attach};
 
@@ -28,9 +34,7 @@ impl OverlayRoot {
     /// Mounts the root over `layers`, lowest first. Device files of the image are disabled unless
     /// `has_devices` is set. The container's own devices are in /dev, a separate mount.
     pub(super) fn mount(&self, layers: &[PathBuf], has_devices: bool) -> io::Result<()> {
-        for dir in [&self.merged, &self.upper, &self.work] {
-            fs::create_dir_all(dir)?;
-        }
+        self.create_folders()?;
         match self.mount_by_descriptor(layers, has_devices) {
             Err(error) if matches!(error.raw_os_error(), Some(libc::ENOSYS | libc::EINVAL)) => {
                 self.mount_by_string(layers, has_devices)
@@ -43,6 +47,10 @@ impl OverlayRoot {
     pub(super) fn unmount(&self) {
         // It may not be mounted.
         let _ = nix::mount::umount2(&self.merged, MntFlags::MNT_DETACH);
+    }
+
+    fn create_folders(&self) -> io::Result<()> {
+        [&self.merged, &self.upper, &self.work].into_iter().try_for_each(fs::create_dir_all)
     }
 
     fn mount_by_descriptor(&self, layers: &[PathBuf], has_devices: bool) -> io::Result<()> {
@@ -58,26 +66,25 @@ impl OverlayRoot {
         attach(&overlay.mount(has_devices)?, &self.merged)
     }
 
+    /// Names each directory by the number of a descriptor, so that even the kernel's maximum of 500 layers
+    /// fits, and no path needs escaping.
     fn mount_by_string(&self, layers: &[PathBuf], has_devices: bool) -> io::Result<()> {
+        let lower = layers.iter().rev().map(File::open).collect::<io::Result<Vec<_>>>()?;
+        let (upper, work) = (File::open(&self.upper)?, File::open(&self.work)?);
+        let name = |dir: &File| dir.as_raw_fd().to_string();
+        let lower_names = lower.iter().map(name).collect::<Vec<_>>().join(":");
+        let options = format!("lowerdir={lower_names},upperdir={},workdir={}", name(&upper), name(&work));
+        let flags = if has_devices { MsFlags::empty() } else { MsFlags::MS_NODEV };
+        let mount = |options: &str| {
+            nix::mount::mount(Some("overlay"), &self.merged, Some("overlay"), flags, Some(options))
+        };
         let here = std::env::current_dir()?;
-        let parent = layers.first().and_then(|layer| layer.parent()).unwrap_or(Path::new("/"));
-        std::env::set_current_dir(parent)?;
-        let name = |layer: &PathBuf| layer.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let lower: Vec<String> = layers.iter().rev().map(name).collect();
-        let options = format!(
-            "lowerdir={},upperdir={},workdir={}",
-            lower.join(":"),
-            self.upper.display(),
-            self.work.display()
-        );
-        let mounted = nix::mount::mount(
-            Some("overlay"),
-            &self.merged,
-            Some("overlay"),
-            if has_devices { MsFlags::empty() } else { MsFlags::MS_NODEV },
-            Some(options.as_str()),
-        );
+        std::env::set_current_dir("/proc/self/fd")?;
+        let mounted = mount(&format!("{options},volatile")).or_else(|_| mount(&options));
         std::env::set_current_dir(here)?;
         Ok(mounted?)
     }
 }
+
+#[cfg(test)]
+mod tests;
