@@ -11,6 +11,7 @@ use xebec_runtime::image::RegistriesConfig;
 use crate::error::AgentError;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::network_config::NetworkConfig;
+use crate::node::system_reserved::SystemReserved;
 
 /// The default limit of processes and threads in a pod. It matches large managed Kubernetes services: far
 /// above what a server needs, and far below the limit of a host.
@@ -46,6 +47,9 @@ pub struct AgentConfig {
     /// Labels that the node sets on itself.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
+    /// The resources that the host keeps for itself.
+    #[serde(default)]
+    pub system_reserved: SystemReserved,
     /// When the node is under pressure and evicts pods.
     #[serde(default)]
     pub eviction: EvictionConfig,
@@ -124,6 +128,8 @@ mod tests {
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"much\"\n"),
                 "line 6 (\"memory.available\" = \"much\"): \"much\" is not a valid quantity",
             ),
+            (format!("{valid}[system_reserved]\ncpu = \"-1\"\n"), "(cpu = \"-1\"): \"-1\" is out of range"),
+            (format!("{valid}[system_reserved]\nmemory = \"512m\"\n"), "use an amount such as \"512Mi\""),
             (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: set the maximum"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"0\"\n"),

@@ -33,6 +33,14 @@ pub enum AgentError {
         /// The pid from the lock file.
         pid: String,
     },
+    /// A reservation is as large as the host.
+    #[error("system_reserved.{key} leaves nothing for pods on this host, which has {capacity}: reserve less")]
+    Reservation {
+        /// The resource.
+        key: &'static str,
+        /// The host's amount of it.
+        capacity: String,
+    },
     /// The cluster did not accept this node.
     #[error("join: {0}")]
     Join(String),

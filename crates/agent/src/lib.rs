@@ -19,6 +19,7 @@ mod join;
 mod logs;
 mod node;
 mod pod;
+mod pod_removal;
 mod registries;
 mod run;
 mod runtime;
@@ -30,6 +31,8 @@ pub use join::masters::client;
 pub use join::needs_token;
 pub use node::eviction_thresholds::EvictionConfig;
 pub use node::network_config::{NetworkConfig, PodRouting};
+pub use node::system_reserved::SystemReserved;
+pub use pod_removal::remove_pods;
 pub use registries::load_registries;
 pub use run::run;
 

@@ -37,7 +37,7 @@ use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::supervisor::PodSupervisor;
 use crate::pod::volumes::VolumeStore;
 use crate::pod::worker::factory::WorkerFactory;
-use crate::runtime::open_runtime;
+use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
 use crate::session::node_service::NodeService;
 use crate::session::stats_service::StatsService;
@@ -64,10 +64,12 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let data_dir = std::fs::canonicalize(&config.data_dir);
     let data_dir = data_dir.map_err(|source| AgentError::Io { path: config.data_dir.clone(), source })?;
     let config = AgentConfig { data_dir, ..config };
+    // Before the join, which ties the node's name to the key in this folder.
+    let limits = check_host(&config)?;
     join::join(&config, &pki, clock.now()).await?;
     let client = connect(&config, &pki)?;
-    let runtime = open_runtime(&config).await?;
-    let host = HostMonitor::for_data_dir(&config.data_dir);
+    let runtime = open_runtime(&config, limits).await?;
+    let host = monitor_host(&config, limits);
 
     let PodTasks { mut tasks, pressure } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
@@ -186,7 +188,7 @@ fn container_spec_builder(
 ) -> ContainerSpecBuilder {
     let data_dir = DataDir::new(&config.data_dir);
     let sources = Arc::new(SourceCache::new(client.clone()));
-    let resources = CapacityReader { host: host.clone(), eviction: config.eviction.clone() };
+    let resources = CapacityReader::new(config, host);
     let environment = EnvResolver {
         node_name: config.name.clone(),
         node_address: config.address,
@@ -219,7 +221,7 @@ pub(crate) fn node_reporter(
         configured_labels: config.labels.clone(),
         client: client.clone(),
         clock: clock.clone(),
-        resources: CapacityReader { host: host.clone(), eviction: config.eviction.clone() },
+        resources: CapacityReader::new(config, host),
         pressure,
     }
 }

@@ -1,22 +1,53 @@
-//! Opens the node's container runtime, after importing the configured image archives.
+//! Opens the node's container runtime, after checking the host and importing the configured image archives.
 
 use std::sync::Arc;
 
 use xebec_runtime::image::ImageStore;
-use xebec_runtime::{NodeRuntime, Runtime, RuntimeConfig};
+use xebec_runtime::{NodeCgroup, NodeLimits, NodeRuntime, Runtime, RuntimeConfig, check_overlay_support};
 
 use crate::config::AgentConfig;
 use crate::error::AgentError;
+use crate::node::capacity::CapacityReader;
+use crate::node::host_resources::HostMonitor;
 use crate::registries::load_registries;
 
+/// The cgroup that contains those of all nodes on a host.
+pub(crate) const CGROUP_PARENT: &str = "/xebec";
+/// The folder of the shims, within the data folder.
+pub(crate) const RUN_DIR: &str = "run";
+
+fn node_cgroup(config: &AgentConfig) -> String {
+    format!("{CGROUP_PARENT}/{}", config.name)
+}
+
+/// Checks that this host can run pods as configured, and returns their common limits.
+pub(crate) fn check_host(config: &AgentConfig) -> Result<NodeLimits, AgentError> {
+    check_overlay_support(&config.data_dir)?;
+    CapacityReader::new(config, &HostMonitor::for_data_dir(&config.data_dir)).node_limits()
+}
+
+/// Measures this host. With reserved memory, the pods can run short before the host does.
+pub(crate) fn monitor_host(config: &AgentConfig, limits: NodeLimits) -> HostMonitor {
+    let host = HostMonitor::for_data_dir(&config.data_dir);
+    if !config.system_reserved.has_memory() {
+        return host;
+    }
+    let pods = NodeCgroup::new(&node_cgroup(config));
+    host.with_memory_limit(limits.memory_bytes, move || pods.working_set_bytes())
+}
+
 /// Opens the runtime, which takes over the pods that an earlier agent left running.
-pub(crate) async fn open_runtime(config: &AgentConfig) -> Result<Arc<dyn Runtime>, AgentError> {
+pub(crate) async fn open_runtime(
+    config: &AgentConfig,
+    limits: NodeLimits,
+) -> Result<Arc<dyn Runtime>, AgentError> {
     let registries = load_registries(config.registries.clone(), config.registries_file.as_deref())?;
     import_images(config)?;
     let runtime = NodeRuntime::open(RuntimeConfig {
         data_dir: config.data_dir.clone(),
-        run_dir: config.data_dir.join("run"),
-        cgroup_root: format!("/xebec/{}", config.name),
+        run_dir: config.data_dir.join(RUN_DIR),
+        cgroup_root: node_cgroup(config),
+        limits,
         system_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         registries,
     });

@@ -5,6 +5,10 @@
 //! the cgroups of containers below a pod's cgroup. This module removes them, since that must also
 //! work after a crash.
 
+mod container_cgroup;
+mod node_cgroup;
+mod shim_cgroups;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -18,6 +22,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::statfs::{FsType, statfs};
 use nix::unistd::Pid;
 
+pub use node_cgroup::{NodeCgroup, NodeLimits};
+pub(crate) use shim_cgroups::{SHIMS, shim_cgroup};
+
 use crate::Resources;
 use crate::mount_api::FilesystemContext;
 use crate::shim::{cpu_quota_us, cpu_shares};
@@ -27,14 +34,21 @@ const V1_MAGIC: FsType = FsType(0x0027_e0eb);
 const V2_MAGIC: FsType = FsType(0x6367_7270);
 /// How long to wait until killed processes have left their cgroup.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often to look for processes that were forked while their parents moved.
+const MAX_MOVE_PASSES: usize = 16;
+
+/// The cgroup of a pod.
+pub(crate) fn pod_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
+    format!("{node_cgroup}/pod{pod_uid}")
+}
 
 /// The cgroup hierarchies of this host.
 #[derive(Debug, Clone)]
 pub(crate) enum CgroupHierarchies {
     /// Only cgroup v2.
     Unified(CgroupHierarchy),
-    /// cgroup v1: several hierarchies, each with its controllers. A v2 hierarchy beside them is not
-    /// used.
+    /// cgroup v1: several hierarchies, each with its controllers. A v2 hierarchy beside them sets
+    /// no limits.
     Legacy(Vec<CgroupHierarchy>),
 }
 
@@ -96,7 +110,7 @@ impl CgroupHierarchies {
         all.iter().map(|it| (it.controllers.join(","), it.root.join(relative))).collect()
     }
 
-    /// Creates a pod's cgroup with its limits. Returns a warning for each limit that the host does
+    /// Creates a cgroup with its limits. Returns a warning for each limit that the host does
     /// not permit.
     pub(crate) fn create(&self, path: &str, resources: &Resources) -> Vec<String> {
         let mut warnings = Vec::new();
@@ -181,8 +195,11 @@ pub(crate) fn read_stat(file: &Path, name: &str) -> Option<u64> {
     lines.find(|(key, _)| *key == name)?.1.trim().parse().ok()
 }
 
+fn has_type(path: &Path, magic: FsType) -> bool {
+    statfs(path).is_ok_and(|found| found.filesystem_type() == magic)
+}
+
 fn find_mounted(root: &Path) -> Option<CgroupHierarchies> {
-    let has_type = |path: &Path, magic| statfs(path).is_ok_and(|found| found.filesystem_type() == magic);
     if has_type(root, V2_MAGIC) {
         let unified = CgroupHierarchy { controllers: Vec::new(), root: root.to_owned(), _mount: None };
         return Some(CgroupHierarchies::Unified(unified));
@@ -255,7 +272,9 @@ pub(crate) fn mount_missing() -> io::Result<()> {
     Ok(())
 }
 
-/// Creates each directory of the path and enables the available controllers in it.
+/// Creates each directory of the path and enables the available controllers in it. This also keeps
+/// `systemctl daemon-reload` from disabling them in the root: the kernel refuses that while a child has
+/// them enabled.
 fn create_with_controllers(root: &Path, path: &str) -> io::Result<()> {
     let available = fs::read_to_string(root.join("cgroup.controllers"))?;
     let mut folder = root.to_owned();
@@ -319,9 +338,30 @@ fn cgroup_tree(folder: &Path) -> Vec<PathBuf> {
     walk.filter(|entry| entry.file_type().is_dir()).map(walkdir::DirEntry::into_path).collect()
 }
 
+/// The processes of a cgroup, without those of its descendants.
+fn processes_in(folder: &Path) -> BTreeSet<i32> {
+    let text = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
+    // A process outside this PID namespace appears as 0, which system calls take for the caller.
+    text.lines().filter_map(|line| line.parse().ok()).filter(|pid| *pid > 0).collect()
+}
+
+/// Moves processes into a cgroup until `remaining` finds no more. Creates the cgroup if it is needed.
+fn move_processes(target: &Path, remaining: impl Fn() -> BTreeSet<i32>) -> io::Result<()> {
+    let passes = std::iter::repeat_with(remaining).take(MAX_MOVE_PASSES);
+    for pids in passes.take_while(|pids| !pids.is_empty()) {
+        fs::create_dir_all(target)?;
+        for pid in pids {
+            match fs::write(target.join("cgroup.procs"), pid.to_string()) {
+                Err(error) if error.raw_os_error() != Some(libc::ESRCH) => return Err(error),
+                _ => {}
+            }
+        }
+    }
+    Ok(())
+}
+
 fn kill_processes(folder: &Path) {
-    let processes = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
-    for pid in processes.lines().filter_map(|line| line.parse().ok()) {
+    for pid in processes_in(folder) {
         // The process may have exited already.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }

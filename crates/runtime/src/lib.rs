@@ -25,11 +25,12 @@ pub mod fake;
 pub mod image;
 pub mod runtime;
 
+pub use cgroup::{NodeCgroup, NodeLimits};
 pub use disk::{DiskUsage, disk_usage};
 pub use durable::write_durably;
 pub use error::RuntimeError;
 pub use network::{check_cluster_networks, remove_firewall_rules, remove_host_network};
-pub use node::{NodeRuntime, RuntimeConfig};
+pub use node::{NodeRuntime, RuntimeConfig, purge_sandboxes};
 pub use resolv_conf::host_resolv_conf;
 pub use runtime::{
     ExecEvent, ExecHandle, ExecInput, ExecOptions, ExecOutcome, NodeNetwork, Runtime, RuntimeEvent,

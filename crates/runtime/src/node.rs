@@ -10,6 +10,8 @@ mod connect;
 mod exec_streams;
 mod failure;
 mod launch;
+mod placement;
+mod purge;
 mod sandboxes;
 mod teardown;
 
@@ -23,10 +25,12 @@ use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use purge::purge_sandboxes;
+
 use self::client::ShimClient;
 use self::sandboxes::SandboxEntry;
 use crate::blocking::run_blocking;
-use crate::cgroup::CgroupHierarchies;
+use crate::cgroup::{CgroupHierarchies, NodeCgroup, NodeLimits, pod_cgroup};
 use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesConfig, private_dir};
 use crate::network::PodNetwork;
 use crate::shim::protocol::{Request, Response};
@@ -44,6 +48,8 @@ pub struct RuntimeConfig {
     pub run_dir: PathBuf,
     /// The parent cgroup of all pods of this node, absolute within each hierarchy: `/xebec/<node>`.
     pub cgroup_root: String,
+    /// The limits of that cgroup.
+    pub limits: NodeLimits,
     /// If set, this executable is stored as the system image of that version.
     pub system_version: Option<String>,
     /// Mirrors, credentials and TLS settings for pulls.
@@ -62,6 +68,7 @@ struct SharedState {
     puller: ImagePuller,
     network: PodNetwork,
     hierarchies: CgroupHierarchies,
+    node_cgroup: NodeCgroup,
     sandboxes: Mutex<BTreeMap<String, SandboxEntry>>,
     /// Serializes the calls for each pod.
     locks: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
@@ -96,6 +103,7 @@ impl NodeRuntime {
             shared: Arc::new(SharedState {
                 network: PodNetwork::open(&config.data_dir),
                 puller: ImagePuller::new(store.clone(), config.registries.clone()),
+                node_cgroup: NodeCgroup::new(&config.cgroup_root),
                 config,
                 store,
                 hierarchies: CgroupHierarchies::detect(),
@@ -108,6 +116,7 @@ impl NodeRuntime {
                 tasks: TaskTracker::new(),
             }),
         };
+        runtime.apply_node_limits().await;
         runtime.adopt().await?;
         Ok(runtime)
     }
@@ -135,7 +144,8 @@ impl NodeRuntime {
         failed?;
         let (hierarchies, root) = (self.shared.hierarchies.clone(), self.shared.config.cgroup_root.clone());
         run_blocking(move || {
-            hierarchies.remove(&root).map_err(|error| RuntimeError::io("removing the node's cgroup", error))
+            let removed = hierarchies.remove(&root).and_then(|()| hierarchies.tracking().remove(&root));
+            removed.map_err(|error| RuntimeError::io("removing the node's cgroup", error))
         })
         .await
     }
@@ -149,7 +159,7 @@ impl NodeRuntime {
     }
 
     fn cgroup(&self, pod_uid: &str) -> String {
-        format!("{}/pod{pod_uid}", self.shared.config.cgroup_root)
+        pod_cgroup(&self.shared.config.cgroup_root, pod_uid)
     }
 
     fn client(&self, pod_uid: &str) -> ShimClient {

@@ -30,6 +30,7 @@ mod session;
 mod staging;
 mod stdin;
 mod sysctl;
+mod termination;
 
 use std::ffi::OsString;
 use std::fs::{self, File};

@@ -40,6 +40,8 @@ pub struct SandboxSpec {
     /// Sysctls of the pod's own namespaces, such as `net.ipv4.tcp_rmem`, with their values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sysctls: Vec<(String, String)>,
+    /// How long containers may take to exit if the shim itself gets SIGTERM.
+    pub termination_grace_seconds: u64,
 }
 
 /// An entry of /etc/hosts.

@@ -104,6 +104,7 @@ async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Resu
         registries_file: args.registries.clone(),
         network: Default::default(),
         labels: Default::default(),
+        system_reserved: Default::default(),
         eviction: xebec_agent::EvictionConfig::for_shared_disk(),
         pod_pids_limit: xebec_agent::DEFAULT_POD_PIDS_LIMIT,
     };

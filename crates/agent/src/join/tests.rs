@@ -154,6 +154,7 @@ impl TestNode {
             network: Default::default(),
             labels: Default::default(),
             pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
+            system_reserved: Default::default(),
             eviction: Default::default(),
         };
         let pki = NodePki::open(&config.data_dir).expect("a folder");

@@ -2,11 +2,16 @@
 //! their requests do not put the node under pressure.
 
 use serde_json::{Value, json};
+use xebec_api::quantity::Quantity;
+use xebec_runtime::NodeLimits;
 
 use super::eviction_signal::EvictionSignal;
 use super::eviction_thresholds::EvictionConfig;
 use super::host_resources::HostMonitor;
 use super::meminfo::total_memory_bytes;
+use super::system_reserved::SystemReserved;
+use crate::config::AgentConfig;
+use crate::error::AgentError;
 
 /// The maximum number of pods on a node.
 const MAX_PODS: u32 = 110;
@@ -14,7 +19,7 @@ const MAX_PODS: u32 = 110;
 /// The resources of a host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeResources {
-    pub(crate) cpus: usize,
+    pub(crate) cpu_millis: u64,
     pub(crate) memory_bytes: u64,
     /// The size of the data folder's disk, if it is known.
     pub(crate) disk_bytes: Option<u64>,
@@ -24,7 +29,7 @@ impl NodeResources {
     /// The resources in the format of the node's status.
     pub(crate) fn to_json(self) -> Value {
         let mut resources = json!({
-            "cpu": self.cpus.to_string(),
+            "cpu": Quantity::from_millis(signed(self.cpu_millis)).to_string(),
             "memory": kibibytes(self.memory_bytes),
             "pods": MAX_PODS.to_string(),
         });
@@ -34,15 +39,22 @@ impl NodeResources {
         resources
     }
 
-    /// The resources without the amounts that must stay available.
-    pub(crate) fn allocatable(self, eviction: &EvictionConfig) -> Self {
-        let unreserved = |signal, all: u64| all.saturating_sub(eviction.reserved_amount(signal, all));
+    /// The resources without the system's part and the amounts that must stay available.
+    fn allocatable(self, reserved: SystemReserved, eviction: &EvictionConfig) -> Self {
+        let left = reserved.subtract_from(self);
+        let above_threshold =
+            |signal, left: u64, all| left.saturating_sub(eviction.reserved_amount(signal, all));
+        let disk = left.disk_bytes.zip(self.disk_bytes);
         Self {
-            memory_bytes: unreserved(EvictionSignal::Memory, self.memory_bytes),
-            disk_bytes: self.disk_bytes.map(|all| unreserved(EvictionSignal::NodeFs, all)),
-            ..self
+            memory_bytes: above_threshold(EvictionSignal::Memory, left.memory_bytes, self.memory_bytes),
+            disk_bytes: disk.map(|(left, all)| above_threshold(EvictionSignal::NodeFs, left, all)),
+            ..left
         }
     }
+}
+
+fn signed(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
 }
 
 fn kibibytes(bytes: u64) -> String {
@@ -59,15 +71,20 @@ pub(crate) struct DefaultLimits {
 /// Reads the node's capacity from the host.
 #[derive(Clone)]
 pub(crate) struct CapacityReader {
-    pub(crate) host: HostMonitor,
-    pub(crate) eviction: EvictionConfig,
+    host: HostMonitor,
+    reserved: SystemReserved,
+    eviction: EvictionConfig,
 }
 
 impl CapacityReader {
+    pub(crate) fn new(config: &AgentConfig, host: &HostMonitor) -> Self {
+        Self { host: host.clone(), reserved: config.system_reserved, eviction: config.eviction.clone() }
+    }
+
     /// All resources of the host.
     pub(crate) fn capacity(&self) -> NodeResources {
         NodeResources {
-            cpus: std::thread::available_parallelism().map_or(1, usize::from),
+            cpu_millis: std::thread::available_parallelism().map_or(1, usize::from) as u64 * 1000,
             memory_bytes: total_memory_bytes(),
             disk_bytes: self.host.measure().get(&EvictionSignal::NodeFs).map(|disk| disk.capacity),
         }
@@ -75,14 +92,27 @@ impl CapacityReader {
 
     /// The resources that pods may request.
     pub(crate) fn allocatable(&self) -> NodeResources {
-        self.capacity().allocatable(&self.eviction)
+        self.capacity().allocatable(self.reserved, &self.eviction)
+    }
+
+    /// The limits of all pods together. They exceed the allocatable memory by the eviction threshold, so
+    /// that the agent can act before the kernel does.
+    ///
+    /// # Errors
+    /// [`AgentError::Reservation`] if no pod could run.
+    pub(crate) fn node_limits(&self) -> Result<NodeLimits, AgentError> {
+        let capacity = self.capacity();
+        if let Some(key) = self.reserved.exhausted_key(self.allocatable()) {
+            return Err(AgentError::Reservation { key, capacity: capacity.to_json()[key].to_string() });
+        }
+        let NodeResources { cpu_millis, memory_bytes, .. } = self.reserved.subtract_from(capacity);
+        Ok(NodeLimits { cpu_millis, memory_bytes })
     }
 
     /// The resources that containers without limits may use.
     pub(crate) fn default_limits(&self) -> DefaultLimits {
-        let NodeResources { cpus, memory_bytes, .. } = self.allocatable();
-        let signed = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        DefaultLimits { cpu_millis: signed(cpus as u64 * 1000), memory_bytes: signed(memory_bytes) }
+        let NodeResources { cpu_millis, memory_bytes, .. } = self.allocatable();
+        DefaultLimits { cpu_millis: signed(cpu_millis), memory_bytes: signed(memory_bytes) }
     }
 }
 
@@ -94,16 +124,20 @@ mod tests {
 
     #[test]
     fn allocatable_excludes_the_eviction_thresholds() {
-        let host = NodeResources { cpus: 4, memory_bytes: 1000 << 20, disk_bytes: Some(50 << 30) };
+        let host = NodeResources { cpu_millis: 4000, memory_bytes: 1000 << 20, disk_bytes: Some(50 << 30) };
         let configured = |text: &str| toml::from_str::<EvictionConfig>(text).expect("a configuration");
+        let (none, reserved) =
+            (SystemReserved::default(), toml::from_str("memory = '400Mi'").expect("a section"));
         let all = [
             host,
-            host.allocatable(&EvictionConfig::default()),
-            host.allocatable(&configured(
-                "[hard]\n\"memory.available\" = \"0%\"\n\"nodefs.available\" = \"1Gi\"\n",
-            )),
-            host.allocatable(&configured("[hard]\n\"memory.available\" = \"2Ti\"\n")),
-            NodeResources { disk_bytes: None, ..host }.allocatable(&EvictionConfig::default()),
+            host.allocatable(none, &EvictionConfig::default()),
+            host.allocatable(
+                none,
+                &configured("[hard]\n\"memory.available\" = \"0%\"\n\"nodefs.available\" = \"1Gi\"\n"),
+            ),
+            host.allocatable(none, &configured("[hard]\n\"memory.available\" = \"2Ti\"\n")),
+            NodeResources { disk_bytes: None, ..host }.allocatable(none, &EvictionConfig::default()),
+            host.allocatable(reserved, &configured("[hard]\n\"memory.available\" = \"10%\"\n")),
         ];
         let output: String = all.iter().map(|resources| format!("{}\n", resources.to_json())).collect();
         expect![[r#"
@@ -112,6 +146,7 @@ mod tests {
             {"cpu":"4","ephemeral-storage":"51380224Ki","memory":"1024000Ki","pods":"110"}
             {"cpu":"4","ephemeral-storage":"47185920Ki","memory":"0Ki","pods":"110"}
             {"cpu":"4","memory":"921600Ki","pods":"110"}
+            {"cpu":"4","ephemeral-storage":"47185920Ki","memory":"512000Ki","pods":"110"}
         "#]]
         .assert_eq(&output);
     }

@@ -36,6 +36,21 @@ impl HostMonitor {
         Self(Arc::new(resources))
     }
 
+    /// Counts memory as available only if the pods may also use it within their common limit.
+    pub(crate) fn with_memory_limit(
+        self,
+        limit_bytes: u64,
+        used_bytes: impl Fn() -> u64 + Send + Sync + 'static,
+    ) -> Self {
+        Self::new(move || {
+            let mut resources = self.measure();
+            if let Some(memory) = resources.get_mut(&EvictionSignal::Memory) {
+                memory.available = memory.available.min(limit_bytes.saturating_sub(used_bytes()));
+            }
+            resources
+        })
+    }
+
     /// The current levels.
     pub(crate) fn measure(&self) -> HostResources {
         (self.0)()
@@ -97,6 +112,14 @@ mod tests {
         let limits = ["1000\n".to_owned(), "900\n".to_owned(), String::new()];
         assert_eq!(pid_level("0.1 0.1 0.1 1/860 77", &limits), level(40, 900));
         assert_eq!((pid_level("", &limits), pid_level("0 0 0 1/2 3", &[])), (None, None));
+    }
+
+    #[test]
+    fn pods_near_their_common_limit_are_short_of_memory() {
+        let level = ResourceLevel { available: 500, capacity: 1000 };
+        let host = HostMonitor::new(move || [(EvictionSignal::Memory, level)].into());
+        let limited = [0, 550, 700].map(|used| host.clone().with_memory_limit(600, move || used));
+        assert_eq!(limited.map(|host| host.measure()[&EvictionSignal::Memory].available), [500, 50, 0]);
     }
 
     #[test]

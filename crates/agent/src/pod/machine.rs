@@ -104,7 +104,7 @@ fn deletion_grace_seconds(pod: &Pod) -> i64 {
     pod.metadata.deletion_grace_period_seconds.unwrap_or_else(|| spec_grace_seconds(pod))
 }
 
-fn spec_grace_seconds(pod: &Pod) -> i64 {
+pub(crate) fn spec_grace_seconds(pod: &Pod) -> i64 {
     pod.spec.as_ref().and_then(|spec| spec.termination_grace_period_seconds).unwrap_or(DEFAULT_GRACE_SECONDS)
 }
 

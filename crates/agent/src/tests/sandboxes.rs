@@ -68,6 +68,7 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
             log_dir: "",
             memory_dirs: [],
             sysctls: [],
+            termination_grace_seconds: 30,
         }
     "#]]
     .assert_debug_eq(&spec);

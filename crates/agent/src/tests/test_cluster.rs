@@ -66,6 +66,7 @@ impl TestCluster {
             registries_file: None,
             network: Default::default(),
             labels: [("tier".to_owned(), "front".to_owned())].into(),
+            system_reserved: Default::default(),
             eviction,
             pod_pids_limit: 4096,
         };

@@ -29,11 +29,14 @@ impl NodeRuntime {
             spec,
         };
         prepare(&config).map_err(|error| RuntimeError::io("creating the sandbox's folders", error))?;
+        // The limits may have been postponed, or removed with the empty cgroup.
+        self.apply_node_limits().await;
         self.spawn_shim(&config).await?;
         let identity = live_identity(&config.run_dir).ok_or_else(|| RuntimeError::Shim {
             pod_uid: uid.clone(),
             message: "exited right after its start".into(),
         })?;
+        self.move_shim(&uid, identity.pid).await;
         if let Some(ip) = ip {
             self.shared.network.attach(&uid, identity.pid, ip).await?;
         }

@@ -34,11 +34,7 @@ pub(super) struct SandboxEntry {
 impl NodeRuntime {
     /// Adopts all sandboxes that have a directory, and releases addresses that none of them uses.
     pub(super) async fn adopt(&self) -> Result<(), RuntimeError> {
-        let mut uids = BTreeSet::new();
-        for dir in [self.shared.config.run_dir.clone(), self.shared.config.data_dir.join("pods")] {
-            uids.extend(folder_names(&dir)?);
-        }
-        for uid in &uids {
+        for uid in &sandbox_uids(&self.shared.config.data_dir, &self.shared.config.run_dir)? {
             match read_json::<ShimConfig>(&self.run_dir(uid).join(CONFIG)) {
                 Some(config) if self.run_dir(uid).join(READY).exists() => self.adopt_sandbox(config).await,
                 // The launch was interrupted, or a reboot cleared the directory. The agent does not
@@ -72,7 +68,10 @@ impl NodeRuntime {
         let uid = config.spec.pod_uid.clone();
         let identity = live_identity(&self.run_dir(&uid));
         let found = match &identity {
-            Some(_) => self.watch(&uid).await.ok(),
+            Some(shim) => {
+                self.move_shim(&uid, shim.pid).await;
+                self.watch(&uid).await.ok()
+            }
             None => None,
         };
         let saved_state = read_json::<Response>(&self.run_dir(&uid).join(STATE));
@@ -239,7 +238,16 @@ fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
     serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 
-fn folder_names(dir: &Path) -> Result<Vec<String>, RuntimeError> {
+/// The uids of all pods that have a directory.
+pub(super) fn sandbox_uids(data_dir: &Path, run_dir: &Path) -> Result<BTreeSet<String>, RuntimeError> {
+    let mut uids = BTreeSet::new();
+    for dir in [run_dir, &data_dir.join("pods")].into_iter().filter(|dir| dir.exists()) {
+        uids.extend(folder_names(dir)?);
+    }
+    Ok(uids)
+}
+
+pub(super) fn folder_names(dir: &Path) -> Result<Vec<String>, RuntimeError> {
     let fail = |error| RuntimeError::io(format!("reading {}", dir.display()), error);
     let mut names = Vec::new();
     for entry in fs::read_dir(dir).map_err(fail)? {

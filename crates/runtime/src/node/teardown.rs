@@ -8,9 +8,11 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::client::ShimClient;
 use super::sandboxes::{READY, live_identity};
 use super::{NodeRuntime, lease_owner, run_blocking};
 use crate::RuntimeError;
+use crate::cgroup::{CgroupHierarchies, pod_cgroup, shim_cgroup};
 use crate::shim::protocol::{CONFIG, Request, STATE};
 use crate::shim::start_ticks;
 
@@ -48,12 +50,10 @@ impl NodeRuntime {
         if let Some(entry) = self.sandboxes().get(uid) {
             entry.watch.cancel();
         }
-        self.shut_down_shim(uid).await;
-        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.cgroup(uid));
-        let killed = run_blocking(move || {
-            hierarchies.kill(&cgroup);
-            hierarchies.remove(&cgroup).map_err(|error| RuntimeError::io("removing the cgroup", error))
-        });
+        shut_down_shim(uid, &self.run_dir(uid)).await;
+        let (shared, pod_uid) = (self.shared.clone(), uid.to_owned());
+        let killed =
+            run_blocking(move || remove_cgroups(&shared.hierarchies, &shared.config.cgroup_root, &pod_uid));
         let mut errors = Vec::from_iter(killed.await.err());
         errors.extend(self.shared.network.detach(uid).await.err());
         let (store, prefix, work) = (self.shared.store.clone(), lease_owner(uid, ""), self.work_dir(uid));
@@ -64,32 +64,44 @@ impl NodeRuntime {
         errors.extend(cleared.await.err());
         errors
     }
-
-    /// Asks the shim to shut down, and kills it if it does not.
-    async fn shut_down_shim(&self, uid: &str) {
-        let Some(identity) = live_identity(&self.run_dir(uid)) else { return };
-        let result = async {
-            let mut channel = self.client(uid).connect().await?;
-            channel.call(&Request::Shutdown).await
-        };
-        let gone = tokio::time::timeout(SHUTDOWN_TIMEOUT, result).await;
-        if !matches!(gone, Ok(Ok(_))) {
-            // The process may have exited already.
-            let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
-        }
-        // The kernel removes its mounts when it exits. Only then can the directories below them be
-        // removed.
-        for _ in 0..1000 {
-            if start_ticks(identity.pid) != Some(identity.start_ticks) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-        let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
-    }
 }
 
-fn first_error(errors: Vec<RuntimeError>) -> Result<(), RuntimeError> {
+/// Asks the shim to shut down, and kills it if it does not.
+pub(super) async fn shut_down_shim(uid: &str, dir: &Path) {
+    let Some(identity) = live_identity(dir) else { return };
+    let result = async {
+        let mut channel = ShimClient::new(uid, dir).connect().await?;
+        channel.call(&Request::Shutdown).await
+    };
+    let gone = tokio::time::timeout(SHUTDOWN_TIMEOUT, result).await;
+    if !matches!(gone, Ok(Ok(_))) {
+        // The process may have exited already.
+        let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
+    }
+    // The kernel removes its mounts when it exits. Only then can the directories below them be
+    // removed.
+    for _ in 0..1000 {
+        if start_ticks(identity.pid) != Some(identity.start_ticks) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
+}
+
+/// Kills what is left of a pod and its shim, and removes their cgroups.
+pub(super) fn remove_cgroups(
+    hierarchies: &CgroupHierarchies,
+    node_cgroup: &str,
+    uid: &str,
+) -> Result<(), RuntimeError> {
+    let pod = pod_cgroup(node_cgroup, uid);
+    hierarchies.kill(&pod);
+    let shim_removed = hierarchies.tracking().remove(&shim_cgroup(node_cgroup, uid));
+    hierarchies.remove(&pod).and(shim_removed).map_err(|error| RuntimeError::io("removing the cgroup", error))
+}
+
+pub(super) fn first_error(errors: Vec<RuntimeError>) -> Result<(), RuntimeError> {
     errors.into_iter().next().map_or(Ok(()), Err)
 }
 
@@ -114,7 +126,7 @@ fn remove_all_but_record(dir: &Path) -> Result<(), RuntimeError> {
     Ok(())
 }
 
-fn remove_dir(dir: &Path) -> Result<(), RuntimeError> {
+pub(super) fn remove_dir(dir: &Path) -> Result<(), RuntimeError> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(RuntimeError::io(format!("removing {}", dir.display()), error))

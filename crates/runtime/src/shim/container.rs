@@ -5,7 +5,8 @@ use std::io::{self, Read};
 use std::os::fd::{AsFd, BorrowedFd};
 
 use jiff::Timestamp;
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use super::log::CriLog;
 use super::stdin::StdinWriter;
@@ -63,6 +64,16 @@ impl ShimContainer {
 
     pub(super) fn is_running(&self) -> bool {
         self.state.phase == ContainerPhase::Running
+    }
+
+    /// Signals the main process if it runs. The image may replace SIGTERM.
+    pub(super) fn signal(&self, signal: Signal) {
+        let signal = self.stop_signal.filter(|_| signal == Signal::SIGTERM).unwrap_or(signal);
+        if self.is_running() {
+            // The process is a child that was not reaped, so its id cannot have been reused. It may have
+            // exited already.
+            let _ = kill(Pid::from_raw(self.state.pid as i32), signal);
+        }
     }
 
     pub(super) fn outputs(&self) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {

@@ -6,8 +6,7 @@ use std::os::fd::{AsRawFd, OwnedFd};
 
 use jiff::Timestamp;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 
 use super::command::ExecCommand;
 use super::container::{ShimContainer, parse_signal};
@@ -112,7 +111,7 @@ impl ShimServer {
         if starting || self.containers.iter().any(|container| container.state.id == *id) {
             return Err(ShimFailure::Exists);
         }
-        if self.stopping.is_some() {
+        if self.stopping.is_some() || self.kill_deadline.is_some() {
             return Err(ShimFailure::Other("the sandbox is being removed".into()));
         }
         let log = CriLog::open(&request.spec.log_path).map_err(helper::io_failure("opening the log"))?;
@@ -145,15 +144,7 @@ impl ShimServer {
         match self.containers.iter().find(|container| container.state.id == id) {
             None => self.fail(connection, ShimFailure::NoContainer),
             Some(container) => {
-                if container.is_running() {
-                    let signal = match signal {
-                        Signal::SIGTERM => container.stop_signal.unwrap_or(signal),
-                        other => other,
-                    };
-                    // The process is a child that was not reaped, so its id cannot have been
-                    // reused. It may have exited already.
-                    let _ = kill(Pid::from_raw(container.state.pid as i32), signal);
-                }
+                container.signal(signal);
                 self.respond(connection, &Response::Done { warnings: Vec::new() });
             }
         }
@@ -165,8 +156,8 @@ impl ShimServer {
             Some(container) => {
                 container.removing.push(connection);
                 if container.is_running() {
-                    // As above. The removal continues when the process is reaped.
-                    let _ = kill(Pid::from_raw(container.state.pid as i32), Signal::SIGKILL);
+                    // The removal continues when the process is reaped.
+                    container.signal(Signal::SIGKILL);
                 } else {
                     self.finish_removals();
                 }
@@ -178,16 +169,16 @@ impl ShimServer {
         if self.connections.get(&connection).is_none_or(|it| it.exec.is_some() || it.attached.is_some()) {
             return Err(ShimFailure::Invalid("the connection already carries a stream".into()));
         }
-        let runs = |it: &ShimContainer| it.state.id == job.container && it.is_running();
-        if !self.containers.iter().any(runs) {
-            return Err(ShimFailure::NoContainer);
-        }
+        let runs = |it: &&ShimContainer| it.state.id == job.container && it.is_running();
+        let main_pid = self.containers.iter().find(runs).ok_or(ShimFailure::NoContainer)?.state.pid;
+        let nested_cgroup =
+            self.hierarchies.nested_cgroup(&self.config.container_cgroup(&job.container), main_pid);
         let serial = job.serial;
         let mut command = ExecCommand::new(connection);
         let stdio =
             command_stdio(&mut command, stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
         let config = &self.config;
-        let helper = helper::spawn(|| helper::exec(config, &job, stdio))
+        let helper = helper::spawn(|| helper::exec(config, &job, nested_cgroup, stdio))
             .map_err(helper::io_failure("creating a helper"))?;
         self.helpers.insert(serial, PendingHelper { helper, work: HelperWork::Exec { command: serial } });
         self.commands.insert(serial, command);
@@ -227,16 +218,13 @@ impl ShimServer {
     pub(super) fn stop(&mut self, connection: Option<u64>) {
         self.stopping = Some(connection);
         self.hierarchies.kill(&self.config.cgroup);
-        for container in self.containers.iter().filter(|container| container.is_running()) {
-            // The process may have exited already.
-            let _ = kill(Pid::from_raw(container.state.pid as i32), Signal::SIGKILL);
-        }
+        self.containers.iter().for_each(|container| container.signal(Signal::SIGKILL));
     }
 
     /// Whether a shutdown was requested and all processes have exited.
     pub(super) fn try_stop(&mut self) -> bool {
         let Some(connection) = self.stopping else { return false };
-        if !self.helpers.is_empty() || self.containers.iter().any(ShimContainer::is_running) {
+        if self.has_processes() {
             return false;
         }
         if let Some(connection) = connection.and_then(|id| self.connections.get_mut(&id)) {

@@ -148,6 +148,8 @@ impl ShimServer {
         } else if self.stopping.is_some() {
             // The container started during the shutdown.
             let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+        } else if let (Some(_), Some(started)) = (self.kill_deadline, self.containers.last()) {
+            started.signal(Signal::SIGTERM);
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixListener;
+use std::time::Instant;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -22,8 +23,8 @@ use crate::cgroup::CgroupHierarchies;
 
 /// The maximum number of connections.
 const MAX_CONNECTIONS: usize = 256;
-/// The interval of checks for stalled clients.
-const STALL_CHECK_MS: u16 = 1000;
+/// The interval of checks for stalled clients and for the end of the grace period.
+const DEADLINE_CHECK_MS: u16 = 1000;
 /// The time without events after which the shim counts as idle.
 const IDLE_MS: u16 = 10_000;
 
@@ -42,6 +43,8 @@ pub(super) struct ShimServer {
     pub(super) exits: HashMap<i32, WaitStatus>,
     /// Set during a shutdown, with the connection that requested it, if any.
     pub(super) stopping: Option<Option<u64>>,
+    /// Set after SIGTERM: when the remaining containers are killed.
+    pub(super) kill_deadline: Option<Instant>,
     /// Increases with each change of the containers.
     revision: u64,
     /// Whether there are unpublished changes.
@@ -96,6 +99,7 @@ impl ShimServer {
             commands: BTreeMap::new(),
             exits: HashMap::new(),
             stopping: None,
+            kill_deadline: None,
             revision: 0,
             changed: true,
             on_idle,
@@ -108,6 +112,7 @@ impl ShimServer {
         loop {
             self.publish();
             self.flush_connections();
+            self.advance_termination();
             if self.try_stop() {
                 return Ok(());
             }
@@ -188,13 +193,14 @@ impl ShimServer {
     /// most shims then wait for weeks.
     fn wait(&mut self) -> io::Result<Vec<PollToken>> {
         let is_blocked = self.containers.iter().any(|container| self.is_output_blocked(container));
-        let timeout = match (is_blocked, self.is_idle) {
-            (true, _) => PollTimeout::from(STALL_CHECK_MS),
+        let has_deadline = is_blocked || self.kill_deadline.is_some();
+        let timeout = match (has_deadline, self.is_idle) {
+            (true, _) => PollTimeout::from(DEADLINE_CHECK_MS),
             (false, false) => PollTimeout::from(IDLE_MS),
             (false, true) => PollTimeout::NONE,
         };
         let ready = self.wait_for(timeout)?;
-        let was_idle = ready.is_empty() && !is_blocked;
+        let was_idle = ready.is_empty() && !has_deadline;
         if was_idle && !self.is_idle {
             (self.on_idle)();
         }
@@ -250,7 +256,7 @@ impl ShimServer {
     fn on_signal(&mut self) {
         while let Ok(Some(signal)) = self.signals.read_signal() {
             if signal.ssi_signo == Signal::SIGTERM as u32 {
-                self.stop(None);
+                self.begin_termination();
             }
         }
         self.reap();

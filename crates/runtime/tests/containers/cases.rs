@@ -10,8 +10,10 @@ mod isolation;
 mod late_start;
 mod limits;
 mod load;
+mod nesting;
 mod network;
 mod recovery;
+mod shims;
 mod tunnel;
 
 use libtest_mimic::Trial;
@@ -49,6 +51,14 @@ pub(crate) fn all() -> Vec<Trial> {
         containers::mounts_and_limits,
         limits::pod_limits_cover_all_containers,
         limits::container_cannot_change_its_own_limits,
+        limits::node_limits_cover_all_pods,
+        limits::containers_follow_the_memory_policy,
+        limits::limits_survive_what_a_systemd_reload_does,
+        nesting::exec_into_a_container_with_its_own_cgroups,
+        nesting::node_inside_a_container,
+        shims::pods_leave_the_service_of_their_agent,
+        shims::sigterm_gives_containers_their_grace,
+        shims::purge_removes_only_the_pods_of_its_folder,
         isolation::sysctls_affect_only_the_pod,
         isolation::localhost_seccomp_profile_is_enforced,
         isolation::recursive_read_only_covers_submounts,

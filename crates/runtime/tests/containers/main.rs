@@ -5,6 +5,7 @@
 #![allow(clippy::print_stderr, reason = "`greet` and the timing tests print to stderr")]
 
 mod cases;
+mod service_cgroup;
 mod test_node;
 
 use libtest_mimic::Arguments;

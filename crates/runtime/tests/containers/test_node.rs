@@ -11,12 +11,15 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 use xebec_runtime::image::{PackOptions, ProcessConfig, pack};
 use xebec_runtime::{
-    ContainerPhase, ContainerSpec, ContainerState, NodeNetwork, NodeRuntime, Runtime, RuntimeConfig,
-    SandboxSpec,
+    ContainerPhase, ContainerSpec, ContainerState, NodeLimits, NodeNetwork, NodeRuntime, Runtime,
+    RuntimeConfig, SandboxSpec,
 };
 
 /// The timeout of each wait.
 const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The limits of all pods of a node together.
+pub(crate) const NODE_LIMITS: NodeLimits = NodeLimits { cpu_millis: 2000, memory_bytes: 2 << 30 };
 
 /// Runs `ip` with these space-separated arguments, and returns its output.
 pub(crate) fn ip(line: &str) -> String {
@@ -75,11 +78,16 @@ impl TestNode {
 
     /// The node in this folder, as a restarted agent finds it.
     pub(crate) async fn open(dir: &Path) -> TestNode {
+        TestNode::open_with_limits(dir, NODE_LIMITS).await
+    }
+
+    pub(crate) async fn open_with_limits(dir: &Path, limits: NodeLimits) -> TestNode {
         let name = dir.file_name().expect("a name").to_string_lossy();
         let runtime = NodeRuntime::open(RuntimeConfig {
             data_dir: dir.join("data"),
             run_dir: dir.join("run"),
             cgroup_root: format!("/xebec-test/{name}"),
+            limits,
             system_version: None,
             registries: Default::default(),
         });
@@ -144,6 +152,19 @@ impl TestNode {
         (outcome.exit_code, String::from_utf8_lossy(&outcome.output).into_owned())
     }
 
+    /// The folders of a cgroup below the node's, in the hierarchies that have it.
+    pub(crate) fn cgroup_folders(&self, path: &str) -> Vec<PathBuf> {
+        let name = self.dir.file_name().expect("a name");
+        let all = hierarchies().into_iter().map(|root| root.join("xebec-test").join(name).join(path));
+        all.filter(|folder| folder.exists()).collect()
+    }
+
+    /// Reads a file of a cgroup below the node's, on v1 or v2.
+    pub(crate) fn read_cgroup(&self, path: &str, file: &str) -> Option<String> {
+        let mut folders = self.cgroup_folders(path).into_iter();
+        Some(folders.find_map(|folder| fs::read_to_string(folder.join(file)).ok())?.trim().to_owned())
+    }
+
     /// The processes, mounts, cgroups, links and files of this node's pods.
     pub(crate) fn leaked_resources(&self) -> Vec<String> {
         let name = self.dir.file_name().expect("a name").to_string_lossy().into_owned();
@@ -163,6 +184,8 @@ impl TestNode {
                 .filter(|path| path.to_string_lossy().contains(&name))
                 .map(|path| format!("cgroup {}", path.display())),
         );
+        let shims = self.cgroup_folders("shims").into_iter().flat_map(fs::read_dir).flatten().flatten();
+        found.extend(shims.filter(|entry| entry.path().is_dir()).map(|entry| format!("cgroup {entry:?}")));
         let links = fs::read_to_string("/proc/net/dev").expect("reads");
         found.extend(links.lines().filter(|line| line.contains("xbc")).map(|line| format!("link {line}")));
         for dir in ["run", "data/pods", "data/images/leases"] {
@@ -203,10 +226,16 @@ impl Drop for TestNode {
         }
         for hierarchy in hierarchies() {
             // The runtime keeps the node's cgroup after its last pod.
+            let _ = fs::remove_dir(hierarchy.join("xebec-test").join(&name).join("shims"));
             let _ = fs::remove_dir(hierarchy.join("xebec-test").join(&name));
             let _ = fs::remove_dir(hierarchy.join("xebec-test"));
         }
     }
+}
+
+/// Whether this process sees only cgroup v2.
+pub(crate) fn is_unified() -> bool {
+    Path::new("/sys/fs/cgroup/cgroup.controllers").exists()
 }
 
 /// The roots of the v1 hierarchies and of the v2 hierarchy.
@@ -223,6 +252,7 @@ pub(crate) fn remove_empty_cgroups() {
     for root in hierarchies() {
         for node in fs::read_dir(root.join("xebec-test")).into_iter().flatten().flatten() {
             // Fails for files and for nodes that still have pods.
+            let _ = fs::remove_dir(node.path().join("shims"));
             let _ = fs::remove_dir(node.path());
         }
         let _ = fs::remove_dir(root.join("xebec-test"));

@@ -9,6 +9,7 @@ use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 use super::{dns, resources};
 use crate::data_dir::DataDir;
 use crate::pod::admission::sysctls;
+use crate::pod::machine::spec_grace_seconds;
 use crate::pod::model::BoundPod;
 use crate::pod::volumes;
 
@@ -44,6 +45,7 @@ impl SandboxSpecBuilder {
             resources: resources::pod_resources(object, self.pids_limit),
             memory_dirs: volumes::memory_dirs(&self.data_dir, bound),
             sysctls: sysctls::requested_sysctls(spec),
+            termination_grace_seconds: u64::try_from(spec_grace_seconds(&bound.pod)).unwrap_or_default(),
             log_dir: self.data_dir.pod_logs(object.uid()),
         }
     }

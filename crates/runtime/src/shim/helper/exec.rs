@@ -30,10 +30,12 @@ pub(in crate::shim) struct ExecJob {
     pub(in crate::shim) size: Option<TerminalSize>,
 }
 
-/// Starts the command. Returns once its program runs.
+/// Starts the command, in `nested_cgroup` below the container's cgroup if that is set. Returns once its
+/// program runs.
 pub(in crate::shim) fn exec(
     config: &ShimConfig,
     job: &ExecJob,
+    nested_cgroup: Option<String>,
     stdio: ContainerStdio,
 ) -> Result<StartedProcess, ShimFailure> {
     if job.command.is_empty() {
@@ -45,7 +47,7 @@ pub(in crate::shim) fn exec(
     let process = paths.bundle.join(format!("exec-{}.json", job.serial));
     let sockets = TenantSockets::share(paths.libcontainer.join(&job.container))
         .map_err(io_failure("locking the folder of the container's sockets"))?;
-    let ran = start_process(job, &paths, &process, stdio);
+    let ran = start_process(job, &paths, &process, nested_cgroup, stdio);
     // Leftover files are removed with the container.
     let _ = fs::remove_file(&process);
     sockets.clear_if_unused();
@@ -68,6 +70,7 @@ fn start_process(
     job: &ExecJob,
     paths: &ContainerPaths,
     process: &std::path::Path,
+    nested_cgroup: Option<String>,
     stdio: ContainerStdio,
 ) -> Result<StartedProcess, ShimFailure> {
     let fail =
@@ -93,6 +96,7 @@ fn start_process(
     builder.stderr = stdio.stderr;
     let pid = builder
         .as_tenant()
+        .with_sub_cgroup(nested_cgroup)
         .with_process(Some(process))
         .with_detach(true)
         .as_sibling(true)

@@ -118,8 +118,11 @@ fn configure(
     for mount in mounts {
         check_mount(mount)?;
     }
-    let mut warnings = Vec::new();
+    // On v1, a reload of systemd can remove the pod's cgroup while no container runs in it.
+    let mut warnings =
+        if unified { Vec::new() } else { hierarchies.create(&config.cgroup, &config.spec.resources) };
     let cgroup = config.container_cgroup(&request.spec.id);
+    warnings.extend(hierarchies.set_memory_policy(&cgroup));
     let devices_restricted = security.privileged || restrict_devices(&hierarchies, &cgroup, &mut warnings);
     let granted = capabilities::grant(security, capabilities::available(), devices_restricted)
         .map_err(ShimFailure::Invalid)?;

@@ -27,9 +27,9 @@ pub(crate) async fn agent(dir: PathBuf) {
     std::future::pending::<()>().await;
 }
 
-pub(super) async fn pods_survive_their_agent() {
-    let node = TestNode::new().await;
-    let mut child = Command::new("/proc/self/exe")
+/// Runs [`agent`] with a command for this executable, and kills it once its pod runs.
+pub(super) fn run_and_kill_agent(node: &TestNode, executable: &mut Command) {
+    let mut child = executable
         .args(["agent".as_ref(), node.dir.as_os_str()])
         .stdout(Stdio::piped())
         .spawn()
@@ -39,6 +39,11 @@ pub(super) async fn pods_survive_their_agent() {
     assert_eq!(line, "ready\n");
     child.kill().expect("kills");
     child.wait().expect("waits");
+}
+
+pub(super) async fn pods_survive_their_agent() {
+    let node = TestNode::new().await;
+    run_and_kill_agent(&node, &mut Command::new("/proc/self/exe"));
 
     let restarted = TestNode::open(&node.dir).await;
     let sandbox = restarted.runtime.list().await.expect("lists").remove(0);
@@ -257,6 +262,15 @@ pub(super) async fn unified_cgroups() {
     let unified = "umount -l /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup";
     rerun_with_mounts(
         unified,
-        &["run_logs", "exec::exec", "failed_start", "killed_shims", "own_limits", "devices::"],
+        &[
+            "run_logs",
+            "exec::exec",
+            "failed_start",
+            "killed_shims",
+            "own_limits",
+            "devices::",
+            "own_cgroups",
+            "leave_the_service",
+        ],
     );
 }

@@ -1,0 +1,124 @@
+//! Removes the pods of a node whose agent has stopped, so that its data folder can be deleted.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use nix::errno::Errno;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+
+use crate::data_dir::lock::DataDirLock;
+use crate::error::AgentError;
+use crate::runtime::{CGROUP_PARENT, RUN_DIR};
+
+/// The folders that have an entry for each pod. Other mounts, such as a disk for images, are the
+/// administrator's.
+const POD_FOLDERS: [&str; 4] = ["logs", "pods", RUN_DIR, "volumes"];
+const MOUNT_TABLE: &str = "/proc/thread-self/mounts";
+
+/// Kills all pods of a data folder without grace, and removes their shims, mounts, cgroups, links and
+/// run-time files. Succeeds if the folder does not exist.
+///
+/// # Errors
+/// [`AgentError::InUse`] if an agent runs; nothing has changed then. After any error, the folder is not
+/// safe to delete, and the call can be repeated.
+pub async fn remove_pods(data_dir: &Path) -> Result<(), AgentError> {
+    remove_pods_below(data_dir, CGROUP_PARENT).await
+}
+
+async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), AgentError> {
+    let data_dir = match fs::canonicalize(data_dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        resolved => resolved.map_err(|source| AgentError::Io { path: data_dir.to_owned(), source })?,
+    };
+    let _lock = DataDirLock::acquire(&data_dir).await?;
+    // Mounts go first, so that no removal of files can descend into one.
+    let table =
+        fs::read(MOUNT_TABLE).map_err(|source| AgentError::Io { path: MOUNT_TABLE.into(), source })?;
+    for path in pod_mounts(&table, &data_dir) {
+        unmount(&path).map_err(|errno| AgentError::Io { path, source: errno.into() })?;
+    }
+    Ok(xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?)
+}
+
+/// The mount points of pods in a mount table, parents first.
+fn pod_mounts(table: &[u8], data_dir: &Path) -> Vec<PathBuf> {
+    let folders = POD_FOLDERS.map(|name| data_dir.join(name));
+    let lines = table.split(|byte| *byte == b'\n');
+    let mut paths: Vec<PathBuf> =
+        lines.filter_map(|line| line.split(|byte| *byte == b' ').nth(1)).map(unescape).collect();
+    paths.retain(|path| folders.iter().any(|folder| path.starts_with(folder) && path != folder));
+    paths.sort();
+    paths
+}
+
+/// The kernel writes white space and backslashes in octal, such as `\040`.
+fn unescape(mut field: &[u8]) -> PathBuf {
+    let mut bytes = Vec::new();
+    loop {
+        let (byte, rest) = match field {
+            [b'\\', high, middle, low, rest @ ..] => ((high & 3) << 6 | (middle & 7) << 3 | (low & 7), rest),
+            [byte, rest @ ..] => (*byte, rest),
+            [] => return OsString::from_vec(bytes).into(),
+        };
+        bytes.push(byte);
+        field = rest;
+    }
+}
+
+fn unmount(path: &Path) -> nix::Result<()> {
+    // A shared bind mount would pass the removal of its children on to its source.
+    let isolated =
+        mount(None::<&str>, path, None::<&str>, MsFlags::MS_PRIVATE | MsFlags::MS_REC, None::<&str>);
+    match isolated {
+        // It went with its parent.
+        Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
+        isolated => isolated.and_then(|()| umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sched::{CloneFlags, unshare};
+    use xebec_tests::skips::root_or_skip;
+
+    use super::*;
+
+    const NO_CGROUP: &str = "/xebec-absent";
+
+    #[tokio::test(start_paused = true)]
+    async fn running_agent_keeps_its_pods() {
+        let dir = tempfile::tempdir().expect("a folder");
+        fs::create_dir_all(dir.path().join("run/u1")).expect("mkdir");
+        let _agent = DataDirLock::acquire(dir.path()).await.expect("free");
+        let refused = remove_pods_below(dir.path(), NO_CGROUP).await;
+        assert!(matches!(refused, Err(AgentError::InUse { .. })), "{refused:?}");
+        assert!(dir.path().join("run/u1").exists());
+    }
+
+    /// The test's thread gets its own namespaces, so that no mount is left behind.
+    #[tokio::test]
+    async fn folder_can_be_deleted_without_touching_mounted_data() {
+        if !root_or_skip("a mount") {
+            return;
+        }
+        unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWNET).expect("root may create namespaces");
+        let private = MsFlags::MS_PRIVATE | MsFlags::MS_REC;
+        mount(None::<&str>, "/", None::<&str>, private, None::<&str>).expect("its own mounts");
+        let dir = tempfile::tempdir().expect("a folder");
+        let (data_dir, outside) = (dir.path().join("my node"), dir.path().join("outside"));
+        fs::create_dir_all(outside.join("kept")).expect("mkdir");
+        for name in ["images", "volumes/u1/a", "volumes/u1/a", "volumes/u1/a/kept", "run/u1/v"] {
+            let target = data_dir.join(name);
+            fs::create_dir_all(&target).expect("mkdir");
+            mount(Some(&outside), &target, None::<&str>, MsFlags::MS_BIND, None::<&str>).expect("mounts");
+        }
+        remove_pods_below(&data_dir, NO_CGROUP).await.expect("removes");
+        assert!(!data_dir.join("run/u1").exists());
+        umount2(&data_dir.join("images"), MntFlags::MNT_DETACH).expect("the administrator's mount stays");
+        fs::remove_dir_all(&data_dir).expect("nothing is mounted");
+        assert!(outside.join("kept").exists());
+        remove_pods_below(&data_dir, NO_CGROUP).await.expect("a missing folder has no pods");
+    }
+}

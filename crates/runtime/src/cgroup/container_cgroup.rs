@@ -1,0 +1,43 @@
+//! What libcontainer leaves out of a container's cgroup: the memory policy, and cgroups that the
+//! container creates itself.
+
+use std::fs;
+
+use super::CgroupHierarchies;
+
+/// As with the kubelet: no swap, and an OOM kill ends the whole container.
+const UNIFIED_MEMORY_POLICY: &[(&str, &str)] = &[("memory.swap.max", "0"), ("memory.oom.group", "1")];
+/// The nearest that v1 has: a container at its limit does not swap.
+const LEGACY_MEMORY_POLICY: &[(&str, &str)] = &[("memory.swappiness", "0")];
+
+impl CgroupHierarchies {
+    /// Sets the memory policy of a container before it starts. Returns a warning for each failure.
+    pub(crate) fn set_memory_policy(&self, path: &str) -> Vec<String> {
+        let (folder, policy) = match self {
+            CgroupHierarchies::Unified(_) => (self.folders(path).pop(), UNIFIED_MEMORY_POLICY),
+            CgroupHierarchies::Legacy(_) => (self.legacy_folder("memory", path), LEGACY_MEMORY_POLICY),
+        };
+        // If the cgroup cannot be created, libcontainer reports it.
+        let Some(folder) = folder.filter(|folder| fs::create_dir_all(folder).is_ok()) else {
+            return Vec::new();
+        };
+        // A kernel without swap has no file for it.
+        let supported = policy.iter().filter(|(file, _)| folder.join(file).exists());
+        let failures = supported.filter_map(|(file, value)| {
+            fs::write(folder.join(file), value).err().map(|error| format!("cgroup {file}: {error}"))
+        });
+        failures.collect()
+    }
+
+    /// The cgroup into which a container has moved its main process, relative to the container's own.
+    /// systemd and Docker do this to enable controllers. After that, v2 lets no process join the
+    /// container's own cgroup.
+    pub(crate) fn nested_cgroup(&self, path: &str, main_pid: u32) -> Option<String> {
+        if !self.unified() {
+            return None;
+        }
+        let memberships = fs::read_to_string(format!("/proc/{main_pid}/cgroup")).ok()?;
+        let current = memberships.lines().find_map(|line| line.strip_prefix("0::"))?;
+        Some(current.strip_prefix(path)?.strip_prefix('/')?.to_owned())
+    }
+}

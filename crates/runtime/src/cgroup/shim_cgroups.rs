@@ -1,0 +1,59 @@
+//! Takes shims out of the cgroup of the agent's service, into `<node>/shims/<pod uid>`.
+//!
+//! systemd regards every process in a service's cgroup as part of the service. It kills them when the
+//! service stops. On v1, a reload also moves them back into the service's cgroup of each controller,
+//! which takes their limits away.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::{
+    CgroupHierarchies, CgroupHierarchy, ROOT, V1_MAGIC, V2_MAGIC, cgroup_tree, has_type, move_processes,
+    processes_in,
+};
+
+/// The child of a node's cgroup that contains the cgroups of its shims.
+pub(crate) const SHIMS: &str = "shims";
+
+/// The cgroup of a pod's shim. It is outside the pod's, so that the pod's limits do not count the shim.
+pub(crate) fn shim_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
+    format!("{node_cgroup}/{SHIMS}/{pod_uid}")
+}
+
+impl CgroupHierarchies {
+    /// The hierarchies by which systemd tracks processes. On v1, it has separate ones for this.
+    pub(crate) fn tracking(&self) -> CgroupHierarchies {
+        if self.unified() {
+            return self.clone();
+        }
+        let mounted =
+            [("systemd", V1_MAGIC), ("unified", V2_MAGIC)].into_iter().filter_map(|(name, magic)| {
+                let root = Path::new(ROOT).join(name);
+                has_type(&root, magic).then_some(CgroupHierarchy {
+                    controllers: Vec::new(),
+                    root,
+                    _mount: None,
+                })
+            });
+        CgroupHierarchies::Legacy(mounted.collect())
+    }
+
+    /// Moves a shim into its cgroup, unless it is there already.
+    pub(crate) fn move_shim(&self, pid: i32, shim_cgroup: &str, pod_cgroup: &str) -> io::Result<()> {
+        // On v1, containers have inherited the shim's place in the tracking hierarchies, and move with it.
+        let pod_folders = if self.unified() { Vec::new() } else { self.folders(pod_cgroup) };
+        for target in self.tracking().folders(shim_cgroup) {
+            move_processes(&target, || {
+                let mut all = processes_below(&pod_folders);
+                all.insert(pid);
+                &all - &processes_below(std::slice::from_ref(&target))
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn processes_below(folders: &[PathBuf]) -> BTreeSet<i32> {
+    folders.iter().flat_map(|folder| cgroup_tree(folder)).flat_map(|folder| processes_in(&folder)).collect()
+}

@@ -1,0 +1,24 @@
+//! Keeps the node's cgroup and its shims in place. A host that does not permit this still runs pods, so
+//! failures are warnings.
+
+use super::{NodeRuntime, run_blocking};
+use crate::cgroup::shim_cgroup;
+
+impl NodeRuntime {
+    /// Sets the common limits of all pods.
+    pub(super) async fn apply_node_limits(&self) {
+        let shared = self.shared.clone();
+        let warnings = run_blocking(move || Ok(shared.node_cgroup.apply(shared.config.limits))).await;
+        self.warn(warnings.unwrap_or_default());
+    }
+
+    /// Takes a shim out of the agent's service. The agent does this, so that it also works for the shims
+    /// of earlier versions.
+    pub(super) async fn move_shim(&self, uid: &str, pid: i32) {
+        let hierarchies = self.shared.hierarchies.clone();
+        let (shim, pod) = (shim_cgroup(&self.shared.config.cgroup_root, uid), self.cgroup(uid));
+        if let Ok(Err(error)) = run_blocking(move || Ok(hierarchies.move_shim(pid, &shim, &pod))).await {
+            self.warn(vec![format!("moving shims out of the agent's cgroup: {error}: set KillMode=process")]);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! What ends a shim and what does not: the stop of the agent's service, SIGTERM, and a purge.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use xebec_runtime::{Runtime, SandboxSpec, purge_sandboxes};
+
+use super::recovery::{is_dead, run_and_kill_agent};
+use crate::service_cgroup::ServiceCgroup;
+use crate::test_node::{TestNode, eventually, is_unified};
+
+pub(super) async fn pods_leave_the_service_of_their_agent() {
+    let service = ServiceCgroup::new();
+    let node = TestNode::new().await;
+    run_and_kill_agent(&node, service.command().arg(std::env::current_exe().expect("a path")));
+    assert_eq!(service.processes(), "");
+
+    // Version 0.1.0 leaves the shim in the service, and on v1 also the containers.
+    let restarted = TestNode::open(&node.dir).await;
+    let sandbox = restarted.runtime.list().await.expect("lists").remove(0);
+    restarted.runtime.close().await;
+    service.add(sandbox.pid);
+    if !is_unified() {
+        service.add(sandbox.containers[0].pid);
+    }
+    let upgraded = TestNode::open(&node.dir).await;
+    // A process that is exiting does not move.
+    eventually(async || service.processes().is_empty().then_some(())).await;
+    assert_eq!(upgraded.exec("u1", "a-0", "echo alive").await, (0, "alive\n".into()));
+    upgraded.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(upgraded.leaked_resources(), Vec::<String>::new());
+}
+
+pub(super) async fn sigterm_gives_containers_their_grace() {
+    let node = TestNode::new().await;
+    let terminate = async |uid: &str, termination_grace_seconds, handler: &str| {
+        let spec = SandboxSpec { termination_grace_seconds, ..node.sandbox(uid) };
+        let shim = node.runtime.run_sandbox(spec).await.expect("runs").pid;
+        let script = format!("trap '{handler}' TERM; echo ready; while true; do sleep 0.05; done");
+        node.runtime.start_container(uid, node.container(uid, &script)).await.expect("starts");
+        eventually(async || node.log(uid).contains("ready").then_some(())).await;
+        let signaled = Instant::now();
+        kill(Pid::from_raw(shim as i32), Signal::SIGTERM).expect("signals");
+        eventually(async || is_dead(shim).then_some(())).await;
+        signaled.elapsed()
+    };
+    terminate("polite", u64::MAX, "echo saved; exit 7").await;
+    assert_eq!(node.wait_for_exit("polite", "polite").await, (7, None, false));
+    assert_eq!(node.log("polite"), "stdout F ready\nstdout F saved\n");
+    assert!(terminate("deaf", 1, "").await >= Duration::from_secs(1));
+    assert_eq!(node.wait_for_exit("deaf", "deaf").await, (137, Some(9), false));
+    node.runtime.remove_all().await.expect("removes");
+    assert_eq!(node.leaked_resources(), Vec::<String>::new());
+}
+
+pub(super) async fn purge_removes_only_the_pods_of_its_folder() {
+    let (node, neighbor) = (TestNode::new().await, TestNode::new().await);
+    for (node, uid, host_network) in
+        [(&node, "whole", false), (&node, "damaged", false), (&neighbor, "kept", true)]
+    {
+        node.runtime.run_sandbox(SandboxSpec { host_network, ..node.sandbox(uid) }).await.expect("runs");
+        node.runtime.start_container(uid, node.container("a-0", "exec sleep 1000")).await.expect("starts");
+    }
+    node.runtime.close().await;
+    for file in ["config.json", "shim.json"] {
+        fs::write(node.dir.join("run/damaged").join(file), "").expect("writes");
+    }
+    for _ in 0..2 {
+        purge_sandboxes(&node.dir.join("data"), &node.dir.join("run"), "/xebec-test").await.expect("purges");
+        assert_eq!(node.leaked_resources(), Vec::<String>::new());
+        assert_eq!(node.cgroup_folders("."), Vec::<PathBuf>::new());
+    }
+    assert_eq!(neighbor.exec("kept", "a-0", "echo alive").await, (0, "alive\n".into()));
+    neighbor.runtime.remove_all().await.expect("removes");
+}
