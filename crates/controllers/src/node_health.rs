@@ -1,6 +1,6 @@
 //! The health of nodes, by the heartbeats of their agents. Heartbeats cause no writes: the leader
-//! remembers the last one of each node in memory. A new leader waits for heartbeats before it
-//! considers a node lost.
+//! remembers the last one of each node in memory. A leader that is new or was stalled waits for
+//! heartbeats before it considers a node lost.
 
 use std::time::Duration;
 
@@ -9,15 +9,50 @@ use xebec_api::object::Object;
 
 use crate::conditions;
 use crate::fields::object;
+use crate::resources::NODES;
 use crate::view::ClusterView;
 
-/// The time since the last heartbeat of a node, limited by the time since this master became the
-/// leader and by the age of the node.
+/// A heartbeat is sent every second, and takes up to another second to reach the leader.
+const RECENT_HEARTBEAT: Duration = Duration::from_secs(3);
+/// How long a master that has just started waits for a node's first heartbeat. After a power
+/// failure, hosts boot at different speeds.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The time since the last heartbeat of a node, limited by the time for which this leader has
+/// listened and by the age of the node.
 pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Duration {
     let created = object::CREATION_TIMESTAMP.get(node);
-    let times = [Some(view.leading_since()), view.last_seen(node.name()), created];
+    let times = [Some(view.listening_since()), view.last_seen(node.name()), created];
     let latest = times.into_iter().flatten().max().unwrap_or(now);
-    Duration::try_from(now.duration_since(latest)).unwrap_or_default()
+    time_since(latest, now)
+}
+
+fn time_since(time: Timestamp, now: Timestamp) -> Duration {
+    Duration::try_from(now.duration_since(time)).unwrap_or_default()
+}
+
+/// Whether the node's heartbeats arrive now.
+pub(crate) fn is_heard(view: &dyn ClusterView, node: &Object, now: Timestamp) -> bool {
+    view.last_seen(node.name()).is_some_and(|seen| time_since(seen, now) < RECENT_HEARTBEAT)
+}
+
+/// Whether this leader has itself seen the node stay silent. Its taint may be older than that.
+pub(crate) fn is_lost(view: &dyn ClusterView, node: &Object, now: Timestamp) -> bool {
+    let may_be_booting =
+        view.last_seen(node.name()).is_none() && time_since(view.running_since(), now) < BOOT_TIMEOUT;
+    !may_be_booting && time_since_heartbeat(view, node, now) >= view.settings().node_timeout
+}
+
+/// The other nodes that are ready and heard. Without any, the fault may well be the leader's.
+pub(crate) fn healthy_peers(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Vec<Object> {
+    let mut nodes = view.list(NODES, None);
+    nodes.retain(|other| other.name() != node.name() && is_ready(other) && is_heard(view, other, now));
+    nodes
+}
+
+/// Whether the node's agent stops its pods, for a shutdown of the host or for `xebec drain`.
+pub(crate) fn is_shutting_down(node: &Object) -> bool {
+    conditions::reason(node, "Ready") == "NodeShutdown"
 }
 
 /// Whether the node's `Ready` condition is true.

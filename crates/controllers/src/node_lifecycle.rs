@@ -96,7 +96,7 @@ fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, timed_out: 
         conditions::set(node, &condition, now);
     }
     let marked = unknown && conditions::reason(node, "Ready") == HEARTBEAT_LOST;
-    if !timed_out && marked && view.last_seen(node.name()).is_some() {
+    if !timed_out && marked && node_health::is_heard(view, node, now) {
         let message = "the node's agent resumed its heartbeats".to_owned();
         let condition = Condition { kind: "Ready", status: "True", reason: "KubeletReady", message };
         conditions::set(node, &condition, now);
@@ -159,8 +159,15 @@ fn expected_taints(node: &Object) -> Vec<Taint> {
 }
 
 /// Marks the pods of an unreachable node as not ready, which removes them from the endpoints.
+/// While no other node is healthy they stay: they may still serve, and nothing else does.
 fn mark_pods_not_ready(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
-    for pod in view.pods_on(node.name()).iter().filter(|pod| pods::is_ready(pod)) {
+    let mut ready = view.pods_on(node.name());
+    ready.retain(pods::is_ready);
+    if !ready.is_empty() && node_health::healthy_peers(view, node, now).is_empty() {
+        plan.requeue(Duration::from_secs(1));
+        return;
+    }
+    for pod in &ready {
         let mut marked = pod.clone();
         let message = "the pod's node stopped sending heartbeats".to_owned();
         let condition = Condition { kind: "Ready", status: "False", reason: "NodeNotReady", message };

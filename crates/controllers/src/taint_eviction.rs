@@ -6,7 +6,12 @@
 //! stay until the node is deleted or marked as out of service. If many nodes fail, they are evicted
 //! one by one, or not at all ([`DisruptionState`]).
 //!
+//! A node that shuts down loses the same pods, each as soon as its agent begins to stop it. No pod is
+//! evicted for its node's health unless another node could take it. Taints of users always evict.
+//!
 //! The default tolerations of 300 seconds that every pod gets are ignored. Other tolerations apply.
+
+mod destinations;
 
 use std::time::Duration;
 
@@ -14,10 +19,11 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
 
+use self::destinations::has_destination;
 use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{node, object, owner_reference, pod};
-use crate::node_health::{DisruptionState, time_since_heartbeat};
+use crate::node_health::{self, DisruptionState, time_since_heartbeat};
 use crate::owner::find_controller;
 use crate::plan::Plan;
 use crate::pods;
@@ -66,19 +72,48 @@ fn evicting_taints(node: &Object) -> Vec<Taint> {
     taints(node).into_iter().filter(|taint| taint.effect == "NoExecute").collect()
 }
 
+/// What the eviction of each pod needs to know about its node.
+struct NodeFacts {
+    /// See [`node_eviction_time`].
+    eviction_time: Option<Timestamp>,
+    is_lost: bool,
+    is_shutting_down: bool,
+    healthy_peers: Vec<Object>,
+}
+
+impl NodeFacts {
+    fn from_view(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Self {
+        Self {
+            eviction_time: node_eviction_time(view, node, now),
+            is_lost: node_health::is_lost(view, node, now),
+            is_shutting_down: node_health::is_shutting_down(node),
+            healthy_peers: node_health::healthy_peers(view, node, now),
+        }
+    }
+
+    /// Whether this taint may evict the pod under the present conditions.
+    fn allows_eviction(&self, pod: &Object, taint: &Taint) -> bool {
+        match taint.key.as_str() {
+            UNREACHABLE if !self.is_lost => false,
+            UNREACHABLE | NOT_READY => has_destination(pod, &self.healthy_peers),
+            _ => true,
+        }
+    }
+}
+
 fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
     let taints = evicting_taints(node);
     if taints.is_empty() {
         return;
     }
-    let node_eviction = node_eviction_time(view, node, now);
+    let facts = NodeFacts::from_view(view, node, now);
     let mut active = view.pods_on(node.name());
     active.retain(pods::is_active);
     if active.iter().any(|pod| needs_taint_time(pod, &taints)) {
         plan.update(node, with_taint_times(node.clone(), now));
     }
     for pod in &active {
-        match eviction_time(pod, &taints, node_eviction, now) {
+        match eviction_time(pod, &taints, &facts, now) {
             EvictionTime::Never => {}
             EvictionTime::Undecided => plan.requeue(Duration::from_secs(1)),
             EvictionTime::At(time) if time > now => {
@@ -126,10 +161,11 @@ enum EvictionTime {
 }
 
 impl EvictionTime {
-    /// The earlier one.
-    fn earliest(self, other: Self) -> Self {
+    /// The earlier one. An undecided eviction may come before any that is not due yet.
+    fn earliest(self, other: Self, now: Timestamp) -> Self {
         match (self, other) {
             (Self::At(a), Self::At(b)) => Self::At(a.min(b)),
+            (Self::At(a), Self::Undecided) | (Self::Undecided, Self::At(a)) if a > now => Self::Undecided,
             (Self::At(a), _) | (_, Self::At(a)) => Self::At(a),
             (Self::Undecided, _) | (_, Self::Undecided) => Self::Undecided,
             _ => Self::Never,
@@ -137,12 +173,7 @@ impl EvictionTime {
     }
 }
 
-fn eviction_time(
-    pod: &Object,
-    taints: &[Taint],
-    node_eviction: Option<Timestamp>,
-    now: Timestamp,
-) -> EvictionTime {
+fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts, now: Timestamp) -> EvictionTime {
     let tolerations = tolerations(pod);
     let time_for_taint = |taint: &Taint| {
         let matching: Vec<&Toleration> = tolerations
@@ -154,7 +185,7 @@ fn eviction_time(
         // Otherwise replacements would be evicted immediately.
         let start = bound_at(pod).map_or(added, |bound| bound.max(added));
         if matching.is_empty() {
-            return untolerated_eviction(pod, taint, start, node_eviction, now);
+            return untolerated_eviction(pod, taint, start, node, now);
         }
         match matching.iter().filter_map(|toleration| toleration.seconds).min() {
             Some(seconds) => {
@@ -163,19 +194,24 @@ fn eviction_time(
             None => EvictionTime::Never,
         }
     };
-    taints.iter().map(time_for_taint).fold(EvictionTime::Never, EvictionTime::earliest)
+    let allowed_time = |taint: &Taint| match time_for_taint(taint) {
+        EvictionTime::At(time) if time <= now && !node.allows_eviction(pod, taint) => EvictionTime::Undecided,
+        time => time,
+    };
+    taints.iter().map(allowed_time).fold(EvictionTime::Never, |a, b| a.earliest(b, now))
 }
 
 fn untolerated_eviction(
     pod: &Object,
     taint: &Taint,
     start: Timestamp,
-    node_eviction: Option<Timestamp>,
+    node: &NodeFacts,
     now: Timestamp,
 ) -> EvictionTime {
     match taint.key.as_str() {
         UNREACHABLE | NOT_READY if !allows_overlap(pod) => EvictionTime::Never,
-        UNREACHABLE => node_eviction.map_or(EvictionTime::Undecided, EvictionTime::At),
+        UNREACHABLE => node.eviction_time.map_or(EvictionTime::Undecided, EvictionTime::At),
+        NOT_READY if node.is_shutting_down && !pods::is_ready(pod) => EvictionTime::At(now),
         NOT_READY => evict_after(start, NOT_READY_TOLERATION),
         _ => EvictionTime::At(now),
     }

@@ -59,8 +59,12 @@ pub trait ClusterView {
     /// When this leader received the last heartbeat of a node. `None` if there was none.
     fn last_seen(&self, node: &str) -> Option<Timestamp>;
 
-    /// When this master became the leader.
-    fn leading_since(&self) -> Timestamp;
+    /// When this master's process started.
+    fn running_since(&self) -> Timestamp;
+
+    /// Since when this master has led and could hear heartbeats without a break. A node's silence
+    /// before that time says nothing about the node.
+    fn listening_since(&self) -> Timestamp;
 
     /// The cluster's settings.
     fn settings(&self) -> &ClusterSettings;

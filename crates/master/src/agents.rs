@@ -5,3 +5,4 @@ pub(crate) mod heartbeat_reports;
 pub(crate) mod liveness;
 pub(crate) mod node_name_claim;
 pub(crate) mod node_sessions;
+mod reception;

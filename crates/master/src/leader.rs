@@ -57,6 +57,10 @@ pub(crate) struct LeaderContext {
     pub(crate) clock: Arc<dyn Clock>,
     /// When each node was last heard from.
     pub(crate) last_seen: LastSeen,
+    /// When this master started.
+    pub(crate) running_since: Instant,
+    /// Since when this master could hear heartbeats without a break.
+    pub(crate) listening_since: Arc<dyn Fn() -> Instant + Send + Sync>,
     /// The addresses of the masters.
     pub(crate) masters: MasterAddresses,
     /// Notified when a node is heard from for the first time, or after a silence.
@@ -91,7 +95,7 @@ impl LeaderContext {
             ca_pem: shared.keys.authority.certificate().to_owned(),
             ..ClusterSettings::default()
         };
-        let (for_liveness, members) = (shared.clone(), shared.clone());
+        let (for_liveness, for_reception, members) = (shared.clone(), shared.clone(), shared.clone());
         Self {
             api: shared.api.clone(),
             settings,
@@ -99,6 +103,8 @@ impl LeaderContext {
             last_seen: Arc::new(move |node| {
                 Some(time_before(SystemClock.now(), for_liveness.liveness.silence(node)?))
             }),
+            running_since: Instant::now(),
+            listening_since: Arc::new(move || for_reception.liveness.listening_since()),
             masters: Arc::new(move || {
                 let mut addresses: Vec<String> =
                     members.node.members().into_iter().map(|member| member.member.client_address).collect();

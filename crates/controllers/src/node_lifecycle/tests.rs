@@ -52,10 +52,36 @@ fn lost_heartbeat_makes_node_unknown_and_pods_unready_until_it_resumes() {
 }
 
 #[test]
+fn pods_stay_ready_while_no_node_is_heard() {
+    let mut cluster = cluster();
+    let metadata = json!({"namespace": "default", "name": "p"});
+    let spec = json!({"nodeName": "n1", "containers": []});
+    cluster.put(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}));
+    cluster.reconcile_until_stable(&[&NodeLifecycle]);
+    let before = cluster.pods();
+    cluster.advance(1);
+    cluster.heartbeat_all_except(&["n1"]);
+    cluster.advance(4);
+    cluster.run_controllers(&[&NodeLifecycle]);
+    assert!(node(&cluster).starts_with("Ready Unknown"));
+    assert_eq!(cluster.pods(), before);
+}
+
+#[test]
+fn stall_of_the_leader_does_not_revive_a_lost_node() {
+    let mut cluster = cluster();
+    cluster.advance(60);
+    cluster.heartbeat_all_except(&["n1"]);
+    cluster.run_controllers(&[&NodeLifecycle]);
+    cluster.listening_since = cluster.now;
+    assert_eq!(cluster.run_controllers(&[&NodeLifecycle]), "");
+}
+
+#[test]
 fn new_leader_waits_for_heartbeats() {
     let mut cluster = cluster();
     cluster.advance(3600);
-    cluster.leading_since = cluster.now;
+    cluster.listening_since = cluster.now;
     assert_eq!(cluster.run_controllers(&[&NodeLifecycle]), "");
     cluster.advance(4);
     let key = ObjectKey::new(NODES, "", "n1");

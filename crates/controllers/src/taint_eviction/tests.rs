@@ -110,7 +110,7 @@ fn large_cluster_evicts_slowly() {
 fn new_leader_waits_before_eviction() {
     let mut cluster = cluster(3);
     evictions(&mut cluster, &["n1"], 7);
-    cluster.leading_since = cluster.now;
+    cluster.listening_since = cluster.now;
     expect![[r#"
         10 s: delete Pod web1
     "#]]
@@ -148,4 +148,61 @@ fn toleration_seconds_start_with_the_taint_or_the_binding() {
         20 s: delete Pod successor
     "#]]
     .assert_eq(&evictions(&mut cluster, &[], 30));
+}
+
+#[test]
+fn pods_stay_until_another_node_could_take_them() {
+    let mut cluster = cluster(2);
+    put_pod(
+        &mut cluster,
+        "brief",
+        "n1",
+        "ReplicaSet",
+        json!([{"key": UNREACHABLE, "operator": "Exists", "tolerationSeconds": 1}]),
+    );
+    put_pod(&mut cluster, "pinned", "n1", "ReplicaSet", json!([]));
+    cluster.edit_unchecked(PODS, "default", "pinned", |pod| {
+        pod.set(&["spec", "nodeSelector"], json!({"kubernetes.io/hostname": "n1"}))
+    });
+    cluster.edit(NODES, "", "n2", |node| node.set(&["spec", "unschedulable"], true));
+    assert_eq!(evictions(&mut cluster, &["n1"], 60), "");
+    cluster.edit(NODES, "", "n2", |node| node.set(&["spec", "unschedulable"], false));
+    assert_eq!(evictions(&mut cluster, &["n1"], 60), "1 s: delete Pod brief\n1 s: delete Pod web1\n");
+}
+
+fn report_ready(cluster: &mut TestCluster, status: &str, reason: &str) {
+    let conditions = json!([{"type": "Ready", "status": status, "reason": reason}]);
+    cluster.edit_unchecked(NODES, "", "n1", |node| node.set(&["status", "conditions"], conditions));
+}
+
+/// A starved agent may write its status while its heartbeats time out.
+#[test]
+fn only_node_loses_its_pods_only_to_a_users_taint() {
+    let mut cluster = cluster(1);
+    assert_eq!(evictions(&mut cluster, &["n1"], 20), "");
+    report_ready(&mut cluster, "True", "KubeletReady");
+    assert_eq!(cluster.run_controllers(&[&TaintEviction]), "");
+    report_ready(&mut cluster, "False", "NodeShutdown");
+    assert_eq!(evictions(&mut cluster, &[], 400), "");
+    cluster.edit(NODES, "", "n1", |node| {
+        node.set(&["spec", "taints"], json!([{"key": "mine", "effect": "NoExecute"}]))
+    });
+    assert_eq!(evictions(&mut cluster, &[], 1), "1 s: delete Pod web1\n");
+}
+
+#[test]
+fn started_master_waits_a_minute_for_nodes_to_boot() {
+    let mut cluster = cluster(3);
+    cluster.last_heartbeats.remove("n1");
+    cluster.running_since = cluster.now;
+    assert_eq!(evictions(&mut cluster, &["n1"], 90), "60 s: delete Pod web1\n");
+}
+
+#[test]
+fn node_that_shuts_down_loses_each_pod_when_it_stops() {
+    let mut cluster = cluster(2);
+    report_ready(&mut cluster, "False", "NodeShutdown");
+    assert_eq!(evictions(&mut cluster, &[], 20), "");
+    cluster.edit_unchecked(PODS, "default", "web1", |pod| pod.set(&["status", "conditions"], json!([])));
+    assert_eq!(evictions(&mut cluster, &[], 1), "1 s: delete Pod web1\n");
 }

@@ -28,7 +28,8 @@ pub(crate) struct TestCluster {
     pub(crate) objects: BTreeMap<ObjectId, Object>,
     revision: u64,
     pub(crate) now: Timestamp,
-    pub(crate) leading_since: Timestamp,
+    pub(crate) listening_since: Timestamp,
+    pub(crate) running_since: Timestamp,
     pub(crate) last_heartbeats: BTreeMap<String, Timestamp>,
     pub(crate) settings: ClusterSettings,
     pub(crate) masters: Vec<String>,
@@ -51,7 +52,8 @@ impl TestCluster {
             objects: BTreeMap::new(),
             revision: 100,
             now,
-            leading_since: now,
+            listening_since: now,
+            running_since: now,
             last_heartbeats: BTreeMap::new(),
             settings: ClusterSettings { ca_pem: "PEM".to_owned(), ..ClusterSettings::default() },
             masters: vec!["10.99.0.11:6443".to_owned(), "10.99.0.12:6443".to_owned()],
@@ -306,8 +308,12 @@ impl ClusterView for TestCluster {
         self.last_heartbeats.get(node).copied()
     }
 
-    fn leading_since(&self) -> Timestamp {
-        self.leading_since
+    fn running_since(&self) -> Timestamp {
+        self.running_since
+    }
+
+    fn listening_since(&self) -> Timestamp {
+        self.listening_since
     }
 
     fn last_rejection(&self, key: &ObjectKey) -> Option<String> {

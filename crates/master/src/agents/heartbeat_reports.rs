@@ -19,6 +19,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn run(shared: Arc<MasterContext>) {
     let mut interval = tokio::time::interval(REPORT_INTERVAL);
     while shared.stop.run_until_cancelled(interval.tick()).await.is_some() {
+        shared.liveness.record_tick();
         let ages = shared.sessions.heartbeat_ages();
         for (node, age) in &ages {
             shared.liveness.record_heartbeat(node, *age);

@@ -11,14 +11,14 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// A node that was silent for longer counts as returned: three times the report interval.
-const MAX_SILENCE: Duration = Duration::from_secs(3);
+use super::reception::{HeartbeatReception, MAX_SILENCE};
 
 /// When each node was last heard from.
 #[derive(Default)]
 pub(crate) struct NodeLiveness {
     nodes: Mutex<HashMap<String, Instant>>,
     node_returned: Arc<Notify>,
+    reception: Mutex<HeartbeatReception>,
 }
 
 impl NodeLiveness {
@@ -26,6 +26,7 @@ impl NodeLiveness {
     pub(crate) fn record_heartbeat(&self, node: &str, age: Duration) {
         // Ignore an age that is too large to represent.
         let Some(received_at) = Instant::now().checked_sub(age) else { return };
+        self.reception().record_heartbeat(received_at);
         let mut nodes = self.nodes();
         let previous = nodes.get(node).copied();
         if previous.is_none_or(|previous| received_at.saturating_duration_since(previous) > MAX_SILENCE) {
@@ -44,6 +45,21 @@ impl NodeLiveness {
     #[must_use]
     pub(crate) fn silence(&self, node: &str) -> Option<Duration> {
         self.nodes().get(node).map(Instant::elapsed)
+    }
+
+    /// Records that this master runs. Must be called every second.
+    pub(crate) fn record_tick(&self) {
+        let Some(stall) = self.reception().record_tick(Instant::now()) else { return };
+        tracing::warn!(?stall, "this master was stalled: check the host's CPU, memory and disk");
+    }
+
+    /// Since when this master could hear heartbeats without a break.
+    pub(crate) fn listening_since(&self) -> Instant {
+        self.reception().unbroken_since(Instant::now())
+    }
+
+    fn reception(&self) -> MutexGuard<'_, HeartbeatReception> {
+        self.reception.lock().expect("lock is not poisoned")
     }
 
     fn nodes(&self) -> MutexGuard<'_, HashMap<String, Instant>> {

@@ -51,6 +51,8 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         settings: ClusterSettings { ca_pem: "ca".to_owned(), ..ClusterSettings::default() },
         clock: Arc::new(SystemClock),
         last_seen: Arc::new(|_| Some(SystemClock.now())),
+        running_since: Instant::now(),
+        listening_since: Arc::new(Instant::now),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
         node_returned: Arc::new(Notify::new()),
     })

@@ -94,8 +94,13 @@ impl ClusterView for StateView {
         (self.term.context.last_seen)(node)
     }
 
-    fn leading_since(&self) -> Timestamp {
-        time_before(self.term.context.clock.now(), self.term.since.elapsed())
+    fn running_since(&self) -> Timestamp {
+        time_before(self.term.context.clock.now(), self.term.context.running_since.elapsed())
+    }
+
+    fn listening_since(&self) -> Timestamp {
+        let since = self.term.since.max((self.term.context.listening_since)());
+        time_before(self.term.context.clock.now(), since.elapsed())
     }
 
     fn last_rejection(&self, key: &ObjectKey) -> Option<String> {

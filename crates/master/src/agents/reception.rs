@@ -1,0 +1,83 @@
+//! Since when this master could hear heartbeats without a break. A master that was stopped or starved, or
+//! that heard no node at all, must not blame a node for that silence.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// Heartbeats are collected every second. A longer gap than this means that the master did not run.
+const MAX_TICK_GAP: Duration = Duration::from_secs(2);
+/// A longer silence is a break: three times the report interval.
+pub(super) const MAX_SILENCE: Duration = Duration::from_secs(3);
+
+/// The breaks in this master's reception of heartbeats.
+pub(super) struct HeartbeatReception {
+    last_tick: Instant,
+    /// The latest heartbeat of any node.
+    last_heartbeat: Instant,
+    last_break_end: Instant,
+}
+
+impl Default for HeartbeatReception {
+    fn default() -> Self {
+        let now = Instant::now();
+        Self { last_tick: now, last_heartbeat: now, last_break_end: now }
+    }
+}
+
+impl HeartbeatReception {
+    /// Records that the master runs. Returns the length of the stall that this ends, if any.
+    pub(super) fn record_tick(&mut self, now: Instant) -> Option<Duration> {
+        let stall = self.stall(now);
+        (self.last_break_end, self.last_tick) = (self.unbroken_since(now), now);
+        stall
+    }
+
+    /// The first node that returns after all were silent ends a break: the others get time to follow.
+    pub(super) fn record_heartbeat(&mut self, received_at: Instant) {
+        if received_at.saturating_duration_since(self.last_heartbeat) > MAX_SILENCE {
+            self.last_break_end = self.last_break_end.max(received_at);
+        }
+        self.last_heartbeat = self.last_heartbeat.max(received_at);
+    }
+
+    /// After a stall, a controller may ask before the next tick.
+    pub(super) fn unbroken_since(&self, now: Instant) -> Instant {
+        if self.stall(now).is_some() { now } else { self.last_break_end }
+    }
+
+    fn stall(&self, now: Instant) -> Option<Duration> {
+        Some(now.saturating_duration_since(self.last_tick)).filter(|gap| *gap > MAX_TICK_GAP)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stall_is_a_break_before_and_after_the_next_tick() {
+        let mut reception = HeartbeatReception::default();
+        let start = reception.last_tick;
+        let at = |seconds| start + Duration::from_secs(seconds);
+        assert_eq!(reception.record_tick(at(1)), None);
+        assert_eq!(reception.unbroken_since(at(2)), start);
+        assert_eq!(reception.unbroken_since(at(20)), at(20));
+        assert_eq!(reception.record_tick(at(21)), Some(Duration::from_secs(20)));
+        assert_eq!(reception.unbroken_since(at(22)), at(21));
+    }
+
+    #[test]
+    fn silence_of_all_nodes_is_a_break_once_one_returns() {
+        let mut reception = HeartbeatReception::default();
+        let start = reception.last_tick;
+        let at = |seconds| start + Duration::from_secs(seconds);
+        for second in 1..30 {
+            reception.record_tick(at(second));
+            if !(5..20).contains(&second) {
+                reception.record_heartbeat(at(second));
+            }
+            assert_eq!(reception.unbroken_since(at(second)), if second < 20 { start } else { at(20) });
+        }
+    }
+}
