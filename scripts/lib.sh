@@ -22,7 +22,7 @@ PACKAGES=(
 # Additional packages for the tests.
 TEST_PACKAGES=(
     strace:strace nftables:nft iptables:iptables-legacy jq:jq openssl:openssl dnsutils:dig zsh:zsh fish:fish
-    nghttp2-client:h2load dnsperf:dnsperf docker-registry:docker-registry skopeo:skopeo
+    nghttp2-client:h2load dnsperf:dnsperf docker-registry:docker-registry skopeo:skopeo dbus-daemon:dbus-daemon
 )
 
 die() {

@@ -6,6 +6,7 @@
 //!   logs/POD_UID/CONTAINER/ATTEMPT.termination   its termination message
 //!   volumes/POD_UID/VOLUME                       the contents of a volume
 //!   seccomp/                                     profiles that the administrator provides
+//!   drained                                      the boot ID during which `xebec drain` ran
 //!   pki/ca.crt                                   the cluster's CA certificate
 //! ```
 
@@ -49,6 +50,10 @@ impl DataDir {
 
     pub(crate) fn seccomp_profiles(&self) -> PathBuf {
         self.0.join("seccomp")
+    }
+
+    pub(crate) fn drain_marker(&self) -> PathBuf {
+        self.0.join("drained")
     }
 
     pub(crate) fn ca_certificate(&self) -> PathBuf {

@@ -47,6 +47,9 @@ pub enum AgentError {
     /// A certificate or a key is invalid.
     #[error("certificates: {0}")]
     Certificate(String),
+    /// `xebec drain` failed.
+    #[error("{0}")]
+    Drain(String),
     /// An error of the container runtime.
     #[error(transparent)]
     Runtime(#[from] xebec_runtime::RuntimeError),

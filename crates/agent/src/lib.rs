@@ -7,11 +7,12 @@
 //! ```
 //!
 //! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
-//! point one way: `session` and `eviction` use `pod`, and `pod` uses `node` and `events`.
+//! point one way: `session`, `drain` and `eviction` use `pod`, and `pod` uses `node` and `events`.
 
 mod clock;
 mod config;
 mod data_dir;
+mod drain;
 mod error;
 mod events;
 mod eviction;
@@ -26,6 +27,7 @@ mod runtime;
 mod session;
 
 pub use config::{AgentConfig, DEFAULT_POD_PIDS_LIMIT};
+pub use drain::socket::{DrainCommand, request_drain};
 pub use error::AgentError;
 pub use join::masters::client;
 pub use join::needs_token;

@@ -1,6 +1,7 @@
 //! This node: its resources, its pressure, its pod network, and the Node object that reports them.
 
 pub(crate) mod capacity;
+pub(crate) mod drain_order;
 pub(crate) mod eviction_signal;
 pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
@@ -13,3 +14,8 @@ pub(crate) mod system_reserved;
 
 /// The handler that runs every pod on this node.
 pub(crate) const RUNTIME_HANDLER: &str = "runc";
+
+/// The ID that the kernel chose at this boot of the host.
+pub(crate) fn boot_id() -> String {
+    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
+}

@@ -2,10 +2,10 @@
 //! each. The worker asks the state [`machine`] for steps, executes them, and reports the [`status`].
 
 mod admission;
-mod api_status;
+pub(crate) mod api_status;
 pub(crate) mod container_run;
 pub(crate) mod images;
-mod machine;
+pub(crate) mod machine;
 pub(crate) mod model;
 pub(crate) mod priority;
 mod probe;

@@ -16,6 +16,9 @@ use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
+use crate::drain::logind::ShutdownInhibitor;
+use crate::drain::requests::DrainRequests;
+use crate::drain::{self, DrainLoop};
 use crate::error::AgentError;
 use crate::events::EventRecorder;
 use crate::events::sender::EventSender;
@@ -25,6 +28,7 @@ use crate::join::masters::connect;
 use crate::join::pki::NodePki;
 use crate::join::renewal::keep_renewed;
 use crate::node::capacity::CapacityReader;
+use crate::node::drain_order::DrainOrder;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
 use crate::node::pressure::NodePressure;
@@ -71,7 +75,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
-    let PodTasks { mut tasks, pressure } =
+    let PodTasks { mut tasks, pressure, drains, drain_orders } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, &clock, &stop),
@@ -93,8 +97,13 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         manage_firewall: config.network.manage_firewall,
     };
     tasks.spawn(session.run());
-    tasks.spawn(node_reporter(&config, &client, &clock, &host, pressure).run(stop.clone()));
+    tasks.spawn(node_reporter(&config, &client, &clock, &host, pressure, drain_orders).run(stop.clone()));
     tasks.spawn(network.run(stop.clone()));
+    tasks.spawn(drain::socket::serve(config.data_dir.clone(), drains.clone(), stop.clone()));
+    match zbus::Address::system() {
+        Ok(bus) => drop(tasks.spawn(ShutdownInhibitor::new(drains, clock.clone()).run(bus, stop.clone()))),
+        Err(error) => tracing::warn!(%error, "DBUS_SYSTEM_BUS_ADDRESS is invalid: correct or unset it"),
+    }
     tasks.spawn(keep_renewed(config, client, pki, clock, stop.clone()));
 
     stop.cancelled().await;
@@ -105,11 +114,13 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     Ok(())
 }
 
-/// The tasks that run the pods, evict them and send their events.
+/// The tasks that run the pods, evict or drain them, and send their events.
 pub(crate) struct PodTasks {
     pub(crate) tasks: JoinSet<()>,
     /// The node pressure that the eviction task measures.
     pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) drains: DrainRequests,
+    pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
 }
 
 pub(crate) fn spawn_pod_tasks(
@@ -134,6 +145,16 @@ pub(crate) fn spawn_pod_tasks(
         pods.clone(),
     );
     let pressure = eviction.pressure();
+    let drains = DrainRequests::load(data_dir.drain_marker());
+    let (orders, drain_orders) = watch::channel(drains.subscribe().borrow().first_order());
+    let drain_loop = DrainLoop {
+        requests: drains.clone(),
+        orders,
+        runtime: runtime.clone(),
+        clock: clock.clone(),
+        pods: pods.clone(),
+        services: services.clone(),
+    };
     let container_specs = container_spec_builder(config, client, runtime, clock, host, services);
     let sandbox_specs = SandboxSpecBuilder {
         data_dir: data_dir.clone(),
@@ -149,6 +170,7 @@ pub(crate) fn spawn_pod_tasks(
         events,
         services: services.clone(),
         pressure: pressure.clone(),
+        drain_orders: drain_orders.clone(),
         sources: container_specs.environment.sources.clone(),
         volumes: container_specs.volumes.clone(),
         sandbox_specs: Arc::new(sandbox_specs),
@@ -165,7 +187,8 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
-    PodTasks { tasks, pressure }
+    tasks.spawn(drain_loop.run(stop.clone()));
+    PodTasks { tasks, pressure, drains, drain_orders }
 }
 
 /// Runs a task once each cache has its first complete list, unless the agent stops before that.
@@ -213,6 +236,7 @@ pub(crate) fn node_reporter(
     clock: &Clock,
     host: &HostMonitor,
     pressure: watch::Receiver<NodePressure>,
+    drain_orders: watch::Receiver<Option<DrainOrder>>,
 ) -> NodeReporter {
     NodeReporter {
         name: config.name.clone(),
@@ -223,6 +247,7 @@ pub(crate) fn node_reporter(
         clock: clock.clone(),
         resources: CapacityReader::new(config, host),
         pressure,
+        drain_orders,
     }
 }
 

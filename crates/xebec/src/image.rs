@@ -78,7 +78,7 @@ pub(crate) enum ImageCommand {
     },
 }
 
-/// Selects the node whose images a command works on.
+/// Selects the node that a command works on.
 #[derive(clap::Args)]
 pub(crate) struct NodeArgs {
     /// The data folder of the node, or of `xebec up`.
@@ -94,9 +94,12 @@ impl NodeArgs {
         Ok(self.config.as_deref().map(AgentConfig::load).transpose()?)
     }
 
+    pub(crate) fn node_dir(&self) -> anyhow::Result<PathBuf> {
+        Ok(self.load_config()?.map_or_else(|| node_dir(&self.data_dir), |config| config.data_dir))
+    }
+
     fn open_store(&self) -> anyhow::Result<ImageStore> {
-        let data_dir = self.load_config()?.map_or_else(|| node_dir(&self.data_dir), |config| config.data_dir);
-        Ok(ImageStore::open(&data_dir)?)
+        Ok(ImageStore::open(&self.node_dir()?)?)
     }
 }
 

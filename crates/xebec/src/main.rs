@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use tokio_util::sync::CancellationToken;
 
+mod drain;
 mod host_address;
 mod image;
 mod kubeconfig;
@@ -46,6 +47,8 @@ enum XebecCommand {
         #[arg(long)]
         config: PathBuf,
     },
+    /// Stop this host's pods gracefully, and take no new ones until --resume or a reboot.
+    Drain(drain::DrainArgs),
     /// Run a node's Service proxy (used by the kube-proxy pods). Configured by environment variables.
     Proxy {
         /// Remove the kernel state that a killed proxy left behind and the node's firewall rules, then exit.
@@ -90,6 +93,7 @@ fn main() -> ExitCode {
         XebecCommand::Node { config } => {
             process::run("node", WorkerThreads::Two, |stop| run_node(config, stop))
         }
+        XebecCommand::Drain(args) => process::run("drain", WorkerThreads::Two, |stop| drain::run(args, stop)),
         XebecCommand::Proxy { clean_up: false } => process::run("proxy", WorkerThreads::Two, run_proxy),
         XebecCommand::Proxy { clean_up: true } => process::exit_code(clean_up_proxy()),
         XebecCommand::Ingress => process::run("ingress", WorkerThreads::ByCores, run_ingress),

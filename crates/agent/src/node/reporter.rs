@@ -14,10 +14,11 @@ use xebec_api::time::rfc3339;
 use xebec_client::{Client, Patch, Reason};
 use xebec_kinds::resource_table;
 
-use super::RUNTIME_HANDLER;
 use super::capacity::CapacityReader;
+use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::pressure::NodePressure;
+use super::{RUNTIME_HANDLER, boot_id};
 use crate::clock::Clock;
 
 /// How often the status is checked without a change.
@@ -35,6 +36,7 @@ pub(crate) struct NodeReporter {
     pub(crate) clock: Clock,
     pub(crate) resources: CapacityReader,
     pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
 }
 
 impl NodeReporter {
@@ -50,6 +52,7 @@ impl NodeReporter {
         }
         loop {
             self.pressure.mark_unchanged();
+            self.drain_orders.mark_unchanged();
             let wait = match self.report().await {
                 Ok(()) => CHECK_INTERVAL,
                 Err(error) => {
@@ -61,6 +64,7 @@ impl NodeReporter {
                 () = tokio::time::sleep(wait) => {}
                 // Pressure is reported at once: the scheduler may be about to send more pods.
                 Ok(()) = self.pressure.changed() => {}
+                Ok(()) = self.drain_orders.changed() => {}
                 () = stop.cancelled() => return,
             }
         }
@@ -141,7 +145,7 @@ impl NodeReporter {
             "nodeInfo": self.node_info(),
             "features": {"supplementalGroupsPolicy": true},
             "runtimeHandlers": runtime_handlers(),
-            "conditions": conditions(stored, *self.pressure.borrow(), &rfc3339(now)),
+            "conditions": conditions(stored, *self.pressure.borrow(), *self.drain_orders.borrow(), &rfc3339(now)),
         })
     }
 
@@ -152,7 +156,7 @@ impl NodeReporter {
         let version = env!("CARGO_PKG_VERSION");
         json!({
             "architecture": "amd64", "operatingSystem": "linux",
-            "bootID": read("/proc/sys/kernel/random/boot_id"), "machineID": self.name, "systemUUID": self.name,
+            "bootID": boot_id(), "machineID": self.name, "systemUUID": self.name,
             "kernelVersion": read("/proc/sys/kernel/osrelease"),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),
             "containerRuntimeVersion": format!("xebec://{version}"),
@@ -182,8 +186,11 @@ fn runtime_handlers() -> Value {
 }
 
 /// The agent's conditions merged with those of others. A transition time changes only with its status.
-fn conditions(stored: &Object, pressure: NodePressure, now: &str) -> Vec<Value> {
-    let agent_owned = pressure.conditions();
+fn conditions(stored: &Object, pressure: NodePressure, drain: Option<DrainOrder>, now: &str) -> Vec<Value> {
+    let agent_owned = pressure.conditions().map(|condition| match drain {
+        Some(order) if condition.0 == "Ready" => order.ready_condition(),
+        _ => condition,
+    });
     let old = stored.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
     let mut all: Vec<Value> = old
         .iter()

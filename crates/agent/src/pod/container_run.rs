@@ -38,6 +38,11 @@ pub(crate) fn is_running(state: &ContainerState) -> bool {
     matches!(state.phase, ContainerPhase::Running)
 }
 
+/// Whether anything runs in a sandbox. A lost one keeps the last states of its containers.
+pub(crate) fn has_running_containers(sandbox: &Sandbox) -> bool {
+    sandbox.alive && sandbox.containers.iter().any(is_running)
+}
+
 /// The exit code of a run; `None` while it is running.
 pub(super) fn exit_code(state: &ContainerState) -> Option<i32> {
     match state.phase {

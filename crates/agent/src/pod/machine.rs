@@ -48,7 +48,7 @@
 //! - A run gets SIGTERM after its `preStop` hook, and SIGKILL after the grace period. A hook that outlasts the
 //!   grace period is aborted ([`PodStep::SkipPreStop`]), and the run gets SIGTERM and 2 more seconds.
 //! - [`stop_order`] decides in which order the runs of a pod stop.
-//! - Nothing starts in a finished or deleted pod.
+//! - Nothing starts in a finished or deleted pod, or while the node is drained ([`pod_drain`]).
 //! - The sandbox of a finished pod is stopped only after the API has the final status: until then it is the
 //!   only record of how the containers ended.
 
@@ -57,6 +57,7 @@ mod container_plan;
 pub(crate) mod history;
 pub(crate) mod lost_sandbox;
 pub(crate) mod plan;
+mod pod_drain;
 pub(crate) mod restart_policy;
 mod stop_order;
 
@@ -73,7 +74,7 @@ use self::plan::{PodPlan, PodStep};
 use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
 use super::api_status::{has_final_phase, is_final_status_stored};
-use super::container_run::{exit_code, is_running, newest_run};
+use super::container_run::{exit_code, has_running_containers, is_running, newest_run};
 use super::model::{is_sidecar, pod_restart_policy};
 
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
@@ -100,7 +101,8 @@ pub(crate) fn plan_pod(
     }
 }
 
-fn deletion_grace_seconds(pod: &Pod) -> i64 {
+/// The grace period of the pod's deletion, or else of its spec.
+pub(crate) fn deletion_grace_seconds(pod: &Pod) -> i64 {
     pod.metadata.deletion_grace_period_seconds.unwrap_or_else(|| spec_grace_seconds(pod))
 }
 
@@ -117,7 +119,7 @@ fn plan_deleted_pod(
 ) -> PodPlan {
     match sandbox {
         None => PodPlan { steps: vec![PodStep::Forget], wake_at: None },
-        Some(sandbox) if sandbox.alive && sandbox.containers.iter().any(is_running) => {
+        Some(sandbox) if has_running_containers(sandbox) => {
             stop_containers(pod, grace_seconds, sandbox, history, now)
         }
         Some(_) => PodPlan { steps: vec![PodStep::RemoveSandbox, PodStep::Forget], wake_at: None },
@@ -130,6 +132,14 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
         // The phase or the failure is final: nothing starts again.
         return sandbox
             .map_or_else(PodPlan::default, |sandbox| plan_finished_pod(pod, sandbox, history, now));
+    }
+    if history.drain.is_some() {
+        return match sandbox
+            .filter(|sandbox| history.is_stopped_by_drain() && has_running_containers(sandbox))
+        {
+            Some(sandbox) => stop_containers(Some(pod), spec_grace_seconds(pod), sandbox, history, now),
+            None => PodPlan::default(),
+        };
     }
     let Some(sandbox) = sandbox.filter(|sandbox| sandbox.alive) else {
         return plan_without_sandbox(pod, sandbox, history, now);
@@ -238,7 +248,7 @@ pub(crate) fn is_init_done(
 /// Plans for a finished pod: stops what still runs. When the API has the final status, the node keeps only
 /// the record of the sandbox and its logs.
 fn plan_finished_pod(pod: &Pod, sandbox: &Sandbox, history: &PodHistory, now: Timestamp) -> PodPlan {
-    if sandbox.alive && sandbox.containers.iter().any(is_running) {
+    if has_running_containers(sandbox) {
         let grace_seconds = history.forced_grace_seconds().unwrap_or_else(|| spec_grace_seconds(pod));
         return stop_containers(Some(pod), grace_seconds, sandbox, history, now);
     }

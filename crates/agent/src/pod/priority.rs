@@ -5,6 +5,8 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::SYSTEM_PRIORITIES;
 
+use crate::node::drain_order::DrainStage;
+
 /// The lowest priority that counts as critical.
 const MIN_CRITICAL_PRIORITY: i64 = 2_000_000_000;
 
@@ -19,6 +21,15 @@ pub(crate) fn priority(pod: &Object) -> i64 {
 
 pub(crate) fn is_critical(pod: &Object) -> bool {
     priority(pod) >= MIN_CRITICAL_PRIORITY
+}
+
+/// When the pod stops in a drain. Only `system-node-critical` is above the lowest critical priority.
+pub(crate) fn drain_stage(pod: &Object) -> DrainStage {
+    match priority(pod) {
+        ..MIN_CRITICAL_PRIORITY => DrainStage::Ordinary,
+        MIN_CRITICAL_PRIORITY => DrainStage::ClusterCritical,
+        _ => DrainStage::NodeCritical,
+    }
 }
 
 #[cfg(test)]

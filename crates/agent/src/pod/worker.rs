@@ -37,6 +37,7 @@ use super::{machine, probe, status};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
+use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 
 /// The pause after a failed step.
@@ -56,6 +57,7 @@ pub(crate) struct PodWorker {
     events: EventRecorder,
     services: Arc<Cache>,
     pressure: watch::Receiver<NodePressure>,
+    drain_orders: watch::Receiver<Option<DrainOrder>>,
     sources: Arc<SourceCache>,
     volumes: Arc<VolumeStore>,
     sandbox_specs: Arc<SandboxSpecBuilder>,
@@ -132,6 +134,7 @@ impl PodWorker {
                 changed = desired.changed() => if changed.is_err() { break },
                 () = wait_for_runtime_event(&mut runtime_events, &self.uid) => {}
                 Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
+                Ok(()) = self.drain_orders.changed() => {}
                 () = tokio::time::sleep(wait) => {}
                 Some(_) = self.hooks.join_next() => {}
                 Some((container, outcome)) = self.pulls.next_outcome() => {
@@ -162,6 +165,7 @@ impl PodWorker {
             self.finish_late_starts(bound, sandbox.as_ref()).await;
             self.sync_probes(bound, sandbox.as_ref());
             self.record_exits(bound, sandbox.as_ref());
+            self.follow_drain(bound, sandbox.as_ref());
             self.replace_outdated_runs(bound, sandbox.as_ref());
             let now = self.clock.now();
             self.reject_under_pressure(bound, sandbox.as_ref());

@@ -17,6 +17,8 @@ use xebec_runtime::fake::FakeRuntime;
 
 use crate::clock::Clock;
 use crate::config::AgentConfig;
+use crate::drain::requests::DrainRequests;
+use crate::node::drain_order::ShutdownWindow;
 use crate::node::eviction_signal::EvictionSignal;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::{HostMonitor, HostResources, ResourceLevel};
@@ -120,8 +122,19 @@ impl TestCluster {
     /// Starts the task that writes the Node object. It ends with the agent.
     pub(super) fn spawn_node_reporter(&self) -> JoinHandle<()> {
         let pressure = self.pod_tasks.pressure.clone();
-        let reporter = run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure);
+        let orders = self.pod_tasks.drain_orders.clone();
+        let reporter =
+            run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure, orders);
         tokio::spawn(reporter.run(self.stop.clone()))
+    }
+
+    pub(super) fn drains(&self) -> &DrainRequests {
+        &self.pod_tasks.drains
+    }
+
+    /// Announces a shutdown that the host delays for this long.
+    pub(super) fn announce_shutdown(&self, length: Duration) {
+        self.drains().set_shutdown(Some(ShutdownWindow { start: self.clock.now(), length }));
     }
 
     /// The service that masters call for streams.

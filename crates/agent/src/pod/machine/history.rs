@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use xebec_runtime::{ContainerPhase, Sandbox};
 
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
+use super::pod_drain::PodDrain;
 use crate::pod::container_run::{newest_run, parse_run_id};
 
 /// What the worker remembers about its pod. Runs are keyed by their ID.
@@ -41,6 +42,10 @@ pub(crate) struct PodHistory {
     pub(crate) termination_messages: BTreeMap<String, String>,
     /// Why the node ended the pod before its containers exited.
     pub(crate) failure: Option<PodFailure>,
+    /// The pod's part in the drain of its node.
+    pub(crate) drain: Option<PodDrain>,
+    /// Runs that a drain has stopped. Their exits cause no back-off.
+    pub(crate) interrupted: BTreeSet<String>,
 }
 
 /// Consecutive runs that ended too early. A long run before them counts as the first.
@@ -66,8 +71,8 @@ impl PodHistory {
             }
             let duration = finished_at.duration_since(state.started_at).unsigned_abs();
             let count = match counted {
-                // The container changed: the count starts again.
-                _ if self.replaced.contains(&state.id) => 0,
+                // The container did not crash: the count starts again.
+                _ if self.replaced.contains(&state.id) || self.interrupted.contains(&state.id) => 0,
                 Some(counted) if duration < BACKOFF_RESET_AFTER => counted.count + 1,
                 _ => 1,
             };

@@ -23,7 +23,7 @@ pub(super) fn stop_containers(
     now: Timestamp,
 ) -> PodPlan {
     let running: Vec<&ContainerState> = sandbox.containers.iter().filter(|state| is_running(state)).collect();
-    let grace = Duration::from_secs(grace_seconds.max(0).unsigned_abs());
+    let grace = Duration::from_secs(grace_seconds.min(history.max_grace_seconds(now)).max(0).unsigned_abs());
     let end = time_after(history.terminating_since.unwrap_or(now), grace);
     if now >= end {
         let mut plan = PodPlan::default();

@@ -27,7 +27,7 @@ pub(super) fn pod_conditions(
     all
 }
 
-/// The condition of a pod that was evicted because its node was under pressure.
+/// The condition of a pod that ended because its node was under pressure or shut down.
 fn disruption(input: &StatusInput<'_>) -> Option<Value> {
     let failure = input.history.failure.as_ref().filter(|failure| failure.is_disruption)?;
     let cause = ("TerminationByKubelet", failure.message.clone());

@@ -6,6 +6,7 @@ use xebec_api::time::rfc3339;
 use xebec_runtime::{ContainerPhase, ContainerState};
 
 use super::input::StatusInput;
+use crate::node::drain_order::SHUTDOWN_REASON;
 use crate::pod::api_status::{container_id, container_statuses, has_final_phase};
 use crate::pod::container_run::{find_run, is_running, newest_run};
 use crate::pod::machine::backoff::backoff;
@@ -49,7 +50,7 @@ impl ContainerSummary {
 
     /// The exit code, while the container is terminated.
     pub(super) fn exit_code(&self) -> Option<i32> {
-        i32::try_from(self.value["state"]["terminated"]["exitCode"].as_i64()?).ok()
+        exit_code(&self.value["state"])
     }
 }
 
@@ -146,8 +147,20 @@ fn container_state(
     if has_ended && state.get("waiting").is_some() {
         json!({"terminated": unknown_termination()})
     } else {
-        state
+        drained_state(input, container, &state, init).unwrap_or(state)
     }
+}
+
+/// The state of a container that would start if its node were not drained.
+fn drained_state(input: &StatusInput<'_>, container: &Container, state: &Value, init: bool) -> Option<Value> {
+    let drain = input.history.drain?;
+    let restarts = exit_code(state).is_some_and(|code| restarts_after(input, container, code, init));
+    let would_start = restarts || state.get("waiting").is_some() && may_restart(input);
+    would_start.then(|| json!({"waiting": {"reason": SHUTDOWN_REASON, "message": drain.message}}))
+}
+
+fn exit_code(state: &Value) -> Option<i32> {
+    i32::try_from(state["terminated"]["exitCode"].as_i64()?).ok()
 }
 
 /// How a container ended in an earlier sandbox, if it does not restart.
@@ -242,6 +255,7 @@ fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Val
 fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {
     match run {
         Some((_, state)) if init => matches!(state.phase, ContainerPhase::Exited { code: 0, .. }),
+        Some(_) if input.history.is_stopped_by_drain() => false,
         Some((_, state)) => is_running(state) && input.readiness.get(&state.id).copied().unwrap_or(false),
         None => false,
     }

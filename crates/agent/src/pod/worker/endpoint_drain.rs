@@ -8,17 +8,20 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::Cache;
 
+use crate::pod::machine::deletion_grace_seconds;
+use crate::pod::machine::history::PodHistory;
 use crate::pod::model::BoundPod;
 
 /// The time until the last proxy has dropped an endpoint, with a margin for a busy host.
 const PROXY_UPDATE_TIME: Duration = Duration::from_millis(500);
 
-/// How long the containers of a deleted pod run before they get SIGTERM. The delay is part of the grace
-/// period.
-pub(super) fn drain_delay(services: &Cache, bound: &BoundPod) -> Duration {
-    let grace = bound.pod.metadata.deletion_grace_period_seconds.unwrap_or_default();
+/// How long the containers of a deleted or drained pod run before they get SIGTERM. The delay is part of
+/// the grace period.
+pub(super) fn drain_delay(services: &Cache, bound: &BoundPod, history: &PodHistory) -> Duration {
+    let grace = deletion_grace_seconds(&bound.pod);
+    let is_leaving = bound.object.is_terminating() || history.is_stopped_by_drain();
     let is_selected = || services.list().iter().any(|service| service_selects(service, &bound.object));
-    if !bound.object.is_terminating() || grace <= 0 || !is_selected() {
+    if !is_leaving || grace <= 0 || !is_selected() {
         return Duration::ZERO;
     }
     PROXY_UPDATE_TIME.min(Duration::from_secs(grace.unsigned_abs()) / 2)

@@ -132,8 +132,9 @@ impl PodWorker {
     /// Sends SIGTERM to a run after its `preStop` hook, and after the Services have dropped the pod. The
     /// grace period runs meanwhile.
     async fn terminate(&mut self, bound: Option<&BoundPod>, id: &str) -> Result<(), RuntimeError> {
-        let drain_delay =
-            bound.map_or(Duration::ZERO, |bound| endpoint_drain::drain_delay(&self.services, bound));
+        let drain_delay = bound.map_or(Duration::ZERO, |bound| {
+            endpoint_drain::drain_delay(&self.services, bound, &self.history)
+        });
         let hook_target = self.hook_target(bound, id).await;
         let hook = hook_target.and_then(|target| Some((target.clone(), target.pre_stop()?)));
         if drain_delay.is_zero() && hook.is_none() {
@@ -250,7 +251,7 @@ impl PodWorker {
         self.start_post_start_hook(bound, &run_id(container, attempt)).await;
     }
 
-    /// Returns `Pending` if the image must be pulled first.
+    /// Returns `Pending` if the image must be pulled first, or if a drain has begun.
     async fn try_start(
         &mut self,
         bound: &BoundPod,
@@ -258,7 +259,12 @@ impl PodWorker {
         attempt: u32,
     ) -> Result<Poll<()>, StartError> {
         let pod_ip = self.pod_ip().await;
-        let spec = self.container_specs.build(bound, container, attempt, pod_ip).await?;
+        let spec = tokio::select! {
+            biased;
+            // The spec may wait for a master, while the pod's other containers must stop.
+            Ok(_) = self.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
+            spec = self.container_specs.build(bound, container, attempt, pod_ip) => spec?,
+        };
         if self.ensure_image(bound, container, &spec.image).await?.is_pending() {
             return Ok(Poll::Pending);
         }

@@ -14,6 +14,7 @@ use super::image_pulls::RunningPulls;
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
+use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
@@ -36,6 +37,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) events: EventRecorder,
     pub(crate) services: Arc<Cache>,
     pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) sources: Arc<SourceCache>,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,
@@ -59,6 +61,7 @@ impl WorkerFactory {
             events: self.events.clone(),
             services: self.services.clone(),
             pressure: self.pressure.clone(),
+            drain_orders: self.drain_orders.clone(),
             sources: self.sources.clone(),
             volumes: self.volumes.clone(),
             sandbox_specs: self.sandbox_specs.clone(),

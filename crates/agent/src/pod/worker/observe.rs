@@ -13,6 +13,7 @@ use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_i
 use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
 use crate::pod::machine::restart_policy::restarts_on_failure;
 use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_restart_policy};
+use crate::pod::priority::drain_stage;
 use crate::pod::{machine, probe, termination_message};
 
 /// The grace period of an evicted pod. It is short because the node needs the resources now.
@@ -89,6 +90,7 @@ impl PodWorker {
         let is_known = |id: &str| runs.iter().any(|state| state.id == id);
         self.history.termination_messages.retain(|id, _| is_known(id));
         self.history.replaced.retain(|id| is_known(id));
+        self.history.interrupted.retain(|id| is_known(id));
         for (container, attempt) in runs.iter().filter_map(|state| parse_run_id(&state.id)) {
             let newest = self.history.newest_attempts.entry(container.to_owned()).or_default();
             *newest = attempt.max(*newest);
@@ -101,6 +103,15 @@ impl PodWorker {
                 self.history.termination_messages.insert(state.id.clone(), message);
             }
         }
+    }
+
+    /// Applies the drain of the node, or its end, to this pod.
+    pub(super) fn follow_drain(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let Some(bound) = bound else { return };
+        // The last exit of a canceled drain ends the pod's stop, so it is judged first.
+        self.history.fail_if_interrupted(&bound.pod, sandbox);
+        let order = *self.drain_orders.borrow_and_update();
+        self.history.record_drain(order, drain_stage(&bound.object), sandbox);
     }
 
     /// Restarts containers whose image has changed.
@@ -253,7 +264,8 @@ impl PodWorker {
         grace_seconds: Option<i64>,
     ) {
         let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
-        if self.history.failure.is_some() || has_final_phase(&bound.pod) {
+        if self.history.failure.is_some() || has_final_phase(&bound.pod) || self.history.is_stopped_by_drain()
+        {
             return;
         }
         let Some((name, _)) = parse_run_id(&run) else { return };
