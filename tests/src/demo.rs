@@ -158,6 +158,21 @@ impl Demo {
         assert!(started.expect("setsid starts").success(), "{host} was not started");
     }
 
+    /// Runs `xebec drain` on a host.
+    ///
+    /// # Errors
+    /// With its stderr, if it fails.
+    pub fn drain(&self, host: &str, flags: &[&str]) -> Result<()> {
+        let data_dir = self.dir.join(host).join("data");
+        let output = Command::new(programs::xebec())
+            .args(["drain", "--data-dir"])
+            .arg(data_dir)
+            .args(flags)
+            .output()?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    }
+
     /// The pid of a host's component.
     ///
     /// # Errors

@@ -24,6 +24,7 @@ pub mod programs;
 pub mod registry;
 pub mod skips;
 pub mod standalone_master;
+pub mod starvation;
 pub mod stop_flag;
 pub mod suite;
 pub mod terminal;

@@ -32,7 +32,8 @@ fn main() -> ExitCode {
             pods_are_unaffected_by_a_killed_leader,
             restarted_agent_adopts_running_pods,
             pods_move_when_their_node_loses_power,
-            redis_restarts_empty_when_its_node_loses_power
+            redis_restarts_empty_when_its_node_loses_power,
+            pods_move_when_their_node_is_drained
         ],
     )
 }
@@ -245,6 +246,21 @@ fn redis_restarts_empty_when_its_node_loses_power(demo: &Demo) {
     post(address, "after-redis");
     assert!(entries(address).expect("the request succeeds").contains("after-redis"));
     demo.run_up_script();
+    assert_no_orphans(demo);
+}
+
+fn pods_move_when_their_node_is_drained(demo: &Demo) {
+    demo.wait_for_all_pods();
+    let node = ready_pod_node(demo, "redis");
+    demo.drain(&node, &[]).expect("the drain succeeds");
+    eventually("all pods to serve on the other node", TIMEOUT, || {
+        let pods = demo.xctl_json(&["get", "pods"])?;
+        ensure!(items(&pods).all(|pod| is_serving(pod) && pod["spec"]["nodeName"] != *node), "{pods}");
+        Ok(())
+    });
+    demo.drain(&node, &["--resume"]).expect("the node resumes");
+    demo.wait_for_all_pods();
+    assert_every_node_serves(&[]);
     assert_no_orphans(demo);
 }
 

@@ -3,14 +3,18 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, DemoAccess};
 use xebec_tests::permissions::{assert_private, permission_bits};
+use xebec_tests::starvation::{CpuQuota, suspend};
 use xebec_tests::waiting::eventually;
 use xebec_tests::{suite, test_cases};
+
+/// Longer than the time after which the pods of a lost node are evicted.
+const STALL: Duration = Duration::from_secs(11);
 
 fn main() -> ExitCode {
     suite::run(
@@ -20,7 +24,9 @@ fn main() -> ExitCode {
             guestbook_stores_entries,
             top_shows_node_and_container_usage,
             files_with_secrets_are_private,
-            second_up_changes_nothing
+            second_up_changes_nothing,
+            starved_host_keeps_its_pods_and_endpoints,
+            drained_pods_get_their_grace_and_return_after_a_reboot
         ],
     )
 }
@@ -43,6 +49,58 @@ fn second_up_changes_nothing(demo: &Demo) {
     let before = process_and_pod_identities(demo);
     assert_eq!(demo.run_up_script(), *demo.access(), "up.sh prints the same addresses");
     assert_eq!(process_and_pod_identities(demo), before, "a second up.sh restarts nothing");
+}
+
+fn starved_host_keeps_its_pods_and_endpoints(demo: &Demo) {
+    demo.wait_for_all_pods();
+    let before = process_and_pod_identities(demo);
+    suspend(before.0, STALL);
+    let (quota, start) = (CpuQuota::new(before.0, 5), Instant::now());
+    while start.elapsed() < STALL {
+        // The requests use up the quota, and may time out.
+        let _ = demo.xctl(&["get", "pods", "-A", "-o", "json", "--request-timeout", "2s"]);
+    }
+    assert!(quota.has_throttled());
+    drop(quota);
+    demo.wait_for_all_pods();
+    assert_eq!(process_and_pod_identities(demo), before);
+    let events = demo.xctl(&["events", "-A"]).expect("the get succeeds");
+    assert!(!events.contains("Node is not ready"), "a pod left its Services: {events}");
+}
+
+const GRACEFUL_POD: &str = r#"
+apiVersion: v1
+kind: Pod
+metadata: {name: graceful}
+spec:
+  containers:
+    - name: main
+      image: xebec.local/busybox:1
+      command: [/bin/sh, -c, "trap 'cat /hook; echo SIGTERM; exit' TERM; sleep 1000 & wait"]
+      lifecycle: {preStop: {exec: {command: [/bin/sh, -c, "echo preStop >/hook"]}}}
+"#;
+
+fn drained_pods_get_their_grace_and_return_after_a_reboot(demo: &Demo) {
+    demo.apply(GRACEFUL_POD);
+    demo.wait_for_all_pods();
+    let pod_names = || demo.xctl(&["get", "pods", "-A", "-o", "name"]).expect("the get succeeds");
+    let before = pod_names();
+    demo.drain("single", &[]).expect("the drain succeeds");
+    eventually("the status of the drain", Duration::from_secs(30), || {
+        let pods = demo.xctl(&["get", "pods", "-A", "--no-headers"])?;
+        ensure!(pods.lines().all(|pod| pod.contains(" NodeShutdown ")), "{pods}");
+        ensure!(demo.xctl(&["get", "nodes"])?.contains(" NotReady "));
+        Ok(())
+    });
+    assert_eq!(demo.xctl(&["logs", "graceful"]).expect("the log is available"), "preStop\nSIGTERM\n");
+
+    demo.cut_power("single");
+    let error = demo.drain("single", &[]).expect_err("no agent runs").to_string();
+    assert!(error.contains("start the node's service"), "{error}");
+    fs::write(demo.dir().join("single/data/node/drained"), "an earlier boot").expect("the file is written");
+    demo.run_up_script();
+    demo.wait_for_all_pods();
+    assert_eq!(pod_names(), before);
 }
 
 /// Covers the data directories, the keys, and the containers' OCI configurations, whose environment may
