@@ -1,10 +1,11 @@
-//! Reads `registries.yaml` as leniently as k3s does: it may have unknown keys, empty values, and
-//! numbers in place of strings.
+//! Reads `registries.yaml` as leniently as k3s does: it may have unknown keys, empty values, strings
+//! without quotes that look like numbers, and the booleans of YAML 1.1.
 
 use std::path::Path;
-use std::{fs, io};
+use std::{fmt, fs, io};
 
-use serde_yaml_ng::Value;
+use serde::de::{Deserialize as _, DeserializeSeed, Deserializer, MapAccess, Visitor};
+use serde_yaml_ng::{Mapping, Value};
 use xebec_api::text_file;
 
 use super::RegistriesConfig;
@@ -25,10 +26,45 @@ impl RegistriesConfig {
     }
 
     pub(in crate::image) fn from_yaml(text: &str) -> Result<RegistriesConfig, Box<dyn std::error::Error>> {
-        let mut document: Value = serde_yaml_ng::from_str(text)?;
+        let typed: Value = serde_yaml_ng::from_str(text)?;
+        let mut document =
+            VerbatimScalars(&typed).deserialize(serde_yaml_ng::Deserializer::from_str(text))?;
         document.apply_merge()?;
         normalize(&mut document, &[]);
         Ok(serde_path_to_error::deserialize(document)?)
+    }
+}
+
+/// Reads a document again, and keeps as text what the first reading took for a number or a boolean. The
+/// password `1.50` must not become `1.5`.
+struct VerbatimScalars<'a>(&'a Value);
+
+impl<'de> DeserializeSeed<'de> for VerbatimScalars<'_> {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, document: D) -> Result<Value, D::Error> {
+        match self.0 {
+            Value::Number(_) | Value::Bool(_) => String::deserialize(document).map(Value::String),
+            Value::Mapping(_) => document.deserialize_map(self),
+            _ => Value::deserialize(document),
+        }
+    }
+}
+
+impl<'de> Visitor<'de> for VerbatimScalars<'_> {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a table")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
+        let mut table = Mapping::new();
+        while let Some(key) = entries.next_key::<Value>()? {
+            let value = entries.next_value_seed(VerbatimScalars(&self.0[&key]))?;
+            table.insert(key, value);
+        }
+        Ok(table.into())
     }
 }
 
@@ -46,7 +82,13 @@ fn known_keys(path: &[&str]) -> Option<&'static [&'static str]> {
 
 fn normalize(value: &mut Value, path: &[&str]) {
     match value {
-        Value::Number(number) => *value = Value::String(number.to_string()),
+        Value::String(word) if matches!(path, ["configs", _, "tls", "insecure_skip_verify"]) => {
+            match word.to_lowercase().as_str() {
+                "true" | "yes" | "y" | "on" => *value = true.into(),
+                "false" | "no" | "n" | "off" => *value = false.into(),
+                _ => {}
+            }
+        }
         Value::Mapping(table) => table.retain(|key, value| {
             let key = key.as_str().unwrap_or_default();
             normalize(value, &[path, &[key]].concat());

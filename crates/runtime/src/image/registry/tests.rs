@@ -100,6 +100,22 @@ fn toml_has_the_same_shape_and_overrides_the_file() {
 }
 
 #[test]
+fn unquoted_values_mean_what_k3s_reads() {
+    let read = |table: String| {
+        RegistriesConfig::from_yaml(&format!("configs: {{a: {{{table}}}}}")).expect("is valid")
+    };
+    for password in ["1.50", "0x10", "1e3", "007", "True", "no"] {
+        let config = read(format!("auth: {{username: u, password: {password}}}"));
+        let expected = Credentials::Basic { username: "u".into(), password: password.into() };
+        assert_eq!(config.configs["a"].auth, Some(expected), "{password}");
+    }
+    for (word, expected) in [("yes", true), ("On", true), ("TRUE", true), ("no", false), ("off", false)] {
+        let config = read(format!("tls: {{insecure_skip_verify: {word}}}"));
+        assert_eq!(config.configs["a"].tls.insecure_skip_verify, expected, "{word}");
+    }
+}
+
+#[test]
 fn missing_or_empty_file_configures_nothing() {
     let dir = tempfile::tempdir().expect("tempdir");
     std::fs::write(dir.path().join("empty"), "# nothing\n").expect("write");
