@@ -12,6 +12,7 @@ mod encode;
 mod gc;
 mod import;
 mod layer;
+mod loaded_libraries;
 mod name;
 mod pack;
 mod process_config;
@@ -27,6 +28,7 @@ mod system;
 mod tests;
 
 pub use digest::Digest;
+pub(crate) use loaded_libraries::loaded_libraries;
 pub use name::{ImageName, NameError};
 pub use pack::{PackOptions, pack};
 pub use process_config::ProcessConfig;

@@ -96,8 +96,9 @@ impl NodeRuntime {
         };
         let store = ImageStore::open(&config.data_dir)?;
         if let Some(version) = config.system_version.clone() {
-            let store = store.clone();
-            run_blocking(move || store.add_system_image(Path::new("/proc/self/exe"), &version)).await?;
+            let (store, libraries) = (store.clone(), crate::image::loaded_libraries());
+            run_blocking(move || store.add_system_image(Path::new("/proc/self/exe"), &libraries, &version))
+                .await?;
         }
         let runtime = NodeRuntime {
             shared: Arc::new(SharedState {

@@ -1,13 +1,13 @@
-//! The system image `xebec.local/system:<version>`, which contains only this executable as
+//! The system image `xebec.local/system:<version>`, which contains this executable as
 //! `/xebec`.
 //!
-//! The executable is static and needs no other files. It is copied into a layer once per build,
-//! without an archive.
+//! A static executable needs no other files. One from `cargo install` is linked dynamically, and takes
+//! its libraries along. The files are copied into a layer once per build, without an archive.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
 use oci_spec::image::{Descriptor, MediaType};
 
@@ -25,28 +25,53 @@ pub fn system_image_name(version: &str) -> String {
     format!("xebec.local/system:{version}")
 }
 
+/// A file of the host that goes into the image.
+struct ImageFile<'a> {
+    source: &'a Path,
+    /// Relative to the image's root, and without `..`.
+    path: PathBuf,
+}
+
+impl<'a> ImageFile<'a> {
+    fn new(source: &'a Path, path: &Path) -> Self {
+        Self { source, path: path.components().filter(|part| matches!(part, Component::Normal(_))).collect() }
+    }
+
+    fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+}
+
 impl ImageStore {
-    /// Creates the system image from an executable, if it does not exist yet. Returns its name.
-    pub fn add_system_image(&self, executable: &Path, version: &str) -> Result<String, RuntimeError> {
+    /// Creates the system image from an executable and its libraries, unless it exists. Returns its name.
+    pub fn add_system_image(
+        &self,
+        executable: &Path,
+        libraries: &[PathBuf],
+        version: &str,
+    ) -> Result<String, RuntimeError> {
         let name = system_image_name(version);
-        let added = self.add_executable(executable, &name);
+        let added = self.add_executable(executable, libraries, &name);
         added.map_err(|error| RuntimeError::io(format!("packing {}", executable.display()), error))?;
         Ok(name)
     }
 
-    fn add_executable(&self, executable: &Path, name: &str) -> io::Result<()> {
+    fn add_executable(&self, executable: &Path, libraries: &[PathBuf], name: &str) -> io::Result<()> {
         let parsed: ImageName = name.parse().map_err(io::Error::other)?;
         let _lock = self.lock().map_err(io::Error::other)?;
-        let stamp = stamp(executable)?;
+        let mut files = vec![ImageFile::new(executable, SYSTEM_ENTRYPOINT.as_ref())];
+        files.extend(libraries.iter().map(|library| ImageFile::new(library, library)));
+        let stamp = files.iter().map(|file| stamp(file.source)).collect::<io::Result<Vec<_>>>()?.join("\n");
         let known = fs::read_to_string(self.tmp().join("system.stamp")).unwrap_or_default();
         if known == stamp && matches!(self.find(name), Ok(Some(_))) {
             return Ok(());
         }
         self.clear_tmp().map_err(io::Error::other)?;
-        let (diff_id, size) = layer_digest(executable)?;
-        self.add_layer(executable, &diff_id)?;
+        let (diff_id, size) = layer_digest(&files)?;
+        self.add_layer(&files, &diff_id)?;
         let process = ProcessConfig {
             entrypoint: Some(vec![SYSTEM_ENTRYPOINT.into()]),
+            env: library_search_path(&files[1..]).map(|variable| vec![variable]),
             working_dir: "/".into(),
             ..ProcessConfig::default()
         };
@@ -57,33 +82,48 @@ impl ImageStore {
         fs::write(self.tmp().join("system.stamp"), stamp)
     }
 
-    fn add_layer(&self, executable: &Path, diff_id: &Digest) -> io::Result<()> {
+    fn add_layer(&self, files: &[ImageFile<'_>], diff_id: &Digest) -> io::Result<()> {
         let target = self.layer_path(diff_id);
         if target.is_dir() {
             return Ok(());
         }
         let partial = self.tmp().join(format!("{}.layer", diff_id.hex()));
         fs::create_dir(&partial)?;
-        let file = partial.join("xebec");
-        fs::copy(executable, &file)?;
-        fs::set_permissions(&file, fs::Permissions::from_mode(0o755))?;
+        for file in files {
+            fs::create_dir_all(partial.join(file.folder()))?;
+            fs::copy(file.source, partial.join(&file.path))?;
+            // The system pods do not run as root, and the agent may have any umask.
+            for path in file.path.ancestors() {
+                fs::set_permissions(partial.join(path), fs::Permissions::from_mode(0o755))?;
+            }
+        }
         publish_layer(&partial, &target)
     }
 }
 
-/// Identifies a build of the executable without reading it.
-fn stamp(executable: &Path) -> io::Result<String> {
-    let metadata = fs::metadata(executable)?;
+/// Tells the dynamic loader where the libraries are, since the image has no `ld.so.cache`.
+fn library_search_path(libraries: &[ImageFile<'_>]) -> Option<String> {
+    let mut folders: Vec<String> =
+        libraries.iter().map(|file| format!("/{}", file.folder().display())).collect();
+    folders.dedup();
+    (!folders.is_empty()).then(|| format!("LD_LIBRARY_PATH={}", folders.join(":")))
+}
+
+/// Identifies a build of a file without reading it.
+fn stamp(file: &Path) -> io::Result<String> {
+    let metadata = fs::metadata(file)?;
     let (dev, inode, size) = (metadata.dev(), metadata.ino(), metadata.size());
     Ok(format!("{dev} {inode} {size} {}.{}", metadata.mtime(), metadata.mtime_nsec()))
 }
 
 /// The digest and size of the layer's tar, which is never written to disk.
-fn layer_digest(executable: &Path) -> io::Result<(Digest, u64)> {
-    let mut file = File::open(executable)?;
+fn layer_digest(files: &[ImageFile<'_>]) -> io::Result<(Digest, u64)> {
     let mut tar = tar::Builder::new(HashingStream::new(io::sink()));
-    let size = file.metadata()?.len();
-    tar.append_data(&mut file_header(size, 0o755), "xebec", file.by_ref().take(size))?;
+    for file in files {
+        let source = File::open(file.source)?;
+        let size = source.metadata()?.len();
+        tar.append_data(&mut file_header(size, 0o755), &file.path, source.take(size))?;
+    }
     let (_, digest, size) = tar.into_inner()?.finish();
     Ok((digest, size))
 }

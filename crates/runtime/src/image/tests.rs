@@ -211,6 +211,19 @@ fn layers_are_unpacked_without_devices_and_within_the_directory() {
 }
 
 #[test]
+fn the_system_image_has_the_libraries_of_a_dynamic_executable() {
+    let dir = TempDir::new().expect("tempdir");
+    let store = ImageStore::open(dir.path()).expect("open succeeds");
+    let libraries = ["/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2"].map(Into::into);
+    let name = store.add_system_image("/bin/echo".as_ref(), &libraries, "1").expect("the image is added");
+    let image = store.find(&name).expect("find succeeds").expect("exists");
+    let mut in_image = std::process::Command::new("unshare");
+    in_image.args(["--map-root-user", "--root"]).arg(&image.layers[0]).args(["/xebec", "runs"]);
+    let output = in_image.output().expect("unshare starts");
+    assert_eq!(output.stdout, b"runs\n", "{output:?}");
+}
+
+#[test]
 fn the_system_image_is_packed_once_for_each_executable() {
     let dir = TempDir::new().expect("tempdir");
     let store = ImageStore::open(dir.path()).expect("open succeeds");
@@ -219,7 +232,7 @@ fn the_system_image_is_packed_once_for_each_executable() {
         if !text.is_empty() {
             fs::write(&executable, text).expect("write");
         }
-        let name = store.add_system_image(&executable, "1.2.3").expect("add_system_image succeeds");
+        let name = store.add_system_image(&executable, &[], "1.2.3").expect("add_system_image succeeds");
         let references =
             fs::read_dir(dir.path().join("images/refs")).expect("read_dir succeeds").map(Result::unwrap);
         let written: Vec<u64> = references.map(|entry| entry.metadata().expect("a file").ino()).collect();
