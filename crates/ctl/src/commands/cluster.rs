@@ -52,11 +52,16 @@ async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Resul
     ))?)
 }
 
-async fn status(session: &Session, args: &StatusArgs, out: &mut Output) -> Result<()> {
+/// Asks any master for the members of the cluster.
+pub(crate) async fn fetch_status(session: &Session) -> Result<ClusterStatusResponse> {
     let status = session.client.call_service(true, |channel| async move {
         Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
     });
-    let status = status.await?;
+    Ok(status.await?)
+}
+
+async fn status(session: &Session, args: &StatusArgs, out: &mut Output) -> Result<()> {
+    let status = fetch_status(session).await?;
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
             print_value(&to_json(&status), args.output, out)

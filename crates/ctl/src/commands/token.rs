@@ -1,5 +1,6 @@
 //! `token`: manages the tokens by which nodes and masters join. The secret part is shown only at creation.
 
+use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -11,13 +12,14 @@ use xebec_rpc::v1::{
 };
 
 use crate::cli::durations;
+use crate::commands::cluster;
 use crate::commands::get::{StructuredFormat, print_value};
 use crate::output::{Output, text_table};
 use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Create a join token and print it; it cannot be shown again
+    /// Create a join token and print it with the command to join; it cannot be shown again
     Create(CreateTokenArgs),
     /// List the valid tokens
     #[command(visible_alias = "list")]
@@ -41,6 +43,9 @@ pub(crate) struct CreateTokenArgs {
     /// A description of the token's purpose
     #[arg(long, default_value = "")]
     pub(crate) description: String,
+    /// Print the command to join instead of the token, also if the output is not a terminal
+    #[arg(long)]
+    pub(crate) print_join_command: bool,
 }
 
 #[derive(Args)]
@@ -78,7 +83,25 @@ async fn create(session: &Session, args: &CreateTokenArgs, out: &mut Output) -> 
         let request = request.clone();
         async move { Ok(ClusterClient::new(channel).create_token(request).await?.into_inner()) }
     });
-    Ok(out.line(response.await?.token)?)
+    let token = response.await?.token;
+    if args.print_join_command {
+        return Ok(out.line(join_command(session, args, &token).await?)?);
+    }
+    out.line(&token)?;
+    // A script reads only the token, and its log must not get a copy.
+    if std::io::stdout().is_terminal() {
+        let command = join_command(session, args, &token).await?;
+        out.note(format!("\nInstall Xebec on the new host, and run there as root:\n\n  {command}\n"))?;
+    }
+    Ok(())
+}
+
+/// Uses the addresses that the masters advertise. The kubeconfig may name a tunnel or loopback.
+async fn join_command(session: &Session, args: &CreateTokenArgs, token: &str) -> Result<String> {
+    let masters = cluster::fetch_status(session).await?.masters;
+    let addresses: Vec<String> = masters.into_iter().map(|master| master.client_address).collect();
+    let role = if args.master { " --master" } else { "" };
+    Ok(format!("xebec join{role} {} --token {token}", addresses.join(" ")))
 }
 
 async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Result<()> {
