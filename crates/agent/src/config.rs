@@ -74,27 +74,39 @@ impl AgentConfig {
         config.map_err(|message| AgentError::Config { path: path.to_owned(), message })
     }
 
-    fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
+    /// Parses and validates a configuration. `lookup` returns the values of `${NAME}`.
+    ///
+    /// # Errors
+    /// The invalid field, and how to correct it.
+    pub fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
         let config: Self = config_text::parse(text, lookup)?;
-        name::dns_subdomain(&config.name)
-            .map_err(|message| format!("name = {:?}: {message}", config.name))?;
-        if config.masters.is_empty() {
+        config.check()?;
+        Ok(config)
+    }
+
+    /// Checks values that parse but are invalid.
+    ///
+    /// # Errors
+    /// The invalid field, and how to correct it.
+    pub fn check(&self) -> Result<(), String> {
+        name::dns_subdomain(&self.name).map_err(|message| format!("name = {:?}: {message}", self.name))?;
+        if self.masters.is_empty() {
             return Err("masters: list at least one, such as [\"10.0.0.1:6443\"]".into());
         }
         // The API would refuse invalid labels at every attempt.
-        for (key, value) in &config.labels {
+        for (key, value) in &self.labels {
             name::qualified(key)
                 .map_err(|message| format!("labels: {key:?} is not a valid label key: {message}"))?;
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
-        config.eviction.check()?;
-        if config.pod_pids_limit != -1 && config.pod_pids_limit < 1 {
-            let limit = config.pod_pids_limit;
+        self.eviction.check()?;
+        if self.pod_pids_limit != -1 && self.pod_pids_limit < 1 {
+            let limit = self.pod_pids_limit;
             return Err(format!(
                 "pod_pids_limit = {limit}: set the maximum number of processes per pod, or -1 for no limit"
             ));
         }
-        Ok(config)
+        Ok(())
     }
 
     /// The limit of processes in each pod, if there is one.

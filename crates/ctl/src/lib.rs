@@ -48,6 +48,12 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
+/// The definition of the command line, for man pages.
+#[must_use]
+pub fn command() -> clap::Command {
+    help::command()
+}
+
 /// The exit code for errors of this command. `diff` uses 1 for differences, so its errors exit with 2.
 fn error_exit_code(command: &Command) -> u8 {
     match command {

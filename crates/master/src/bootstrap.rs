@@ -87,6 +87,17 @@ pub(crate) async fn prepare_membership(
     join_cluster(config, files).await
 }
 
+/// Whether the data folder belongs to a cluster already.
+///
+/// # Errors
+/// The folder is damaged, or its master was removed. The message says how to join again.
+pub fn is_member(config: &MasterConfig) -> Result<bool, MasterError> {
+    match Identity::load(&config.data_dir, &config.name)? {
+        Some(identity) if identity.removed => Err(removed_error(config)),
+        identity => Ok(identity.is_some()),
+    }
+}
+
 /// Records in the data folder that this master was removed, so that the next start fails without
 /// asking others. Returns the error to exit with.
 pub(crate) fn record_removal(config: &MasterConfig) -> MasterError {

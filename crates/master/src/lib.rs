@@ -20,6 +20,7 @@ mod services;
 mod tokens;
 
 pub use admin::write_kubeconfig;
+pub use bootstrap::is_member;
 pub use config::MasterConfig;
 pub use error::MasterError;
 pub use master::run;

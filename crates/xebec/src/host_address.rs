@@ -2,7 +2,7 @@
 //! during boot, and detects changes.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, ToSocketAddrs, UdpSocket};
 use std::time::Duration;
 
 use nix::ifaddrs::getifaddrs;
@@ -65,9 +65,7 @@ pub(crate) async fn wait_for_address() -> HostAddress {
             return chosen_address;
         }
         if !std::mem::replace(&mut is_logged, true) {
-            tracing::warn!(
-                "this host has no reachable address: waiting for its network (or set one with --address)"
-            );
+            tracing::warn!("this host has no reachable address: waiting for its network (or configure one)");
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -94,7 +92,8 @@ pub(crate) async fn next_address(current: HostAddress) -> HostAddress {
 
 /// The current address of this host, or loopback if there is none.
 pub(crate) fn current_address() -> IpAddr {
-    read_host_addresses().default_route.unwrap_or(Ipv4Addr::LOCALHOST).into()
+    let chosen_address = choose_address(None, &read_host_addresses(), DEFAULT_ROUTE_TIMEOUT);
+    chosen_address.map_or(Ipv4Addr::LOCALHOST.into(), IpAddr::from)
 }
 
 /// Waits until the host has a network, if `address` is not available yet.
@@ -123,13 +122,18 @@ fn read_host_addresses() -> HostAddresses {
 
 /// The source address of the default route.
 fn default_route() -> Option<Ipv4Addr> {
-    // Connecting a UDP socket sends no packet. It only consults the routing table.
-    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
-    socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).ok()?;
-    match socket.local_addr().ok()?.ip() {
+    match source_address((Ipv4Addr::new(192, 0, 2, 1), 9)).ok()? {
         IpAddr::V4(address) => Some(address),
         IpAddr::V6(_) => None,
     }
+}
+
+/// The address from which this host reaches `destination`.
+pub(crate) fn source_address(destination: impl ToSocketAddrs) -> std::io::Result<IpAddr> {
+    // Connecting a UDP socket sends no packet. It only consults the routing table.
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
+    socket.connect(destination)?;
+    Ok(socket.local_addr()?.ip())
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use xebec_agent::{AgentConfig, load_registries};
 use xebec_runtime::ImageInfo;
 use xebec_runtime::image::{ImagePuller, ImageStore, PackOptions, ProcessConfig, pack};
 
+use crate::config_file::ConfigFile;
 use crate::process::{self, WorkerThreads};
 
 /// The subcommands of `xebec image`.
@@ -91,7 +92,7 @@ pub(crate) struct NodeArgs {
 
 impl NodeArgs {
     fn load_config(&self) -> anyhow::Result<Option<AgentConfig>> {
-        Ok(self.config.as_deref().map(AgentConfig::load).transpose()?)
+        self.config.as_deref().map(|path| ConfigFile::read(path)?.parse(AgentConfig::parse)).transpose()
     }
 
     pub(crate) fn node_dir(&self) -> anyhow::Result<PathBuf> {

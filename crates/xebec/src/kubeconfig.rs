@@ -5,12 +5,16 @@
 
 use std::path::PathBuf;
 
+use anyhow::Context as _;
 use xebec_master::MasterConfig;
+
+use crate::config_file::{ConfigFile, MASTER_CONFIG, UP_CONFIG};
+use crate::up::{self, UpConfig};
 
 /// The arguments of `xebec kubeconfig`.
 #[derive(clap::Args)]
 pub(crate) struct KubeconfigArgs {
-    /// The TOML configuration file of this host's master.
+    /// The TOML configuration file of this host's master. By default, that of the package's service.
     #[arg(long)]
     config: Option<PathBuf>,
     /// The data folder of `xebec up`, as an alternative to --config.
@@ -24,11 +28,24 @@ pub(crate) struct KubeconfigArgs {
 /// Writes the kubeconfig and prints its path.
 pub(crate) async fn run(args: KubeconfigArgs) -> anyhow::Result<()> {
     let config = match (&args.config, &args.data_dir) {
-        (Some(path), _) => MasterConfig::load(path)?,
-        (None, Some(data_dir)) => crate::up::master_config(data_dir),
-        (None, None) => anyhow::bail!("specify the configuration of this host's master with --config"),
+        (Some(path), _) => ConfigFile::read(path)?.parse(MasterConfig::parse)?,
+        (None, Some(data_dir)) => {
+            up::last_master_config(&UpConfig { data_dir: data_dir.clone(), ..UpConfig::default() })
+        }
+        (None, None) => {
+            installed_master().context("specify the configuration of this host's master with --config")?
+        }
     };
     let path = xebec_master::write_kubeconfig(&config, args.output.as_deref()).await?;
     println!("{}", path.display());
     Ok(())
+}
+
+/// The master that one of the package's services runs.
+fn installed_master() -> anyhow::Result<MasterConfig> {
+    let config = ConfigFile::read(UP_CONFIG.as_ref())?.parse(UpConfig::parse)?;
+    if up::has_run(&config) {
+        return Ok(up::last_master_config(&config));
+    }
+    ConfigFile::read(MASTER_CONFIG.as_ref())?.parse(MasterConfig::parse)
 }

@@ -1,21 +1,28 @@
 //! The `xebec` binary. It runs the component that its first argument names. Called as `xctl` it is the
 //! command line client. The container shim starts before any thread does.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory as _, Parser};
 use tokio_util::sync::CancellationToken;
 
+mod address_change;
+mod config_file;
 mod drain;
 mod host_address;
 mod image;
+mod join;
 mod kubeconfig;
+mod master;
+mod private_file;
 mod process;
+mod systemd;
 mod trim_memory;
 mod up;
 
-use process::WorkerThreads;
+use config_file::ConfigFile;
+use process::{WorkerThreads, environment_variable};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -41,6 +48,8 @@ enum XebecCommand {
     Kubeconfig(kubeconfig::KubeconfigArgs),
     /// Run a whole cluster in one process: one master, one node.
     Up(up::UpArgs),
+    /// Make this host a node or a master of a cluster. `xctl token create` prints the arguments.
+    Join(join::JoinArgs),
     /// Run a node's agent.
     Node {
         /// The TOML configuration file.
@@ -62,6 +71,9 @@ enum XebecCommand {
     /// Pull, pack, import, list and remove container images.
     #[command(subcommand)]
     Image(image::ImageCommand),
+    /// Write the man pages of xebec and xctl into a folder.
+    #[command(hide = true)]
+    ManPages { dir: PathBuf },
     /// Run the command line client, also available as `xctl`.
     #[command(disable_help_flag = true)]
     Ctl {
@@ -84,7 +96,7 @@ fn main() -> ExitCode {
     }
     match XebecCommand::parse() {
         XebecCommand::Master { config } => {
-            process::run("master", WorkerThreads::Two, |stop| run_master(config, stop))
+            process::run("master", WorkerThreads::Two, |stop| master::run(config, stop))
         }
         XebecCommand::Kubeconfig(args) => {
             process::run("kubeconfig", WorkerThreads::Two, |_| kubeconfig::run(args))
@@ -99,6 +111,8 @@ fn main() -> ExitCode {
         XebecCommand::Ingress => process::run("ingress", WorkerThreads::ByCores, run_ingress),
         XebecCommand::Dns => process::run("dns", WorkerThreads::Two, run_dns),
         XebecCommand::Image(command) => process::exit_code(image::run(command)),
+        XebecCommand::Join(args) => process::run("join", WorkerThreads::Two, |stop| join::run(args, stop)),
+        XebecCommand::ManPages { dir } => process::exit_code(write_man_pages(&dir)),
         XebecCommand::Ctl { args } => xctl(args.into_iter().map(Into::into).collect()),
     }
 }
@@ -107,37 +121,15 @@ fn xctl(args: Vec<std::ffi::OsString>) -> ExitCode {
     xebec_ctl::main(std::iter::once("xctl".into()).chain(args))
 }
 
-/// Raises the limit of open files, because every client connection needs one and the usual limit is
-/// 1024. Do not call it in a process that starts containers, which would inherit the limit.
-fn raise_open_file_limit() {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-    if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        // If this fails, the master accepts fewer connections.
-        let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
-    }
-}
-
-async fn run_master(config: PathBuf, stop: CancellationToken) -> anyhow::Result<()> {
-    // The store contains Secrets, and its library creates world-readable files.
-    nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o077));
-    raise_open_file_limit();
-    let config = xebec_master::MasterConfig::load(&config)?;
-    // A system service may start before the host's network.
-    if let Ok(address) = config.client_address.parse::<std::net::SocketAddr>()
-        && stop.run_until_cancelled(host_address::wait_for_network(address.ip())).await.is_none()
-    {
-        return Ok(());
-    }
-    Ok(xebec_master::run(config, stop).await?)
+fn write_man_pages(dir: &Path) -> anyhow::Result<()> {
+    clap_mangen::generate_to(XebecCommand::command(), dir)?;
+    Ok(clap_mangen::generate_to(xebec_ctl::command(), dir)?)
 }
 
 async fn run_node(config: PathBuf, stop: CancellationToken) -> anyhow::Result<()> {
-    Ok(xebec_agent::run(xebec_agent::AgentConfig::load(&config)?, stop).await?)
-}
-
-#[allow(clippy::disallowed_methods, reason = "a pod is configured by its environment")]
-fn environment_variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
+    let agent = async |config, stop| Ok(xebec_agent::run(config, stop).await?);
+    address_change::run_configured(&ConfigFile::read(&config)?, xebec_agent::AgentConfig::parse, stop, agent)
+        .await
 }
 
 async fn run_proxy(stop: CancellationToken) -> anyhow::Result<()> {

@@ -73,6 +73,11 @@ pub(crate) fn block_on(
     outcome
 }
 
+#[allow(clippy::disallowed_methods, reason = "the binary passes the environment to its components")]
+pub(crate) fn environment_variable(name: &str) -> Option<String> {
+    std::env::var(name).ok()
+}
+
 /// Converts an outcome to an exit code, and prints an error to stderr.
 pub(crate) fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
     match outcome {

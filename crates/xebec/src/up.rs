@@ -1,11 +1,9 @@
-//! `xebec up`: a whole cluster in one process, one master and one node, for a laptop.
-//!
-//! Both use the host's address. When the address changes, both stop cleanly and the process restarts
-//! with the new one. Pods keep running.
+//! `xebec up`: a whole cluster in one process, one master and one node.
+
+mod config;
 
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,11 +13,12 @@ use xebec_client::{Client, Reason};
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
-use crate::host_address::{self, HostAddress};
+pub(crate) use self::config::UpConfig;
+use crate::address_change::follow_host_address;
+use crate::config_file::ConfigFile;
+use crate::private_file::write_private;
+use crate::{host_address, systemd};
 
-/// The ports of the master.
-const CLIENT_PORT: u16 = 6443;
-const PEER_PORT: u16 = 6444;
 /// The lifetime of the node's join token, in seconds.
 const TOKEN_SECONDS: u32 = 600;
 /// How long the master may take to write the kubeconfig, and to publish its address.
@@ -32,9 +31,12 @@ const ADDRESS_FILE: &str = "address";
 /// The arguments of `xebec up`.
 #[derive(clap::Args)]
 pub(crate) struct UpArgs {
-    /// The folder for all data of the cluster.
-    #[arg(long, default_value = "/var/lib/xebec")]
-    data_dir: PathBuf,
+    /// A TOML configuration file. The other flags override it.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The folder for all data of the cluster. By default, /var/lib/xebec.
+    #[arg(long)]
+    data_dir: Option<PathBuf>,
     /// A folder of image archives that are imported at start.
     #[arg(long)]
     images: Option<PathBuf>,
@@ -45,69 +47,57 @@ pub(crate) struct UpArgs {
     /// The address to advertise. By default, waits for the host's address and follows its changes.
     #[arg(long)]
     address: Option<IpAddr>,
+    /// The addresses of pods in a new cluster. By default, 10.42.0.0/16.
+    #[arg(long, value_name = "CIDR")]
+    pod_cidr: Option<String>,
+    /// The addresses of Services in a new cluster, a /16. By default, 10.43.0.0/16.
+    #[arg(long, value_name = "CIDR")]
+    service_cidr: Option<String>,
+}
+
+impl UpArgs {
+    /// The settings of the file, if any, overridden by the flags.
+    fn into_config(self) -> Result<UpConfig> {
+        let mut config = match &self.config {
+            Some(path) => ConfigFile::read(path)?.parse(UpConfig::parse)?,
+            None => UpConfig::default(),
+        };
+        config.data_dir = self.data_dir.unwrap_or(config.data_dir);
+        config.address = self.address.or(config.address);
+        config.images_dir = self.images;
+        config.registries_file = self.registries;
+        config.cluster.pod_cidr = self.pod_cidr.or(config.cluster.pod_cidr);
+        config.cluster.service_cidr = self.service_cidr.or(config.cluster.service_cidr);
+        config.check().map_err(anyhow::Error::msg)?;
+        Ok(config)
+    }
 }
 
 /// Runs the master and the node until `stop`, or until one of them fails.
 pub(crate) async fn run(args: UpArgs, stop: CancellationToken) -> Result<()> {
-    let Some(address) = args.address else {
-        let Some(address) = stop.run_until_cancelled(host_address::wait_for_address()).await else {
-            return Ok(());
-        };
-        return run_until_address_changes(&args, address, stop).await;
-    };
-    run_at(&args, address, stop).await
-}
-
-/// Runs both until the host's address changes, then restarts the process.
-async fn run_until_address_changes(
-    args: &UpArgs,
-    address: HostAddress,
-    stop: CancellationToken,
-) -> Result<()> {
-    let restart = stop.child_token();
-    let watch_address = async {
-        let next = IpAddr::from(host_address::next_address(address).await);
-        let address = IpAddr::from(address);
-        tracing::warn!(%address, %next, "host address changed: restarting the master and the node; pods keep running");
-        restart.cancel();
-        std::future::pending::<()>().await;
-    };
-    tokio::select! {
-        outcome = run_at(args, address.into(), restart.clone()) => outcome?,
-        () = watch_address => {}
+    let config = args.into_config()?;
+    match config.address {
+        Some(address) => run_at(&config, address, stop).await,
+        None => follow_host_address(stop, async |address, stop| run_at(&config, address, stop).await).await,
     }
-    if restart.is_cancelled() && !stop.is_cancelled() { Err(restart_process()) } else { Ok(()) }
 }
 
-/// Replaces this process with a new one of the same program. Returns only if that fails.
-fn restart_process() -> anyhow::Error {
-    // After an upgrade, the running binary's path may no longer exist.
-    let program = std::env::current_exe().ok().filter(|path| path.exists());
-    let mut args = std::env::args_os();
-    let mut command = std::process::Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
-    command.arg0(args.next().unwrap_or_else(|| "xebec".into())).args(args);
-    anyhow::Error::new(command.exec()).context("failed to restart at the new address: run `xebec up` again")
+/// Whether `xebec up` has run with this configuration's data folder.
+pub(crate) fn has_run(config: &UpConfig) -> bool {
+    config.data_dir.join(ADDRESS_FILE).exists()
 }
 
-async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Result<()> {
-    let data_dir = &args.data_dir;
-    let kubeconfig = kubeconfig_path(data_dir);
-    let master = master_config_at(data_dir, address);
-    let node = xebec_agent::AgentConfig {
-        name: "n1".to_owned(),
-        data_dir: data_dir.join("node"),
-        address,
-        masters: vec![master.client_address.clone()],
-        token_file: Some(data_dir.join("token")),
-        images_dir: args.images.clone(),
-        registries: Default::default(),
-        registries_file: args.registries.clone(),
-        network: Default::default(),
-        labels: Default::default(),
-        system_reserved: Default::default(),
-        eviction: xebec_agent::EvictionConfig::for_shared_disk(),
-        pod_pids_limit: xebec_agent::DEFAULT_POD_PIDS_LIMIT,
-    };
+/// The configuration of the master at the address of its last run.
+pub(crate) fn last_master_config(config: &UpConfig) -> xebec_master::MasterConfig {
+    let text = std::fs::read_to_string(config.data_dir.join(ADDRESS_FILE)).unwrap_or_default();
+    // Earlier versions did not record the address, and used the one at their start.
+    config.master_at(text.trim().parse().unwrap_or_else(|_| host_address::current_address()))
+}
+
+async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> Result<()> {
+    let (data_dir, kubeconfig) = (&config.data_dir, config.kubeconfig_path());
+    let master = config.master_at(address);
+    let node = config.node_at(address).map_err(anyhow::Error::msg)?;
     // The user may share this folder, so keep the permissions of an existing one. The master and
     // the node restrict their own subfolders.
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
@@ -132,31 +122,6 @@ async fn run_at(args: &UpArgs, address: IpAddr, stop: CancellationToken) -> Resu
     }
 }
 
-/// The configuration of the master that last ran with this data folder.
-pub(crate) fn master_config(data_dir: &Path) -> xebec_master::MasterConfig {
-    let text = std::fs::read_to_string(data_dir.join(ADDRESS_FILE)).unwrap_or_default();
-    // Earlier versions did not record the address, and used the one at their start.
-    master_config_at(data_dir, text.trim().parse().unwrap_or_else(|_| host_address::current_address()))
-}
-
-fn master_config_at(data_dir: &Path, address: IpAddr) -> xebec_master::MasterConfig {
-    xebec_master::MasterConfig {
-        name: "m1".to_owned(),
-        data_dir: data_dir.join("master"),
-        client_address: std::net::SocketAddr::new(address, CLIENT_PORT).to_string(),
-        peer_address: std::net::SocketAddr::new(address, PEER_PORT).to_string(),
-        bootstrap: true,
-        join: Vec::new(),
-        token_file: None,
-        admin_kubeconfig: Some(kubeconfig_path(data_dir)),
-        cluster: xebec_master::config::ClusterConfig::default(),
-    }
-}
-
-fn kubeconfig_path(data_dir: &Path) -> PathBuf {
-    data_dir.join("admin.kubeconfig")
-}
-
 async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: CancellationToken) -> Result<()> {
     let prepared = stop.run_until_cancelled(async {
         match &node.token_file {
@@ -171,6 +136,7 @@ async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: Cance
         Some(prepared) => prepared?,
         None => return Ok(()),
     }
+    systemd::notify_ready();
     Ok(xebec_agent::run(node, stop).await?)
 }
 
@@ -216,12 +182,4 @@ async fn create_join_token(kubeconfig: &Path, path: &Path) -> Result<()> {
     let channel = client.channel().await?;
     let token = ClusterClient::new(channel).create_token(request).await?.into_inner().token;
     write_private(path, &token)
-}
-
-fn write_private(path: &Path, text: &str) -> Result<()> {
-    use std::io::Write;
-    use std::os::unix::fs::OpenOptionsExt;
-    let mut options = std::fs::OpenOptions::new();
-    let file = options.write(true).create(true).truncate(true).mode(0o600).open(path);
-    file.and_then(|mut file| file.write_all(text.as_bytes())).with_context(|| path.display().to_string())
 }

@@ -1,0 +1,75 @@
+//! What differs between a host that joins as a node and one that joins as a master.
+
+use std::path::Path;
+
+use anyhow::Result;
+use xebec_agent::AgentConfig;
+use xebec_master::MasterConfig;
+
+use crate::config_file::{ConfigParser, MASTER_CONFIG, NODE_CONFIG};
+use crate::master::{CLIENT_PORT, PEER_PORT};
+use crate::systemd::SystemdService;
+
+/// A role in the cluster, implemented by its configuration.
+pub(super) trait HostRole: Sized {
+    /// The role's name, which is also its subcommand.
+    const NAME: &str;
+    const SERVICE: SystemdService;
+    /// The configuration file that the service reads.
+    const CONFIG_PATH: &str;
+    /// The text of that file in the package.
+    const TEMPLATE: &str;
+    const PARSER: ConfigParser<Self>;
+
+    /// The keys for this host's address and those of the masters.
+    fn address_keys(address: &str, masters: Vec<String>) -> Vec<(&'static str, toml::Value)>;
+
+    fn token_file(&self) -> Option<&Path>;
+
+    /// Whether the data folder belongs to a cluster.
+    fn has_joined(&self) -> Result<bool>;
+}
+
+impl HostRole for AgentConfig {
+    const NAME: &str = "node";
+    const SERVICE: SystemdService = SystemdService("xebec-node.service");
+    const CONFIG_PATH: &str = NODE_CONFIG;
+    const TEMPLATE: &str = include_str!("../../../../packaging/config/node.toml");
+    const PARSER: ConfigParser<Self> = Self::parse;
+
+    fn address_keys(address: &str, masters: Vec<String>) -> Vec<(&'static str, toml::Value)> {
+        vec![("address", address.into()), ("masters", masters.into())]
+    }
+
+    fn token_file(&self) -> Option<&Path> {
+        self.token_file.as_deref()
+    }
+
+    fn has_joined(&self) -> Result<bool> {
+        Ok(self.data_dir.exists() && !xebec_agent::needs_token(self)?)
+    }
+}
+
+impl HostRole for MasterConfig {
+    const NAME: &str = "master";
+    const SERVICE: SystemdService = SystemdService("xebec-master.service");
+    const CONFIG_PATH: &str = MASTER_CONFIG;
+    const TEMPLATE: &str = include_str!("../../../../packaging/config/master.toml");
+    const PARSER: ConfigParser<Self> = Self::parse;
+
+    fn address_keys(address: &str, masters: Vec<String>) -> Vec<(&'static str, toml::Value)> {
+        vec![
+            ("client_address", format!("{address}:{CLIENT_PORT}").into()),
+            ("peer_address", format!("{address}:{PEER_PORT}").into()),
+            ("join", masters.into()),
+        ]
+    }
+
+    fn token_file(&self) -> Option<&Path> {
+        self.token_file.as_deref()
+    }
+
+    fn has_joined(&self) -> Result<bool> {
+        Ok(xebec_master::is_member(self)?)
+    }
+}

@@ -1,0 +1,46 @@
+//! `xebec master`: prepares the process and runs a master in it.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use anyhow::Result;
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::stat::{Mode, umask};
+use tokio_util::sync::CancellationToken;
+use xebec_master::MasterConfig;
+
+use crate::config_file::ConfigFile;
+use crate::{address_change, host_address};
+
+/// The usual port of the API.
+pub(crate) const CLIENT_PORT: u16 = 6443;
+/// The usual port for other masters.
+pub(crate) const PEER_PORT: u16 = 6444;
+
+/// Runs the master of a configuration file until `stop`.
+pub(crate) async fn run(config: PathBuf, stop: CancellationToken) -> Result<()> {
+    // The store contains Secrets, and its library creates world-readable files.
+    umask(Mode::from_bits_truncate(0o077));
+    raise_open_file_limit();
+    address_change::run_configured(&ConfigFile::read(&config)?, MasterConfig::parse, stop, run_when_connected)
+        .await
+}
+
+async fn run_when_connected(config: MasterConfig, stop: CancellationToken) -> Result<()> {
+    // A system service may start before the host's network.
+    if let Ok(address) = config.client_address.parse::<SocketAddr>()
+        && stop.run_until_cancelled(host_address::wait_for_network(address.ip())).await.is_none()
+    {
+        return Ok(());
+    }
+    Ok(xebec_master::run(config, stop).await?)
+}
+
+/// Raises the limit of open files, because every client connection needs one and the usual limit is
+/// 1024. Do not call it in a process that starts containers, which would inherit the limit.
+fn raise_open_file_limit() {
+    if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        // If this fails, the master accepts fewer connections.
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
+    }
+}

@@ -1,0 +1,135 @@
+//! The settings of `xebec up`, from which it derives those of its master and its node.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use xebec_agent::{AgentConfig, EvictionConfig};
+use xebec_api::config_text;
+use xebec_master::MasterConfig;
+use xebec_master::config::ClusterConfig;
+
+use crate::master::{CLIENT_PORT, PEER_PORT};
+
+/// The configuration of a cluster in one process.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct UpConfig {
+    pub(crate) data_dir: PathBuf,
+    /// `None` follows the host's address.
+    pub(crate) address: Option<IpAddr>,
+    pub(crate) admin_kubeconfig: Option<PathBuf>,
+    pub(crate) cluster: ClusterConfig,
+    /// Any keys of a node's configuration, except those that tie it to the master.
+    pub(crate) node: toml::Table,
+    /// The flag that overrides `node.images_dir`.
+    #[serde(skip)]
+    pub(crate) images_dir: Option<PathBuf>,
+    /// The flag that overrides `node.registries_file`.
+    #[serde(skip)]
+    pub(crate) registries_file: Option<PathBuf>,
+}
+
+impl Default for UpConfig {
+    fn default() -> Self {
+        Self {
+            data_dir: "/var/lib/xebec".into(),
+            address: None,
+            admin_kubeconfig: None,
+            cluster: ClusterConfig::default(),
+            node: toml::Table::new(),
+            images_dir: None,
+            registries_file: None,
+        }
+    }
+}
+
+impl UpConfig {
+    pub(crate) fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
+        let config: Self = config_text::parse(text, lookup)?;
+        config.check()?;
+        Ok(config)
+    }
+
+    /// Finds errors before the host has an address.
+    pub(super) fn check(&self) -> Result<(), String> {
+        self.cluster.check()?;
+        self.node_at(Ipv4Addr::LOCALHOST.into()).map(drop)
+    }
+
+    pub(super) fn kubeconfig_path(&self) -> PathBuf {
+        self.admin_kubeconfig.clone().unwrap_or_else(|| self.data_dir.join("admin.kubeconfig"))
+    }
+
+    pub(super) fn master_at(&self, address: IpAddr) -> MasterConfig {
+        MasterConfig {
+            name: "m1".to_owned(),
+            data_dir: self.data_dir.join("master"),
+            client_address: SocketAddr::new(address, CLIENT_PORT).to_string(),
+            peer_address: SocketAddr::new(address, PEER_PORT).to_string(),
+            bootstrap: true,
+            join: Vec::new(),
+            token_file: None,
+            admin_kubeconfig: Some(self.kubeconfig_path()),
+            cluster: self.cluster.clone(),
+        }
+    }
+
+    pub(super) fn node_at(&self, address: IpAddr) -> Result<AgentConfig, String> {
+        let node = self.parse_node_table()?;
+        let has_thresholds = self.node.contains_key("eviction");
+        let node = AgentConfig {
+            data_dir: self.data_dir.join("node"),
+            address,
+            masters: vec![SocketAddr::new(address, CLIENT_PORT).to_string()],
+            token_file: Some(self.data_dir.join("token")),
+            images_dir: self.images_dir.clone().or(node.images_dir),
+            registries_file: self.registries_file.clone().or(node.registries_file),
+            eviction: if has_thresholds { node.eviction } else { EvictionConfig::for_shared_disk() },
+            ..node
+        };
+        node.check().map_err(|message| format!("node.{message}"))?;
+        Ok(node)
+    }
+
+    /// Reads `[node]`, with placeholders for the keys that [`Self::node_at`] sets.
+    fn parse_node_table(&self) -> Result<AgentConfig, String> {
+        let mut table = toml::toml! {
+            data_dir = ""
+            address = "0.0.0.0"
+            masters = []
+            token_file = ""
+        };
+        if let Some(key) = table.keys().find(|key| self.node.contains_key(*key)) {
+            return Err(format!("node.{key}: `xebec up` sets this key itself: remove it"));
+        }
+        table.insert("name".into(), "n1".into());
+        table.extend(self.node.clone());
+        table.try_into().map_err(|error| format!("[node]: {}", error.to_string().trim().replace('\n', " ")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Result<UpConfig, String> {
+        UpConfig::parse(text, &|_| None)
+    }
+
+    #[test]
+    fn node_table_takes_the_keys_of_a_node() {
+        let config = parse("data_dir = '/d'\n[node]\nname = 'web'\npod_pids_limit = 7").expect("is valid");
+        let node = config.node_at([10, 0, 0, 1].into()).expect("is valid");
+        assert_eq!((node.name.as_str(), node.pod_pids_limit), ("web", 7));
+        assert_eq!((node.data_dir, node.masters), ("/d/node".into(), vec!["10.0.0.1:6443".to_owned()]));
+    }
+
+    #[test]
+    fn errors_name_the_key() {
+        let texts =
+            ["node.masters = []", "node.pod_pids_limit = 0", "node.labels = 1", "cluster.pod_cidr = 'x'"];
+        let errors = texts.map(|text| parse(text).expect_err("is invalid") + "\n");
+        expect_test::expect![[""]].assert_eq(&errors.concat());
+    }
+}
