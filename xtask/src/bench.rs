@@ -3,27 +3,17 @@
 
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
-use cargo_metadata::MetadataCommand;
+use anyhow::Result;
 
-const TRIPLE: &str = "x86_64-unknown-linux-gnu";
+use crate::commands::{WorkspaceDirs, build_release, run_checked};
 
 /// Builds the binaries and runs the bench with `args`.
 ///
 /// # Errors
 /// When the build or the bench fails.
 pub(crate) fn run(args: &[String]) -> Result<()> {
-    let build = ["build", "--release", "--locked", "--package", "xebec", "--package", "xebec-bench"];
-    run_checked(Command::new("cargo").args(build))?;
-    let target = MetadataCommand::new().no_deps().exec().context("cargo metadata")?.target_directory;
-    let release = target.join(TRIPLE).join("release");
+    let release = build_release(&WorkspaceDirs::locate()?.target, &["xebec", "xebec-bench"])?;
     run_checked(
         Command::new(release.join("xebec-bench")).arg("--xebec").arg(release.join("xebec")).args(args),
     )
-}
-
-fn run_checked(command: &mut Command) -> Result<()> {
-    let status = command.status().with_context(|| format!("{}", command.get_program().display()))?;
-    ensure!(status.success(), "{} failed", command.get_program().display());
-    Ok(())
 }

@@ -3,7 +3,9 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
 mod bench;
+mod commands;
 mod facts;
+mod package;
 mod verify;
 
 use std::process::ExitCode;
@@ -17,6 +19,10 @@ enum Task {
     Verify,
     /// Regenerate the table of Kubernetes' types and fields. Needs `go` and the network.
     Facts,
+    /// Make the Debian package and the tar archive in target/package.
+    Package(package::PackageArgs),
+    /// Install, upgrade, reboot and remove the packages on two virtual hosts. Needs root.
+    HostTest(package::PackageArgs),
     /// Measure speed and size of the release binary, beside its peers. Needs root.
     Bench {
         /// Arguments of `xebec-bench`: subjects, --rounds, --seconds.
@@ -29,6 +35,8 @@ fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Verify => verify::run(),
         Task::Facts => facts::run(),
+        Task::Package(args) => package::run(args).map(drop),
+        Task::HostTest(args) => package::test_on_hosts(args),
         Task::Bench { args } => bench::run(&args),
     };
     match outcome {

@@ -1,0 +1,29 @@
+#!/bin/sh
+# Installs Xebec below /usr/local. Run it as root.
+#
+#   install.sh            installs or upgrades; pods keep running
+#   install.sh --remove   stops everything and removes the programs; the data stays
+#   install.sh --purge    also deletes the configuration, the data and the backups
+set -eu
+
+case ${1:-} in
+'' | --remove | --purge) ;;
+*) sed -n '2,6s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
+esac
+[ "$(id -u)" = 0 ] || { echo "error: run this as root" >&2 && exit 1; }
+cd "$(dirname "$0")"
+umask 022
+
+if [ -z "${1:-}" ]; then
+    find usr ! -type d | while read -r file; do
+        mkdir -p "/${file%/*}"
+        # A running binary cannot be overwritten, only replaced.
+        cp --no-dereference --remove-destination "$file" "/$file"
+    done
+    sh hooks/postinst configure
+else
+    [ ! -e /usr/local/bin/xebec ] || sh hooks/prerm remove
+    find usr ! -type d -printf '/%p\n' | xargs rm -f
+    rm -rf /usr/local/share/xebec /usr/local/share/doc/xebec
+    sh hooks/postrm "${1#--}"
+fi

@@ -1,0 +1,194 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034  # the guests expand the commands, and host-test.sh reads HOST_CASES
+# The cases of scripts/host-test.sh. Each one builds on those before it.
+
+HOST_CASES=(
+    package_serves_a_web_page_in_five_commands
+    wrong_token_changes_nothing
+    second_host_joins_by_the_printed_command
+    pods_have_their_cgroup_settings
+    restart_keeps_the_pods
+    firewall_policy_drop_cuts_nothing_off
+    package_upgrade_keeps_the_pods
+    service_takes_a_backup
+    reboot_stops_pods_gracefully_and_brings_them_back
+    second_master_joins_and_leaves
+    removal_keeps_only_the_data
+    purge_leaves_nothing
+    archive_upgrades_the_released_binary
+    archive_purge_leaves_nothing
+)
+
+serves_port_80() { [ "$(curl -sS --max-time 10 "http://127.0.0.1:808$1")" = welcome ]; }
+
+# Each pod of the DaemonSet calls the other directly, and the Service by name. Both see its own address.
+pods_reach_each_other() {
+    on 1 bash -eux <<'EOF'
+set -- $(xctl get pods -l app=peer -o jsonpath='{.items[*].metadata.name} {.items[*].status.podIP}')
+[ $# = 4 ]
+seen_as() { xctl exec "$1" -- sh -c "for host in $2 nginx; do busybox timeout 20 wget -qO- \$host/cgi-bin/peer; done" | xargs; }
+[ "$(seen_as "$1" "$4")" = "$3 $3" ]
+[ "$(seen_as "$2" "$3")" = "$4 $4" ]
+EOF
+}
+
+await_all_answers() {
+    await "the pods reach each other" pods_reach_each_other
+    await "guest 1 serves port 80" serves_port_80 1
+    await "guest 2 serves port 80" serves_port_80 2
+}
+
+web_server_pids() { on "$1" 'pgrep -f "^/bin/sh /serve"'; }
+
+# keeps_the_pods COMMAND: runs it on both guests.
+keeps_the_pods() {
+    local before
+    before=$(web_server_pids 1 && web_server_pids 2)
+    on 1 "$1"
+    on 2 "$1"
+    await_all_answers
+    [ "$(web_server_pids 1 && web_server_pids 2)" = "$before" ] || die "a container was restarted"
+}
+
+assert_nothing_runs() {
+    local leftovers
+    leftovers=$(on "$1" bash <<'EOF'
+pgrep -af 'xebec|httpd'
+{ cat /proc/mounts; ip link; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|10\.4[23]\.'
+ip rule | grep fwmark
+find /sys/fs/cgroup /run -name '*xebec*' ! -path '/run/systemd/*'
+EOF
+    )
+    [ -z "$leftovers" ] || die "left behind: $leftovers"
+}
+
+assert_no_files() { on "$1" '! find /etc /usr /var/lib -name "*xebec*" -o -name "*xctl*" | grep . >&2'; }
+
+package_serves_a_web_page_in_five_commands() {
+    on 1 apt-get install ./xebec.deb
+    on 1 systemctl enable --now xebec
+    on 1 xctl create deployment nginx --image=nginx
+    on 1 xctl expose deployment nginx --port=80 --type=LoadBalancer
+    await "port 80 answers" on 1 'curl -sS --max-time 10 localhost | grep welcome'
+}
+
+wrong_token_changes_nothing() {
+    on 2 apt-get install ./xebec.deb
+    local output
+    if output=$(on 2 "$(on 1 xctl token create --print-join-command)0" 2>&1); then die "the host joined"; fi
+    [[ $output == *'xebec-node.service failed: join: '*token* ]] || die "unclear error: $output"
+    on 2 'cmp /etc/xebec/node.toml /usr/share/xebec/node.toml; ! systemctl is-active xebec-node'
+}
+
+second_host_joins_by_the_printed_command() {
+    # `script` gives xctl a terminal.
+    on 2 "$(on 1 'script -qc "xctl token create" /dev/null' </dev/null | grep 'xebec join' | tr -d '\r')"
+    on 1 xctl apply -f - <<'EOF'
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: peer}
+spec:
+  selector: {matchLabels: {app: peer}}
+  template:
+    metadata: {labels: {app: peer}}
+    spec:
+      volumes: [{name: host, hostPath: {path: /var/tmp}}]
+      containers:
+      - name: web
+        image: nginx
+        resources: {limits: {memory: 64Mi}}
+        volumeMounts: [{name: host, mountPath: /host}]
+        # Longer than logind waits by default.
+        lifecycle: {preStop: {exec: {command: [sh, -c, "sleep 8; echo >/host/stopped"]}}}
+EOF
+    await_all_answers
+}
+
+pods_have_their_cgroup_settings() {
+    on 2 bash -eu <<'EOF'
+systemctl daemon-reload
+cd "/sys/fs/cgroup$(cut -d: -f3 "/proc/$(pgrep -ox httpd)/cgroup")"
+diff <(cat memory.max memory.swap.max memory.oom.group | xargs) <(echo 67108864 0 1) >&2
+# The service has no process but the agent.
+diff /sys/fs/cgroup/system.slice/xebec-node.service/cgroup.procs <(systemctl show -P MainPID xebec-node) >&2
+EOF
+}
+
+restart_keeps_the_pods() { keeps_the_pods 'systemctl try-restart xebec xebec-node'; }
+
+# As Docker and ufw leave a host, with only ssh and the masters' ports open.
+firewall_policy_drop_cuts_nothing_off() {
+    keeps_the_pods 'iptables -P FORWARD DROP
+        iptables -A INPUT -i lo -j ACCEPT
+        iptables -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+        iptables -A INPUT -p tcp -m multiport --dports 22,6443,6444 -j ACCEPT
+        iptables -P INPUT DROP'
+    on 1 iptables -S
+}
+
+package_upgrade_keeps_the_pods() {
+    keeps_the_pods 'agent() { systemctl show -P MainPID xebec xebec-node; }
+        before=$(agent); dpkg -i xebec.deb; [ "$(agent)" != "$before" ]'
+}
+
+service_takes_a_backup() {
+    on 1 'systemctl is-active xebec-backup.timer; systemctl start xebec-backup; ls /var/lib/xebec/backups/*'
+}
+
+reboot_stops_pods_gracefully_and_brings_them_back() {
+    local guest
+    for guest in 1 2; do on $guest test ! -e /var/tmp/stopped; done
+    reboot_guest 2 &
+    reboot_guest 1
+    wait $!
+    for guest in 1 2; do on $guest ls /var/tmp/stopped; done
+    await_all_answers
+}
+
+second_master_joins_and_leaves() {
+    on 2 "$(on 1 xctl token create --master --print-join-command) --name m2"
+    await "both masters vote" on 2 "xctl cluster status -o json | jq -e '[.masters[].voter] == [true, true]'"
+    on 2 'systemctl start xebec-backup; ls /var/lib/xebec/backups/*'
+    on 1 xctl cluster remove-master m2
+    on 2 systemctl disable --now xebec-master
+    await_all_answers
+}
+
+removal_keeps_only_the_data() {
+    on 1 apt-get remove -y xebec
+    assert_nothing_runs 1
+    on 1 'dpkg -i xebec.deb; systemctl enable --now xebec'
+    await_all_answers
+}
+
+purge_leaves_nothing() {
+    local guest
+    for guest in 1 2; do
+        on $guest 'iptables -P FORWARD DROP; apt-get purge -y xebec'
+        assert_nothing_runs $guest
+        assert_no_files $guest
+    done
+}
+
+archive_upgrades_the_released_binary() {
+    zstd -dc "$SHARED/released/2ec7fc9-xebec.zst" | on 2 install /dev/stdin /usr/local/bin/xebec
+    on 2 install -D /dev/stdin images/nginx.tar <"$WORK/nginx.tar"
+    on 2 'cat >/etc/systemd/system/xebec.service; iptables -P FORWARD ACCEPT; systemctl start xebec' \
+        <<<$'[Service]\nExecStart=/usr/local/bin/xebec up --images /root/images'
+    local before old_xctl='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
+    await "the release answers" on 2 "$old_xctl create deployment nginx --image=nginx"
+    await "its pod runs" on 2 "$old_xctl rollout status deployment/nginx"
+    before=$(web_server_pids 2)
+
+    on 2 'rm /etc/systemd/system/xebec.service; archive/install.sh; systemctl enable xebec'
+    on 2 xctl expose deployment nginx --port=80 --type=LoadBalancer
+    await "port 80 answers" serves_port_80 2
+    await "the old pod reaches its Service" on 2 xctl exec deployment/nginx -- wget -qO- nginx
+    [ "$(web_server_pids 2)" = "$before" ] || die "the container was restarted"
+}
+
+archive_purge_leaves_nothing() {
+    on 2 archive/install.sh --purge
+    assert_nothing_runs 2
+    assert_no_files 2
+}

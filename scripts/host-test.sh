@@ -1,0 +1,78 @@
+#!/usr/bin/env bash
+# Tries the packages on two stock Debian hosts with systemd, as docs/install.md describes.
+# `cargo xtask host-test` builds the packages and runs this script.
+#
+#   host-test.sh DEB ARCHIVE
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "$0")/lib.sh"
+# shellcheck source=scripts/guests.sh
+source "$ROOT/scripts/guests.sh"
+# shellcheck source=scripts/host-cases.sh
+source "$ROOT/scripts/host-cases.sh"
+
+[ $# = 2 ] || { usage && exit 2; }
+DEB=$1 ARCHIVE=$2
+need_root
+
+# The test runs in namespaces of its own: its ports are free, the guests reach nothing else, and
+# every process ends with it.
+if [ $$ != 1 ]; then
+    install_packages qemu-system-x86:qemu-system-x86_64 debootstrap:debootstrap openssh-client:ssh \
+        e2fsprogs:mkfs.ext4 zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
+    make_guest_image
+    exec unshare --net --pid --kill-child "$0" "$@"
+fi
+ip link set lo up
+unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
+WORK=$(mktemp -d)
+
+finish() {
+    local status=$? guest
+    if [ $status != 0 ]; then
+        for guest in 1 2; do
+            on $guest "journalctl -u 'xebec*' -n 60 --no-pager; xctl get pods -A -o wide" >&2 || true
+        done
+        echo "FAILED: $STEP" >&2
+    fi
+    rm -rf "$WORK"
+}
+trap finish EXIT
+trap 'exit 130' INT TERM
+
+# A mirror of Docker Hub whose `nginx` is busybox's web server. /cgi-bin/peer answers with the client's address.
+start_registry() {
+    local image=$WORK/image applet
+    mkdir -p "$image/bin" "$image/www/cgi-bin"
+    cp /bin/busybox "$image/bin"
+    for applet in sh httpd wget sleep cat; do ln -s busybox "$image/bin/$applet"; done
+    echo welcome >"$image/www/index.html"
+    # shellcheck disable=SC2016  # the web server sets the variable
+    printf '#!/bin/sh\necho\necho "$REMOTE_ADDR"\n' >"$image/www/cgi-bin/peer"
+    printf '#!/bin/sh\ntrap exit TERM\nhttpd -f -p 0.0.0.0:80 -h /www &\nwait\n' >"$image/serve"
+    chmod +x "$image/www/cgi-bin/peer" "$image/serve"
+    dpkg-deb --extract "$DEB" "$WORK/deb"
+    "$WORK/deb/usr/bin/xebec" image pack "$image" --name nginx --cmd=/serve --output "$WORK/nginx.tar"
+
+    echo "{version: 0.1, http: {addr: '127.0.0.1:5000'}, storage: {inmemory: {}}}" >"$WORK/registry.yml"
+    docker-registry serve "$WORK/registry.yml" >"$WORK/registry.log" 2>&1 &
+    await "the registry has the image" skopeo --insecure-policy copy --dest-tls-verify=false \
+        "oci-archive:$WORK/nginx.tar" docker://127.0.0.1:5000/library/nginx
+}
+
+copy_packages() {
+    local guest
+    for guest in 1 2; do
+        on $guest 'cat >xebec.deb' <"$DEB"
+        on $guest 'mkdir /etc/xebec; cat >/etc/xebec/registries.yaml' \
+            <<<'mirrors: {docker.io: {endpoint: ["http://10.0.2.2:5000"]}}'
+    done
+    on 2 'mkdir archive; tar -xz -C archive --strip-components=1' <"$ARCHIVE"
+}
+
+for name in start_registry boot_guests copy_packages "${HOST_CASES[@]}"; do
+    step "${name//_/ }"
+    "$name" >/dev/null
+    done_step
+done
+echo "all ${#HOST_CASES[@]} cases passed"

@@ -1,0 +1,37 @@
+//! Runs cargo and other programs for the tasks.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use cargo_metadata::MetadataCommand;
+
+const TRIPLE: &str = "x86_64-unknown-linux-gnu";
+
+/// The root of the checkout and cargo's target folder.
+pub(crate) struct WorkspaceDirs {
+    pub(crate) root: PathBuf,
+    pub(crate) target: PathBuf,
+}
+
+impl WorkspaceDirs {
+    pub(crate) fn locate() -> Result<Self> {
+        let metadata = MetadataCommand::new().no_deps().exec().context("cargo metadata")?;
+        Ok(Self { root: metadata.workspace_root.into(), target: metadata.target_directory.into() })
+    }
+}
+
+/// Builds packages with the release profile, and returns the folder of their binaries.
+pub(crate) fn build_release(target_dir: &Path, packages: &[&str]) -> Result<PathBuf> {
+    let packages = packages.iter().map(|name| format!("--package={name}"));
+    run_checked(Command::new("cargo").args(["build", "--release", "--locked"]).args(packages))?;
+    Ok(target_dir.join(TRIPLE).join("release"))
+}
+
+/// Runs a program that must succeed.
+pub(crate) fn run_checked(command: &mut Command) -> Result<()> {
+    let status =
+        command.status().with_context(|| format!("cannot run {}", command.get_program().display()))?;
+    ensure!(status.success(), "{} failed", command.get_program().display());
+    Ok(())
+}

@@ -1,0 +1,69 @@
+//! `cargo xtask package`: makes the Debian package and the tar archive from `packaging/`. Both have the same
+//! files and run the same hooks.
+
+mod file_tree;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Result;
+
+use self::file_tree::FileTree;
+use crate::commands::{WorkspaceDirs, build_release, run_checked};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The arguments of `package` and `host-test`.
+#[derive(clap::Args)]
+pub(crate) struct PackageArgs {
+    /// Package this binary instead of building one.
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+}
+
+/// Makes both files in `target/package`, and prints and returns their paths.
+pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
+    let dirs = WorkspaceDirs::locate()?;
+    let binary = match args.binary {
+        Some(binary) => binary,
+        None => build_release(&dirs.target, &["xebec"])?.join("xebec"),
+    };
+    let output = dirs.target.join("package");
+    let files = [make_deb(&dirs.root, &binary, &output)?, make_archive(&dirs.root, &binary, &output)?];
+    files.iter().for_each(|file| println!("{}", file.display()));
+    Ok(files)
+}
+
+/// `cargo xtask host-test`: tries both files on virtual hosts.
+pub(crate) fn test_on_hosts(args: PackageArgs) -> Result<()> {
+    run_checked(Command::new(WorkspaceDirs::locate()?.root.join("scripts/host-test.sh")).args(run(args)?))
+}
+
+fn make_deb(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
+    let tree = FileTree { checkout, root: &output.join("deb"), prefix: "usr" };
+    tree.create(binary, "DEBIAN")?;
+    // Debian sorts a version with `~` before the release.
+    let version = VERSION.replace('-', "~");
+    let control = fs::read_to_string(checkout.join("packaging/control"))?
+        .replace("@VERSION@", &version)
+        .replace("@SIZE_KIB@", &(tree.size_bytes()? / 1024).to_string());
+    fs::write(tree.root.join("DEBIAN/control"), control)?;
+    let deb = output.join(format!("xebec_{version}_amd64.deb"));
+    let flags = ["--root-owner-group", "-Zgzip", "-z6", "--build"];
+    run_checked(Command::new("dpkg-deb").args(flags).arg(tree.root).arg(&deb).stdout(std::io::stderr()))?;
+    fs::remove_dir_all(tree.root)?;
+    Ok(deb)
+}
+
+fn make_archive(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
+    let name = format!("xebec-{VERSION}-linux-amd64");
+    let tree = FileTree { checkout, root: &output.join(&name), prefix: "usr/local" };
+    tree.create(binary, "hooks")?;
+    fs::copy(checkout.join("packaging/install.sh"), tree.root.join("install.sh"))?;
+    let archive = output.join(format!("{name}.tar.gz"));
+    let flags = ["--owner=0", "--group=0", "--sort=name", "-czf"];
+    run_checked(Command::new("tar").args(flags).arg(&archive).arg(name).current_dir(output))?;
+    fs::remove_dir_all(tree.root)?;
+    Ok(archive)
+}
