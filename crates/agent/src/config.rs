@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::Deserialize;
-use xebec_api::{config_text, name, text_file};
+use xebec_api::{config_text, name};
 use xebec_runtime::image::RegistriesConfig;
 
-use crate::error::AgentError;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::network_config::NetworkConfig;
 use crate::node::system_reserved::SystemReserved;
@@ -63,17 +62,6 @@ fn default_pids_limit() -> i64 {
 }
 
 impl AgentConfig {
-    /// Reads and checks a file.
-    ///
-    /// # Errors
-    /// [`AgentError::Config`] naming the field.
-    pub fn load(path: &Path) -> Result<Self, AgentError> {
-        let bytes = std::fs::read(path).map_err(|source| AgentError::Io { path: path.to_owned(), source })?;
-        let config = text_file::decode(bytes).map_err(|error| error.to_string());
-        let config = config.and_then(|text| Self::parse(&text, &environment_variable));
-        config.map_err(|message| AgentError::Config { path: path.to_owned(), message })
-    }
-
     /// Parses and validates a configuration. `lookup` returns the values of `${NAME}`.
     ///
     /// # Errors
@@ -115,13 +103,10 @@ impl AgentConfig {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "the configuration may refer to environment variables")]
-fn environment_variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
 
     #[test]
@@ -220,37 +205,5 @@ mod tests {
         }
         nodes.sort();
         assert_eq!(nodes, ["single/n1", "three-masters/n1", "three-masters/n2"]);
-    }
-    #[test]
-    fn common_text_encodings_are_accepted() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("config.toml");
-        let text =
-            "name = \"n1\"\ndata_dir = \"/data\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n";
-        let load = |bytes: Vec<u8>| {
-            std::fs::write(&path, bytes).expect("written");
-            AgentConfig::load(&path)
-                .map_err(|error| error.to_string().replace(&path.display().to_string(), "config.toml"))
-        };
-        let clean = load(text.into()).expect("a valid configuration");
-        let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
-        let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in [
-            windows.into_bytes(),
-            utf16,
-            text.replace('\n', "\r").into_bytes(),
-            format!("{text} \t\n").into(),
-        ] {
-            assert_eq!(load(bytes), Ok(clean.clone()));
-        }
-        let quotes = text.replacen("\"n1\"", "“n1”", 1);
-        let output = load(quotes.into()).expect_err("typographic quotes");
-        assert!(output.starts_with("config.toml: line 1 (name = “n1”): "), "{output}");
-        assert!(output.ends_with("it has a typographic quote “ (U+201C): write \""), "{output}");
-        let output = load([b"# Gr\xfc\xdfe\n", text.as_bytes()].concat()).expect_err("a code page");
-        assert!(
-            output.starts_with("config.toml: line 1 is not UTF-8 (byte 0xfc): save the file as UTF-8"),
-            "{output}"
-        );
     }
 }

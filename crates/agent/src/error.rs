@@ -6,14 +6,6 @@ use std::path::PathBuf;
 /// A fatal error of the agent.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The configuration is invalid.
-    #[error("{path}: {message}")]
-    Config {
-        /// The file.
-        path: PathBuf,
-        /// Which field, and how to fix it.
-        message: String,
-    },
     /// A file cannot be read or written.
     #[error("{path}: {source}")]
     Io {

@@ -3,14 +3,13 @@
 mod cluster_config;
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
-use xebec_api::{config_text, text_file};
+use xebec_api::config_text;
 
 pub use self::cluster_config::ClusterConfig;
-use crate::error::MasterError;
 
 /// The configuration of a master.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -45,18 +44,6 @@ pub struct MasterConfig {
 }
 
 impl MasterConfig {
-    /// Reads and validates a configuration file.
-    ///
-    /// # Errors
-    /// [`MasterError::Config`] with the name of the invalid field.
-    pub fn load(path: &Path) -> Result<Self, MasterError> {
-        let bytes =
-            std::fs::read(path).map_err(|source| MasterError::Io { path: path.to_owned(), source })?;
-        let config = text_file::decode(bytes).map_err(|error| error.to_string());
-        let config = config.and_then(|text| Self::parse(&text, &environment));
-        config.map_err(|why| MasterError::Config { path: path.to_owned(), why })
-    }
-
     /// Parses and validates a configuration. `lookup` returns the values of `${NAME}`.
     ///
     /// # Errors
@@ -95,13 +82,10 @@ impl MasterConfig {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "configurations expand environment variables")]
-fn environment(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use xebec_apiserver::PodSecurityDefaults;
 
     use super::*;
@@ -187,36 +171,5 @@ mod tests {
         }
         masters.sort();
         assert_eq!(masters, ["single/m1", "three-masters/m1", "three-masters/m2", "three-masters/m3"]);
-    }
-    #[test]
-    fn common_encodings_and_line_endings_are_accepted() {
-        let folder = tempfile::tempdir().expect("temporary folder");
-        let path = folder.path().join("config.toml");
-        let text = "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"10.0.0.1:6443\"\npeer_address = \"10.0.0.1:6444\"\nbootstrap = true\n";
-        let load = |bytes: Vec<u8>| {
-            std::fs::write(&path, bytes).expect("written");
-            MasterConfig::load(&path)
-                .map_err(|error| error.to_string().replace(&path.display().to_string(), "config.toml"))
-        };
-        let clean = load(text.into()).expect("valid");
-        let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
-        let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in [
-            windows.into_bytes(),
-            utf16,
-            text.replace('\n', "\r").into_bytes(),
-            format!("{text} \t\n").into(),
-        ] {
-            assert_eq!(load(bytes), Ok(clean.clone()));
-        }
-        let quotes = text.replacen("\"m1\"", "“m1”", 1);
-        let error = load(quotes.into()).expect_err("typographic quotes");
-        assert!(error.starts_with("config.toml: line 1 (name = “m1”): "), "{error}");
-        assert!(error.ends_with("it has a typographic quote “ (U+201C): write \""), "{error}");
-        let error = load([b"# Gr\xfc\xdfe\n", text.as_bytes()].concat()).expect_err("a code page");
-        assert!(
-            error.starts_with("config.toml: line 1 is not UTF-8 (byte 0xfc): save the file as UTF-8"),
-            "{error}"
-        );
     }
 }

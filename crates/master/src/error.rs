@@ -6,14 +6,6 @@ use std::path::PathBuf;
 /// Why a master does not start, or stops. The message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum MasterError {
-    /// The configuration is invalid.
-    #[error("{path}: {why}")]
-    Config {
-        /// The file.
-        path: PathBuf,
-        /// The invalid field, and how to correct it.
-        why: String,
-    },
     /// A file cannot be read or written.
     #[error("{}", xebec_raft::describe_io_error(.path, .source))]
     Io {

@@ -102,13 +102,36 @@ mod tests {
     }
 
     #[test]
-    fn files_saved_on_windows_are_read() {
-        let file = tempfile::NamedTempFile::new().expect("tempfile");
-        let text = format!("\u{feff}{}", node_text("'10.0.0.1'"));
-        for bytes in [text.encode_utf16().flat_map(u16::to_le_bytes).collect(), text.into_bytes()] {
-            std::fs::write(&file, bytes).expect("write");
-            let config = ConfigFile::read(file.path()).and_then(|file| file.parse(AgentConfig::parse));
-            assert_eq!(config.expect("the file is valid").name, "n");
+    fn common_text_encodings_are_accepted() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("config.toml");
+        let text =
+            "name = \"n1\"\ndata_dir = \"/data\"\naddress = \"10.0.0.1\"\nmasters = [\"10.0.0.2:6443\"]\n";
+        let load = |bytes: Vec<u8>| {
+            std::fs::write(&path, bytes).expect("written");
+            ConfigFile::read(&path)
+                .and_then(|file| file.parse(AgentConfig::parse))
+                .map_err(|error| format!("{error:#}").replace(&path.display().to_string(), "config.toml"))
+        };
+        let clean = load(text.into()).expect("a valid configuration");
+        let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [
+            windows.into_bytes(),
+            utf16,
+            text.replace('\n', "\r").into_bytes(),
+            format!("{text} \t\n").into(),
+        ] {
+            assert_eq!(load(bytes), Ok(clean.clone()));
         }
+        let quotes = text.replacen("\"n1\"", "“n1”", 1);
+        let output = load(quotes.into()).expect_err("typographic quotes");
+        assert!(output.starts_with("config.toml: line 1 (name = “n1”): "), "{output}");
+        assert!(output.ends_with("it has a typographic quote “ (U+201C): write \""), "{output}");
+        let output = load([b"# Gr\xfc\xdfe\n", text.as_bytes()].concat()).expect_err("a code page");
+        assert!(
+            output.starts_with("config.toml: line 1 is not UTF-8 (byte 0xfc): save the file as UTF-8"),
+            "{output}"
+        );
     }
 }
