@@ -1,4 +1,4 @@
-//! Labels and annotations of Kubernetes that several parts of the cluster read.
+//! Labels, annotations and other names that several parts of the cluster read.
 
 /// The label of an EndpointSlice with the name of its Service.
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
@@ -20,3 +20,7 @@ pub const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 
 /// The condition of a Service whose load balancer does not serve all of its ports.
 pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";
+
+/// The tag of the image that each node makes from its own binary. It stays that of the first release, so that
+/// nodes of every release have the image that the masters ask for.
+pub const SYSTEM_IMAGE_TAG: &str = "0.1.0";

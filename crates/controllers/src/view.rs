@@ -105,7 +105,7 @@ impl Default for ClusterSettings {
             node_timeout: Duration::from_secs(5),
             eviction_timeout: Duration::from_secs(10),
             ca_pem: String::new(),
-            system_image: concat!("xebec.local/system:", env!("CARGO_PKG_VERSION")).to_owned(),
+            system_image: format!("xebec.local/system:{}", xebec_api::well_known::SYSTEM_IMAGE_TAG),
         }
     }
 }
