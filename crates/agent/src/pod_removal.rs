@@ -8,6 +8,7 @@ use std::{fs, io};
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
+use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
 use crate::error::AgentError;
 use crate::runtime::{CGROUP_PARENT, RUN_DIR};
@@ -39,7 +40,13 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
     for path in pod_mounts(&table, &data_dir) {
         unmount(&path).map_err(|errno| AgentError::Io { path, source: errno.into() })?;
     }
-    Ok(xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?)
+    xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
+    // Like a reboot, this ends a drain.
+    let path = DataDir::new(&data_dir).drain_marker();
+    match fs::remove_file(&path) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(AgentError::Io { path, source }),
+        _ => Ok(()),
+    }
 }
 
 /// The mount points of pods in a mount table, parents first.

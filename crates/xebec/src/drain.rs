@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use tokio_util::sync::CancellationToken;
 use xebec_agent::{DrainCommand, request_drain};
 
-use crate::image::NodeArgs;
+use crate::node_args::NodeArgs;
 
 /// The arguments of `xebec drain`.
 #[derive(clap::Args)]

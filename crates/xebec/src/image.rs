@@ -2,15 +2,15 @@
 
 #![allow(clippy::print_stdout, reason = "the command prints its result")]
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 use clap::Subcommand;
-use xebec_agent::{AgentConfig, load_registries};
+use xebec_agent::load_registries;
 use xebec_runtime::ImageInfo;
 use xebec_runtime::image::{ImagePuller, ImageStore, PackOptions, ProcessConfig, pack};
 
-use crate::config_file::ConfigFile;
+use crate::node_args::NodeArgs;
 use crate::process::{self, WorkerThreads};
 
 /// The subcommands of `xebec image`.
@@ -79,37 +79,6 @@ pub(crate) enum ImageCommand {
     },
 }
 
-/// Selects the node that a command works on.
-#[derive(clap::Args)]
-pub(crate) struct NodeArgs {
-    /// The data folder of the node, or of `xebec up`.
-    #[arg(long, default_value = "/var/lib/xebec")]
-    data_dir: PathBuf,
-    /// The node's TOML configuration file, for its data folder and its registries.
-    #[arg(long, conflicts_with = "data_dir")]
-    config: Option<PathBuf>,
-}
-
-impl NodeArgs {
-    fn load_config(&self) -> anyhow::Result<Option<AgentConfig>> {
-        self.config.as_deref().map(|path| ConfigFile::read(path)?.parse(AgentConfig::parse)).transpose()
-    }
-
-    pub(crate) fn node_dir(&self) -> anyhow::Result<PathBuf> {
-        Ok(self.load_config()?.map_or_else(|| node_dir(&self.data_dir), |config| config.data_dir))
-    }
-
-    fn open_store(&self) -> anyhow::Result<ImageStore> {
-        Ok(ImageStore::open(&self.node_dir()?)?)
-    }
-}
-
-/// `xebec up` keeps its node in a subfolder. Every node that has started has a folder `pki`.
-fn node_dir(data_dir: &Path) -> PathBuf {
-    let is_up_folder = data_dir.join("node/pki").is_dir() && !data_dir.join("pki").exists();
-    if is_up_folder { data_dir.join("node") } else { data_dir.to_owned() }
-}
-
 /// Runs an image command.
 pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
     match command {
@@ -128,7 +97,7 @@ pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
             println!("{name} {digest} {}", output.display());
         }
         ImageCommand::Import { archive, node } => {
-            for name in node.open_store()?.import(&archive, None)? {
+            for name in open_store(&node)?.import(&archive, None)? {
                 println!("{name}");
             }
         }
@@ -138,10 +107,10 @@ pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
                 pulled.context("the pull was interrupted")?
             })?;
         }
-        ImageCommand::Ls { node } => node.open_store()?.ls()?.iter().for_each(print_image),
-        ImageCommand::Prune { node } => node.open_store()?.prune()?.iter().for_each(print_image),
+        ImageCommand::Ls { node } => open_store(&node)?.ls()?.iter().for_each(print_image),
+        ImageCommand::Prune { node } => open_store(&node)?.prune()?.iter().for_each(print_image),
         ImageCommand::Rm { name, node } => {
-            let removed = node.open_store()?.rm(&name).with_context(|| format!("remove {name}"))?;
+            let removed = open_store(&node)?.rm(&name).with_context(|| format!("remove {name}"))?;
             if !removed {
                 bail!("image {name:?} not found: see `xebec image ls`");
             }
@@ -154,7 +123,7 @@ async fn pull(name: &str, registries_file: Option<PathBuf>, node: &NodeArgs) -> 
     let (inline, configured_file) =
         node.load_config()?.map(|config| (config.registries, config.registries_file)).unwrap_or_default();
     let registries = load_registries(inline, registries_file.or(configured_file).as_deref())?;
-    let puller = ImagePuller::new(node.open_store()?, registries);
+    let puller = ImagePuller::new(open_store(node)?, registries);
     let image = puller.pull(name, &[]).await.with_context(|| format!("failed to pull image {name:?}"))?;
     if image.pinned {
         tracing::warn!(
@@ -163,6 +132,10 @@ async fn pull(name: &str, registries_file: Option<PathBuf>, node: &NodeArgs) -> 
     }
     print_image(&image);
     Ok(())
+}
+
+fn open_store(node: &NodeArgs) -> anyhow::Result<ImageStore> {
+    Ok(ImageStore::open(&node.node_dir()?)?)
 }
 
 fn print_image(image: &ImageInfo) {

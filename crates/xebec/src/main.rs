@@ -9,12 +9,14 @@ use tokio_util::sync::CancellationToken;
 
 mod address_change;
 mod config_file;
+mod down;
 mod drain;
 mod host_address;
 mod image;
 mod join;
 mod kubeconfig;
 mod master;
+mod node_args;
 mod private_file;
 mod process;
 mod systemd;
@@ -58,6 +60,8 @@ enum XebecCommand {
     },
     /// Stop this host's pods gracefully, and take no new ones until --resume or a reboot.
     Drain(drain::DrainArgs),
+    /// Kill the pods of a stopped node, and remove their mounts, rules and links. The data stays.
+    Down(node_args::NodeArgs),
     /// Run a node's Service proxy (used by the kube-proxy pods). Configured by environment variables.
     Proxy {
         /// Remove the kernel state that a killed proxy left behind and the node's firewall rules, then exit.
@@ -105,6 +109,7 @@ fn main() -> ExitCode {
         XebecCommand::Node { config } => {
             process::run("node", WorkerThreads::Two, |stop| run_node(config, stop))
         }
+        XebecCommand::Down(node) => process::run("down", WorkerThreads::Two, |_| down::run(node)),
         XebecCommand::Drain(args) => process::run("drain", WorkerThreads::Two, |stop| drain::run(args, stop)),
         XebecCommand::Proxy { clean_up: false } => process::run("proxy", WorkerThreads::Two, run_proxy),
         XebecCommand::Proxy { clean_up: true } => process::exit_code(clean_up_proxy()),

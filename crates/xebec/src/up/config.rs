@@ -75,7 +75,7 @@ impl UpConfig {
         }
     }
 
-    pub(super) fn node_at(&self, address: IpAddr) -> Result<AgentConfig, String> {
+    pub(crate) fn node_at(&self, address: IpAddr) -> Result<AgentConfig, String> {
         let node = self.parse_node_table()?;
         let has_thresholds = self.node.contains_key("eviction");
         let node = AgentConfig {
