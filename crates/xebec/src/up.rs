@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Client, Reason};
+use xebec_client::Client;
+use xebec_master::MasterError;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
@@ -21,7 +22,7 @@ use crate::{host_address, systemd};
 
 /// The lifetime of the node's join token, in seconds.
 const TOKEN_SECONDS: u32 = 600;
-/// How long the master may take to write the kubeconfig, and to publish its address.
+/// How long the master may take to write the kubeconfig, or to answer.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between two checks of the master's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -98,6 +99,11 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     let (data_dir, kubeconfig) = (&config.data_dir, config.kubeconfig_path());
     let master = config.master_at(address);
     let node = config.node_at(address).map_err(anyhow::Error::msg)?;
+    // The networks cannot change once the cluster exists.
+    if !master.data_dir.exists() {
+        xebec_runtime::check_cluster_networks(master.cluster.pod_cidr(), master.cluster.service_cidr())
+            .await?;
+    }
     // The user may share this folder, so keep the permissions of an existing one. The master and
     // the node restrict their own subfolders.
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
@@ -113,8 +119,14 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     let mut master = xebec_master::run(master, master_stop.clone());
     let mut node = Box::pin(node);
     tokio::select! {
-        // The master ended without being stopped, so it failed.
-        ended = &mut master => Ok(ended?),
+        ended = &mut master => match ended {
+            Err(MasterError::Removed { .. }) => {
+                tracing::warn!("this host's master was removed from the cluster: running only the node");
+                node.await
+            }
+            // It ended without being stopped, so it failed.
+            ended => Ok(ended?),
+        },
         outcome = &mut node => {
             master.await?;
             outcome
@@ -127,7 +139,7 @@ async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: Cance
         match &node.token_file {
             Some(path) if xebec_agent::needs_token(&node)? => create_join_token(kubeconfig, path).await,
             _ => {
-                wait_until_master_is_published(&node).await;
+                wait_until_master_answers(&node).await;
                 Ok(())
             }
         }
@@ -140,30 +152,17 @@ async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: Cance
     Ok(xebec_agent::run(node, stop).await?)
 }
 
-/// Waits until the cluster has published the master's current address. The node's proxy reads it at
-/// its start and has no other way to find the master.
-async fn wait_until_master_is_published(node: &xebec_agent::AgentConfig) {
-    let master = &node.masters[0];
-    let is_published = async || -> Result<bool> {
-        match xebec_agent::client(node)?.find(("", "configmaps"), "kube-system", "masters").await {
-            Ok(masters) => Ok(masters.is_none_or(|masters| masters.text(&["data", "servers"]) == master)),
-            // A node can read only the objects that its pods use, and has no proxy pod yet.
-            Err(error) if error.reason == Reason::Forbidden => Ok(true),
-            Err(error) => Err(error.into()),
-        }
-    };
-    let published = async {
-        loop {
-            match is_published().await {
-                Ok(true) => return,
-                Ok(false) => {}
-                Err(error) => tracing::debug!(%error, "the master does not answer yet"),
-            }
+/// Lets a user run xctl as soon as the service has started.
+async fn wait_until_master_answers(node: &xebec_agent::AgentConfig) {
+    let ask = async || -> Result<_> { Ok(xebec_agent::client(node)?.discover().await?) };
+    let answered = async {
+        while let Err(error) = ask().await {
+            tracing::debug!(%error, "the master does not answer yet");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    if tokio::time::timeout(STARTUP_TIMEOUT, published).await.is_err() {
-        tracing::warn!(master, "the master's address is not published yet; starting the node anyway");
+    if tokio::time::timeout(STARTUP_TIMEOUT, answered).await.is_err() {
+        tracing::warn!("no master answers yet; starting the node anyway");
     }
 }
 
