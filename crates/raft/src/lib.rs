@@ -23,6 +23,7 @@ pub use disk::identity;
 pub use node::leadership::Leadership;
 pub use node::options::{RaftNodeOptions, RaftTimings};
 pub use node::raft_handle::{MAX_TRANSACTION_BYTES, ProposeError};
+pub use node::seed::seed_databases;
 pub use node::start_error::StartError;
 pub use node::{MemberStatus, RaftNode};
 pub use transport::service::{PeerService, RaftService};

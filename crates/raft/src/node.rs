@@ -8,6 +8,7 @@ pub(crate) mod options;
 pub(crate) mod raft_handle;
 mod read_barrier;
 pub(crate) mod removal;
+pub(crate) mod seed;
 pub(crate) mod start_error;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -16,6 +16,7 @@
 mod apply;
 mod event_records;
 mod event_ring;
+mod history_reset;
 mod key;
 mod proposal_id;
 mod snapshot;

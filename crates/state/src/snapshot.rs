@@ -109,7 +109,7 @@ impl State {
         })
     }
 
-    fn restore(&mut self, key: Key, entry: ObjectEntry) {
+    pub(crate) fn restore(&mut self, key: Key, entry: ObjectEntry) {
         self.hash = self.hash.wrapping_add(fingerprint(&key, &entry));
         self.objects.entry(key.resource).or_default().insert((key.namespace, key.name), entry);
     }

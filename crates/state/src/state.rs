@@ -88,6 +88,12 @@ impl State {
         self.objects.get(resource).map_or(0, OrdMap::len)
     }
 
+    /// The number of objects of all resources.
+    #[must_use]
+    pub fn object_count(&self) -> usize {
+        self.objects.values().map(OrdMap::len).sum()
+    }
+
     /// All resources with objects.
     pub fn resources(&self) -> impl Iterator<Item = &Arc<str>> {
         self.objects.keys()

@@ -1,0 +1,51 @@
+//! Creates the databases of a cluster's only member from a given state, as after a restore.
+//!
+//! They look as if the member had applied one entry and purged it. So members that join receive the state
+//! as a snapshot. With a log that begins at 0 they would replay it, and end up without the objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::{fs, io};
+
+use openraft::storage::RaftLogStorage as _;
+use xebec_state::State;
+
+use crate::log::store::LogStore;
+use crate::state::store::{AppliedState, StateStore};
+use crate::types::{self, Member, Membership, StoredMembership, Vote};
+
+const FIRST_TERM: u64 = 1;
+
+/// Writes `log/` and `state/` in `dir`, durably. Replaces what they hold, so the folder must have no
+/// identity yet.
+///
+/// # Errors
+/// If a database cannot be written.
+pub async fn seed_databases(dir: &Path, raft_id: u64, member: Member, state: State) -> io::Result<()> {
+    let (log_dir, state_dir) = (dir.join("log"), dir.join("state"));
+    clear_folder(&log_dir)?;
+    clear_folder(&state_dir)?;
+    let last = types::log_id(FIRST_TERM, 1);
+    let (mut log, _) = LogStore::open(&log_dir)?;
+    log.purge(last).await?;
+    // Waits for the disk, and so for the purge as well.
+    log.save_vote(&Vote::new(FIRST_TERM, raft_id)).await?;
+    let membership = Membership::new(vec![BTreeSet::from([raft_id])], BTreeMap::from([(raft_id, member)]));
+    let membership = StoredMembership::new(Some(last), membership.expect("the voter is a member"));
+    let write_state = move || {
+        let (store, _) = StateStore::open(&state_dir, log.durable_position())?;
+        store.replace(AppliedState { state, last: Some(last), membership });
+        store.wait_written()
+    };
+    tokio::task::spawn_blocking(write_state).await?
+}
+
+/// Keeps the folder itself, which may be a disk of its own.
+fn clear_folder(folder: &Path) -> io::Result<()> {
+    fs::create_dir_all(folder)?;
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_dir() { fs::remove_dir_all(path)? } else { fs::remove_file(path)? }
+    }
+    Ok(())
+}
