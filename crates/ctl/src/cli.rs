@@ -109,7 +109,7 @@ pub(crate) enum Command {
     Token(token::TokenCommand),
     /// Show the addresses of the cluster
     ClusterInfo,
-    /// Show or remove masters
+    /// Manage masters and backups
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// Show what apply would change

@@ -55,6 +55,9 @@ pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
         Command::Version(args) => return Box::pin(version::run(&cli.global, args, out)).await,
         Command::Completion(args) => return complete::print_script(args, out),
         Command::Complete(args) => return Box::pin(complete::run(&cli.global, args, out)).await,
+        Command::Cluster(cluster::ClusterCommand::Restore(args)) => {
+            return cluster::restore::run(args, out).map(|()| ExitCode::SUCCESS);
+        }
         _ => {}
     }
     let (session, warning) = connection::open_session_with_warning(&cli.global)?;

@@ -11,6 +11,7 @@ pub(crate) mod kubeconfig;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use tonic::transport::{Channel, Endpoint};
 use xebec_raft::identity::Identity;
 use xebec_rpc::raft::v1;
@@ -20,7 +21,8 @@ use crate::bootstrap;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
-    CertificatePurpose, PkiFiles, ServingCertificate, certificate_der, generate_key_and_csr, write_private,
+    CertificateAuthority, CertificatePurpose, PkiFiles, ServingCertificate, certificate_der,
+    generate_key_and_csr, write_private,
 };
 use crate::ports::listen;
 
@@ -35,6 +37,18 @@ pub(crate) fn certificate_purpose() -> CertificatePurpose {
 /// The default path of the admin's kubeconfig.
 pub(crate) fn kubeconfig_path(config: &MasterConfig) -> PathBuf {
     config.admin_kubeconfig.clone().unwrap_or_else(|| config.data_dir.join("admin.kubeconfig"))
+}
+
+/// Writes the admin's kubeconfig with a new certificate and these servers.
+pub(crate) fn issue_kubeconfig(
+    config: &MasterConfig,
+    servers: &[String],
+    authority: &CertificateAuthority,
+    now: Timestamp,
+) -> Result<(), MasterError> {
+    let (key, certificate) = authority.issue(&certificate_purpose(), now)?;
+    let text = kubeconfig::render(servers, authority.certificate(), &certificate, &key);
+    store_kubeconfig(&kubeconfig_path(config), &text)
 }
 
 /// Writes a new admin kubeconfig with its own key and certificate, and returns its path. The master

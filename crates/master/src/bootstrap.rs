@@ -2,6 +2,7 @@
 //! continues with the identity in its data folder.
 
 mod existing_cluster;
+mod restore;
 
 use std::path::Path;
 use std::time::Duration;
@@ -63,6 +64,7 @@ pub(crate) async fn prepare_membership(
     let dir = &config.data_dir;
     create_private_folder(dir)?;
     let files = PkiFiles::open(dir)?;
+    restore::found_cluster(config, &files, now).await?;
     if let Some(identity) = Identity::load(dir, &config.name)? {
         if identity.removed {
             return Err(removed_error(config));
@@ -157,14 +159,7 @@ fn create_cluster(
     let cluster_id = uuid::Uuid::new_v4().to_string();
     let authority = CertificateAuthority::create(&cluster_id, now)?;
     let sealing_key = SealingKey::generate()?;
-    files.write("sealing.key", sealing_key)?;
-    files.write("ca.crt", authority.certificate())?;
-    let (serving, peer) = port_certificate_purposes(config);
-    for (name, purpose) in [("serving", serving), ("peer", peer)] {
-        let (key, certificate) = authority.issue(&purpose, now)?;
-        files.write(&format!("{name}.key"), key)?;
-        files.write(&format!("{name}.crt"), certificate)?;
-    }
+    write_founder_files(config, &files, &authority, &sealing_key, now)?;
     let keys = Box::new(ClusterKeys::create(authority)?);
     let identity = Identity::new(random_id(), &cluster_id);
     Ok(BootstrappedMaster {
@@ -173,6 +168,25 @@ fn create_cluster(
         files,
         origin: MembershipOrigin::Founder(keys),
     })
+}
+
+/// Writes the keys and certificates of a cluster's first master.
+fn write_founder_files(
+    config: &MasterConfig,
+    files: &PkiFiles,
+    authority: &CertificateAuthority,
+    sealing_key: &[u8],
+    now: Timestamp,
+) -> Result<(), MasterError> {
+    files.write("sealing.key", sealing_key)?;
+    files.write("ca.crt", authority.certificate())?;
+    let (serving, peer) = port_certificate_purposes(config);
+    for (name, purpose) in [("serving", serving), ("peer", peer)] {
+        let (key, certificate) = authority.issue(&purpose, now)?;
+        files.write(&format!("{name}.key"), key)?;
+        files.write(&format!("{name}.crt"), certificate)?;
+    }
+    Ok(())
 }
 
 async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<BootstrappedMaster, MasterError> {

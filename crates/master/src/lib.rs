@@ -24,3 +24,4 @@ pub use bootstrap::is_member;
 pub use config::MasterConfig;
 pub use error::MasterError;
 pub use master::run;
+pub use xebec_apiserver::node_key::NODE_KEY;

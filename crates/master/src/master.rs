@@ -348,10 +348,7 @@ fn write_missing_kubeconfig(shared: &MasterContext) {
 }
 
 fn write_kubeconfig(shared: &MasterContext) -> Result<(), MasterError> {
-    let (key, certificate) = shared.keys.authority.issue(&admin::certificate_purpose(), shared.now())?;
-    let servers = shared.master_addresses();
-    let text = admin::kubeconfig::render(&servers, shared.keys.authority.certificate(), &certificate, &key);
-    admin::store_kubeconfig(&admin::kubeconfig_path(&shared.config), &text)
+    admin::issue_kubeconfig(&shared.config, &shared.master_addresses(), &shared.keys.authority, shared.now())
 }
 
 /// Transfers leadership before shutdown, so that writes pause only briefly instead of for an

@@ -8,7 +8,7 @@ mod serving;
 
 pub(crate) use authority::certificate_der;
 pub(crate) use authority::{CertificateAuthority, CertificatePurpose, generate_key_and_csr, requested_key};
-pub(crate) use cluster_keys::ClusterKeys;
+pub(crate) use cluster_keys::{ClusterKeys, set_cluster_id};
 pub(crate) use files::{PkiFiles, create_private_folder, write_private};
 pub(crate) use sealing_key::SealingKey;
 pub(crate) use serving::ServingCertificate;

@@ -17,6 +17,7 @@ mod join;
 mod kubeconfig;
 mod master;
 mod node_args;
+mod node_name;
 mod private_file;
 mod process;
 mod systemd;

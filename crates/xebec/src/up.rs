@@ -137,7 +137,10 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
 async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: CancellationToken) -> Result<()> {
     let prepared = stop.run_until_cancelled(async {
         match &node.token_file {
-            Some(path) if xebec_agent::needs_token(&node)? => create_join_token(kubeconfig, path).await,
+            Some(path) if xebec_agent::needs_token(&node)? => {
+                create_join_token(kubeconfig, path).await?;
+                crate::node_name::release(&Client::from_kubeconfig(kubeconfig)?, &node.name).await
+            }
             _ => {
                 wait_until_master_answers(&node).await;
                 Ok(())

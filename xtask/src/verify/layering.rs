@@ -20,15 +20,16 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("client", &["api", "kinds", "rpc"]),
     ("datagram", &[]),
     ("netlink", &["api"]),
+    ("backup", &["state"]),
     ("raft", &["rpc", "state"]),
     ("runtime", &["api", "netlink"]),
     ("apiserver", &["api", "kinds", "rpc", "schema", "state"]),
-    ("master", &["api", "apiserver", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
+    ("master", &["api", "apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
     ("agent", &["api", "client", "kinds", "netlink", "rpc", "runtime"]),
     ("proxy", &["client", "datagram", "dataplane", "netlink"]),
     ("ingress", &["api", "client", "dataplane"]),
     ("dns", &["api", "client", "datagram", "dataplane"]),
-    ("ctl", &["api", "client", "kinds", "rpc", "schema", "why"]),
+    ("ctl", &["api", "backup", "client", "kinds", "rpc", "schema", "why"]),
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.

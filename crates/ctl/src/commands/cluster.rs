@@ -1,6 +1,11 @@
 //! `cluster status` shows the leader and the state of every master. `cluster remove-master` removes a master
 //! permanently, so that it can join again.
 
+mod backup;
+mod backup_folder;
+mod passphrase;
+pub(super) mod restore;
+
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -15,6 +20,10 @@ use crate::session::Session;
 pub(crate) enum ClusterCommand {
     /// Show the masters and the current leader
     Status(StatusArgs),
+    /// Save all objects and the cluster's keys to an encrypted file
+    Backup(backup::BackupArgs),
+    /// Prepare this host's stopped master to found a cluster from a backup
+    Restore(restore::RestoreArgs),
     /// Remove a master permanently, even if it is unreachable
     RemoveMaster(RemoveMasterArgs),
 }
@@ -36,6 +45,8 @@ pub(crate) struct RemoveMasterArgs {
 pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut Output) -> Result<()> {
     match command {
         ClusterCommand::Status(args) => status(session, args, out).await,
+        ClusterCommand::Backup(args) => backup::run(session, args, out).await,
+        ClusterCommand::Restore(args) => restore::run(args, out),
         ClusterCommand::RemoveMaster(args) => remove_master(session, &args.name, out).await,
     }
 }

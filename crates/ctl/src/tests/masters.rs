@@ -20,6 +20,14 @@ struct FakeMasters(Arc<Mutex<Vec<String>>>);
 
 #[tonic::async_trait]
 impl Cluster for FakeMasters {
+    type BackupStream = tokio_stream::Once<Result<v1::BackupResponse, Status>>;
+
+    /// Ends before the summary, as a master does that shuts down.
+    async fn backup(&self, _: Request<v1::BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
+        let part = Some(v1::backup_response::Part::Data("a beginning".into()));
+        Ok(Response::new(tokio_stream::once(Ok(v1::BackupResponse { part }))))
+    }
+
     async fn status(
         &self,
         _: Request<v1::ClusterStatusRequest>,
@@ -164,4 +172,18 @@ async fn lists_and_removes_tokens_by_id() {
         ["0a1b2c3d", "4e5f6a7b"],
         "no secret is sent"
     );
+}
+
+#[tokio::test]
+async fn incomplete_backup_leaves_no_file_and_removes_none() {
+    let (client, _) = start_masters(FakeMasters::default()).await;
+    let folder = tempfile::tempdir().expect("directory is accessible");
+    let older = folder.path().join("xebec-1970-01-01T000000Z.backup");
+    std::fs::write(&older, "also serves as the passphrase").expect("file is written");
+    let words =
+        format!("cluster backup {} --keep 1 --passphrase-file {}", folder.path().display(), older.display());
+    let output = run_xctl(client, &words).await;
+    assert!(output.contains("the master stopped sending (it shuts down): try again"), "{output}");
+    let entries = std::fs::read_dir(&folder).expect("directory is accessible").flatten();
+    assert_eq!(entries.map(|entry| entry.path()).collect::<Vec<_>>(), [older]);
 }

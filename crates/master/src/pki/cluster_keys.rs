@@ -45,7 +45,7 @@ impl ClusterKeys {
         cluster_id: &str,
         cipher: &SealingKey,
     ) -> Result<Transaction, MasterError> {
-        let cluster = Key::new("xebec/cluster", "", "cluster");
+        let cluster = cluster_record_key();
         let cluster_info = serde_json::json!({"id": cluster_id, "featureLevel": 1}).to_string();
         let sealed = |name: &str, public: &str, private: &str| -> Result<Operation, MasterError> {
             let record = SealedKeyPair { public: public.to_owned(), sealed: cipher.encrypt(name, private)? };
@@ -92,6 +92,20 @@ impl ClusterKeys {
         let keys = TokenKeys::from_pem(self.accounts_private.as_bytes(), self.accounts_public.as_bytes());
         keys.map_err(|error| MasterError::Certificate(format!("ServiceAccount keys: {error}")))
     }
+}
+
+/// Replaces the cluster's id in a state that is not replicated yet.
+pub(crate) fn set_cluster_id(state: &mut State, cluster_id: &str) {
+    let stored = state.get(&cluster_record_key()).and_then(|entry| serde_json::from_slice(&entry.value).ok());
+    let mut record: serde_json::Map<_, _> = stored.unwrap_or_default();
+    record.insert("id".to_owned(), cluster_id.into());
+    let record = serde_json::to_vec(&record).expect("plain data serializes");
+    let operations = vec![Operation::Put(cluster_record_key(), record.into())];
+    state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("no hash is compared");
+}
+
+fn cluster_record_key() -> Key {
+    Key::new("xebec/cluster", "", "cluster")
 }
 
 fn key(name: &str) -> Key {

@@ -1,5 +1,6 @@
-//! `xebec.v1.Cluster`: status, membership of masters, and join tokens.
+//! `xebec.v1.Cluster`: status, membership of masters, join tokens and backups.
 
+mod backup;
 mod members;
 
 use std::sync::Arc;
@@ -137,6 +138,18 @@ impl v1::cluster_server::Cluster for ClusterService {
         self.0.delete_token(&id).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, id, "deleted a join token");
         Ok(Response::new(v1::DeleteTokenResponse {}))
+    }
+
+    type BackupStream = backup::BackupStream;
+
+    async fn backup(
+        &self,
+        request: Request<v1::BackupRequest>,
+    ) -> Result<Response<Self::BackupStream>, Status> {
+        let context = self.authorize_admin(&request, "take backups")?;
+        let stream = backup::open_stream(&self.0).await.map_err(|error| to_status(&error))?;
+        tracing::info!(user = context.user.name, "sending a backup");
+        Ok(Response::new(stream))
     }
 }
 

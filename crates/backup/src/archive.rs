@@ -1,0 +1,119 @@
+//! The content of a backup, unencrypted: `[length u16, head, snapshot of the state]`.
+//!
+//! The state has the CA and the ServiceAccount key, and the head has the key that unseals them. Nothing of
+//! Raft is in an archive, so it fits a cluster of any size.
+
+use bytes::Bytes;
+use prost::Message;
+use xebec_state::{SnapshotReader, State};
+
+use crate::error::BackupError;
+
+/// The newest archive format that this binary reads and writes.
+const FORMAT: u32 = 1;
+/// The largest chunk of an encoded archive.
+pub(crate) const CHUNK_BYTES: usize = 64 << 10;
+
+/// Everything that a master needs to found a cluster again.
+pub struct Archive {
+    /// When the backup was taken, in microseconds since 1970.
+    pub taken_at_us: i64,
+    /// The key that encrypts the cluster's keys in the state.
+    pub sealing_key: Vec<u8>,
+    /// All objects.
+    pub state: State,
+}
+
+#[derive(Message)]
+struct ArchiveHead {
+    #[prost(uint32, tag = "1")]
+    format: u32,
+    #[prost(int64, tag = "2")]
+    taken_at_us: i64,
+    #[prost(bytes = "vec", tag = "3")]
+    sealing_key: Vec<u8>,
+}
+
+impl Archive {
+    /// Encodes lazily, in chunks of at most 64 KiB. Omits the events, which still hold deleted Secrets.
+    pub fn encode(self) -> impl Iterator<Item = Bytes> + Send {
+        let Self { taken_at_us, sealing_key, state } = self;
+        let head = ArchiveHead { format: FORMAT, taken_at_us, sealing_key }.encode_to_vec();
+        let length = u16::try_from(head.len()).expect("a head has one key and two numbers");
+        let head = Bytes::from([&length.to_be_bytes(), head.as_slice()].concat());
+        std::iter::once(head).chain(state.without_events().into_snapshot(CHUNK_BYTES).flat_map(split_chunk))
+    }
+
+    /// Decodes and verifies an archive. The first chunk must hold the whole head.
+    pub(crate) fn decode(
+        mut chunks: impl Iterator<Item = Result<Vec<u8>, BackupError>>,
+    ) -> Result<Self, BackupError> {
+        let first = chunks.next().transpose()?.unwrap_or_default();
+        let (head, rest) = split_head(&first).ok_or_else(|| BackupError::Damaged("invalid head".into()))?;
+        if head.format > FORMAT {
+            return Err(BackupError::Newer);
+        }
+        let mut snapshot = SnapshotReader::default();
+        snapshot.add(rest)?;
+        for chunk in chunks {
+            snapshot.add(&chunk?)?;
+        }
+        Ok(Self { taken_at_us: head.taken_at_us, sealing_key: head.sealing_key, state: snapshot.finish()? })
+    }
+}
+
+/// A snapshot's chunk ends with a whole object, however large that is.
+fn split_chunk(mut chunk: Bytes) -> impl Iterator<Item = Bytes> {
+    std::iter::from_fn(move || (!chunk.is_empty()).then(|| chunk.split_to(chunk.len().min(CHUNK_BYTES))))
+}
+
+fn split_head(bytes: &[u8]) -> Option<(ArchiveHead, &[u8])> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    let (head, rest) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+    Some((ArchiveHead::decode(head).ok()?, rest))
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use xebec_state::{Key, Operation, Transaction};
+
+    use super::*;
+
+    /// An archive with one Secret of this size, which once had the value `replaced`.
+    pub(crate) fn archive(secret_bytes: usize) -> Archive {
+        let put = |value: Bytes| Operation::Put(Key::new("secrets", "default", "password"), value);
+        let operations = vec![put("replaced".into()), put(vec![b'x'; secret_bytes].into())];
+        let mut state = State::default();
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        Archive { taken_at_us: 7, sealing_key: vec![9; 32], state }
+    }
+
+    pub(crate) fn encoded(archive: Archive) -> Vec<u8> {
+        archive.encode().flatten().collect()
+    }
+
+    #[test]
+    fn large_objects_travel_in_bounded_chunks() {
+        let chunks = archive(3 * CHUNK_BYTES).encode().inspect(|chunk| assert!(chunk.len() <= CHUNK_BYTES));
+        let decoded = Archive::decode(chunks.map(|chunk| Ok(chunk.to_vec()))).expect("valid");
+        assert_eq!(decoded.state.hash(), archive(3 * CHUNK_BYTES).state.hash());
+        assert_eq!((decoded.taken_at_us, decoded.sealing_key), (7, vec![9; 32]));
+    }
+
+    #[test]
+    fn earlier_values_are_left_out() {
+        assert!(!String::from_utf8_lossy(&encoded(archive(5))).contains("replaced"));
+    }
+
+    #[test]
+    fn cut_and_newer_archives_are_refused() {
+        let decode = |bytes: &[u8]| Archive::decode(std::iter::once(Ok(bytes.to_vec())));
+        let mut bytes = encoded(archive(5));
+        for length in 0..bytes.len() {
+            assert!(matches!(decode(&bytes[..length]), Err(BackupError::Damaged(_))), "{length}");
+        }
+        // The format follows the length and its own tag.
+        bytes[3] += 1;
+        assert!(matches!(decode(&bytes), Err(BackupError::Newer)));
+    }
+}

@@ -1,0 +1,115 @@
+//! Hands an archive from `xctl cluster restore` to the next start of a master, through its data folder.
+//!
+//! Only the master knows its name and addresses, so it founds the cluster itself. The archive gets its
+//! name by a rename once it is on disk. A crash before that leaves a partial file: the next restore
+//! replaces it, and a master refuses it instead of founding an empty cluster.
+
+use std::fs::{self, DirBuilder, DirEntry, File, TryLockError};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use crate::archive::{Archive, CHUNK_BYTES};
+use crate::encryption::read_chunks;
+use crate::error::BackupError;
+
+const STAGED_FILE: &str = "restore.archive";
+const PARTIAL_FILE: &str = "restore.part";
+
+/// Checks that a data folder is missing or holds no data.
+///
+/// # Errors
+/// [`BackupError::FolderInUse`], or if the folder cannot be read.
+pub fn check_unused(data_dir: &Path) -> Result<(), BackupError> {
+    for entry in if_found(fs::read_dir(data_dir))?.into_iter().flatten() {
+        let entry = entry?;
+        if holds_data(&entry) {
+            return Err(BackupError::FolderInUse(entry.file_name().to_string_lossy().into_owned()));
+        }
+    }
+    Ok(())
+}
+
+/// A new disk has `lost+found`, and a master that refused to start leaves an empty folder.
+fn holds_data(entry: &DirEntry) -> bool {
+    let is_empty_folder = fs::read_dir(entry.path()).is_ok_and(|mut entries| entries.next().is_none());
+    !is_empty_folder && entry.file_name() != PARTIAL_FILE && entry.file_name() != "lost+found"
+}
+
+/// Puts an archive into an unused data folder, atomically and durably. Creates the folder.
+///
+/// # Errors
+/// If the folder is in use or cannot be written.
+pub fn store(data_dir: &Path, archive: Archive) -> Result<(), BackupError> {
+    DirBuilder::new().recursive(true).mode(0o700).create(data_dir)?;
+    let folder = File::open(data_dir)?;
+    folder.try_lock().map_err(|error| match error {
+        TryLockError::WouldBlock => BackupError::Locked,
+        TryLockError::Error(error) => error.into(),
+    })?;
+    check_unused(data_dir)?;
+    let partial = data_dir.join(PARTIAL_FILE);
+    if_found(fs::remove_file(&partial))?;
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&partial)?;
+    archive.encode().try_for_each(|chunk| file.write_all(&chunk))?;
+    file.sync_all()?;
+    fs::rename(&partial, data_dir.join(STAGED_FILE))?;
+    folder.sync_all()?;
+    Ok(File::open(data_dir.join(".."))?.sync_all()?)
+}
+
+/// Reads the staged archive, if there is one.
+///
+/// # Errors
+/// [`BackupError::Interrupted`], or if the archive cannot be read.
+pub fn load(data_dir: &Path) -> Result<Option<Archive>, BackupError> {
+    if data_dir.join(PARTIAL_FILE).exists() {
+        return Err(BackupError::Interrupted);
+    }
+    let file = if_found(File::open(data_dir.join(STAGED_FILE)))?;
+    file.map(|file| Archive::decode(read_chunks(file, CHUNK_BYTES))).transpose()
+}
+
+/// Removes the staged archive durably, if there is one.
+///
+/// # Errors
+/// If the folder cannot be written.
+pub fn remove(data_dir: &Path) -> Result<(), BackupError> {
+    let staged = data_dir.join(STAGED_FILE);
+    if staged.exists() {
+        fs::remove_file(staged)?;
+        File::open(data_dir)?.sync_all()?;
+    }
+    Ok(())
+}
+
+fn if_found<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
+    match outcome {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::archive::tests::{archive, encoded};
+
+    #[test]
+    fn staged_archive_is_never_replaced() {
+        let dir = tempfile::tempdir().expect("temporary folder");
+        store(dir.path(), archive(1)).expect("staged");
+        assert!(matches!(store(dir.path(), archive(2)), Err(BackupError::FolderInUse(_))));
+        assert_eq!(load(dir.path()).expect("valid").map(encoded), Some(encoded(archive(1))));
+        remove(dir.path()).expect("removed");
+        assert!(matches!(load(dir.path()), Ok(None)));
+    }
+
+    #[test]
+    fn two_restores_do_not_share_a_folder() {
+        let dir = tempfile::tempdir().expect("temporary folder");
+        let first = File::open(dir.path()).expect("a folder");
+        first.lock().expect("locked");
+        assert!(matches!(store(dir.path(), archive(1)), Err(BackupError::Locked)));
+    }
+}

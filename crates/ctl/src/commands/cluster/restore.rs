@@ -1,0 +1,46 @@
+//! `cluster restore` puts a backup into the data folder of a stopped master, which founds a cluster with it
+//! at its next start. It needs no kubeconfig, and writes nothing before it has verified the whole backup.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::Args;
+use jiff::Timestamp;
+use xebec_backup::{BackupFile, staging};
+
+use super::passphrase::PassphraseArgs;
+use crate::output::{self, Output};
+
+#[derive(Args)]
+pub(crate) struct RestoreArgs {
+    /// A file from `cluster backup`
+    file: PathBuf,
+    /// The master's data_dir, missing or empty. For `xebec up --data-dir DIR` it is DIR/master
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/xebec/master")]
+    data_dir: PathBuf,
+    #[command(flatten)]
+    passphrase: PassphraseArgs,
+}
+
+pub(crate) fn run(args: &RestoreArgs, out: &mut Output) -> Result<()> {
+    let file_name = || args.file.display().to_string();
+    let folder_name = || format!("--data-dir {}", args.data_dir.display());
+    staging::check_unused(&args.data_dir).with_context(folder_name)?;
+    let file = open(&args.file).with_context(file_name)?;
+    let archive = file.decrypt(&args.passphrase.read(out)?).with_context(file_name)?;
+    let taken_at = Timestamp::from_microsecond(archive.taken_at_us).with_context(file_name)?;
+    let objects = archive.state.object_count();
+    staging::store(&args.data_dir, archive).with_context(folder_name)?;
+    if taken_at > Timestamp::now() {
+        output::warning("this host's clock is behind the backup: set it before you start the master");
+    }
+    out.line(format!("restored {objects} objects of {taken_at:.0} into {}", args.data_dir.display()))?;
+    Ok(out
+        .line("stop all old masters, then start this one; further masters join it with empty data folders")?)
+}
+
+fn open(path: &Path) -> Result<BackupFile<File>> {
+    ensure!(fs::metadata(path)?.is_file(), "not a regular file: name one backup file");
+    Ok(BackupFile::verify(File::open(path)?)?)
+}

@@ -1,0 +1,110 @@
+//! Founds a cluster from the backup that `xctl cluster restore` staged in the data folder.
+//!
+//! The cluster keeps its keys, so clients and nodes still trust it. It gets a new id, so it refuses the
+//! Raft messages of its old masters. The identity is written last: a start that ends before that has served
+//! nobody, and the next one begins again from the archive.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use futures::future::join_all;
+use jiff::Timestamp;
+use xebec_backup::{Archive, staging};
+use xebec_raft::identity::Identity;
+
+use super::{member_from_config, random_id, write_founder_files};
+use crate::admin;
+use crate::config::MasterConfig;
+use crate::error::MasterError;
+use crate::pki::{ClusterKeys, PkiFiles, SealingKey, set_cluster_id};
+
+/// How long another master may take for a TLS handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Turns a staged backup into the data of a cluster's only master. Does nothing without one.
+pub(super) async fn found_cluster(
+    config: &MasterConfig,
+    files: &PkiFiles,
+    now: Timestamp,
+) -> Result<(), MasterError> {
+    let dir = &config.data_dir;
+    if Identity::load(dir, &config.name)?.is_none()
+        && let Some(archive) = staging::load(dir).map_err(|error| restore_error(config, error))?
+    {
+        install_archive(config, files, archive, now).await?;
+    }
+    staging::remove(dir).map_err(|error| restore_error(config, error))
+}
+
+async fn install_archive(
+    config: &MasterConfig,
+    files: &PkiFiles,
+    archive: Archive,
+    now: Timestamp,
+) -> Result<(), MasterError> {
+    let Archive { taken_at_us, sealing_key, mut state } = archive;
+    let keys = ClusterKeys::load(&state, &SealingKey::new(&sealing_key)?)?;
+    let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
+    check_no_other_master(config, &keys.authority.hash()).await?;
+
+    let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
+    set_cluster_id(&mut state, &identity.cluster_id);
+    state = state.renumbered_after(revision_bound(state.revision(), taken_at_us, now.as_microsecond()));
+    let (dir, revision) = (&config.data_dir, state.revision());
+    let seeded = xebec_raft::seed_databases(dir, identity.raft_id, member_from_config(config), state).await;
+    seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;
+    write_founder_files(config, files, &keys.authority, &sealing_key, now)?;
+    admin::issue_kubeconfig(config, std::slice::from_ref(&config.client_address), &keys.authority, now)?;
+    identity.store(dir)?;
+    tracing::info!(cluster_id = identity.cluster_id, revision, "founded a cluster from a backup");
+    Ok(())
+}
+
+/// A revision that no client can have seen yet, given that a cluster writes less than once a microsecond.
+///
+/// A fixed step would give two restores of one backup the same revisions. The clock is ahead of every
+/// earlier restore. The backup's age covers a cluster whose revisions are ahead of the clock.
+fn revision_bound(backup_revision: u64, taken_at_us: i64, now_us: i64) -> u64 {
+    let age_us = u64::try_from(now_us.saturating_sub(taken_at_us)).unwrap_or_default();
+    backup_revision.saturating_add(age_us).max(u64::try_from(now_us).unwrap_or_default())
+}
+
+/// Nodes would follow either of two clusters with one CA. A master that only waits to join completes no
+/// handshake, so it does not count.
+async fn check_no_other_master(config: &MasterConfig, ca_hash: &str) -> Result<(), MasterError> {
+    let others = config.join.iter().filter(|address| **address != config.client_address);
+    let probes = others.map(|address| async move {
+        let connect = xebec_rpc::pinned::connect(address, ca_hash);
+        matches!(tokio::time::timeout(HANDSHAKE_TIMEOUT, connect).await, Ok(Ok(_))).then_some(address)
+    });
+    let Some(address) = join_all(probes).await.into_iter().flatten().next() else { return Ok(()) };
+    let why = format!(
+        "a master of the backup's cluster answers at {address}, and the restore would found a second \
+         cluster: stop all old masters and restart; to join that master instead, {}",
+        xebec_raft::identity::fresh_join_instructions(&config.data_dir)
+    );
+    Err(restore_error(config, why))
+}
+
+fn restore_error(config: &MasterConfig, why: impl Display) -> MasterError {
+    MasterError::Refused(format!("data_dir = {}: {why}", config.data_dir.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn revision_bound_grows_with_time_and_never_falls_below_the_backup() {
+        for (case, revision, now_us, expected) in [
+            ("the first restore", 40, 2_000, 2_000),
+            ("the same backup again", 40, 3_000, 3_000),
+            ("revisions ahead of the clock", 9_000, 2_000, 10_000),
+            ("that backup again", 9_000, 3_000, 11_000),
+            ("a clock behind the backup", 40, 900, 900),
+            ("a clock before 1970", 40, -5, 40),
+        ] {
+            assert_eq!(revision_bound(revision, 1_000, now_us), expected, "{case}");
+        }
+    }
+}
