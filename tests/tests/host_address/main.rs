@@ -1,7 +1,8 @@
 //! `xebec up` on a host whose network comes up late and then changes its address. The cluster waits for
-//! the first address and moves to the second with all its pods.
+//! the first address and moves to the second with all its pods. A backup restores it, also on a new host.
 
 mod more_masters;
+mod restores;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -29,6 +30,8 @@ fn main() -> ExitCode {
         test_cases![
             cluster_waits_for_the_host_to_get_an_address,
             cluster_follows_an_address_change,
+            restores::restore_keeps_running_pods,
+            restores::restore_on_a_new_host_starts_the_pods_again,
             more_masters::node_follows_while_one_master_becomes_three_and_one_again
         ],
     )
@@ -91,10 +94,8 @@ impl IsolatedHost {
             .expect("the directory is accessible");
         run_command_line(&format!("ip netns add {NAMESPACE}"));
         ip("link set lo up");
-        let data = dir.path().join("data");
-        let child =
-            xebec_command(dir.path()).arg("up").arg("--data-dir").arg(&data).spawn().expect("xebec starts");
-        let kubeconfig = data.join("admin.kubeconfig");
+        let child = start_cluster(dir.path());
+        let kubeconfig = dir.path().join("data/admin.kubeconfig");
         Some(Self { dir, child, kubeconfig, address: "10.97.0.5", is_connected: false, _machine_lock })
     }
 
@@ -111,6 +112,16 @@ impl IsolatedHost {
         self.is_connected = true;
     }
 
+    fn kill_all(&mut self) {
+        // Pods outlive the agent, so kill every marked process. Repeat to catch those started meanwhile.
+        for _ in 0..3 {
+            for pid in marked_pids() {
+                let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
+            }
+            let _ = self.child.wait();
+        }
+    }
+
     fn change_address(&mut self, address: &'static str) {
         ip(&format!("addr del {}/24 dev eth0", self.address));
         ip(&format!("addr add {address}/24 dev eth0"));
@@ -120,7 +131,12 @@ impl IsolatedHost {
 
     fn xctl(&self, args: &[&str]) -> Result<String> {
         let mut command = command_in_namespace(&programs::xebec());
-        let output = command.args(["ctl", "--kubeconfig"]).arg(&self.kubeconfig).args(args).output()?;
+        let output = command
+            .args(["ctl", "--kubeconfig"])
+            .arg(&self.kubeconfig)
+            .args(args)
+            .current_dir(&self.dir)
+            .output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         Ok(String::from_utf8(output.stdout)?)
     }
@@ -162,13 +178,7 @@ impl SharedCluster for IsolatedHost {
 
 impl Drop for IsolatedHost {
     fn drop(&mut self) {
-        // Pods outlive the agent, so kill every marked process. Repeat to catch those started meanwhile.
-        for _ in 0..3 {
-            for pid in marked_pids() {
-                let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
-            }
-            let _ = self.child.wait();
-        }
+        self.kill_all();
         let trees = fs::read_dir("/sys/fs/cgroup").into_iter().flatten().flatten().map(|entry| entry.path());
         for tree in trees.chain([PathBuf::from("/sys/fs/cgroup")]) {
             let remove = || remove_cgroup(&tree.join("xebec/n1")).context("the cgroup still has processes");
@@ -178,6 +188,10 @@ impl Drop for IsolatedHost {
         }
         let _ = Command::new("ip").args(["netns", "del", NAMESPACE]).output();
     }
+}
+
+fn start_cluster(dir: &Path) -> Child {
+    xebec_command(dir).arg("up").arg("--data-dir").arg(dir.join("data")).spawn().expect("xebec starts")
 }
 
 fn marked_pids() -> Vec<nix::unistd::Pid> {
