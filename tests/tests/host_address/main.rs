@@ -1,6 +1,7 @@
 //! `xebec up` on a host whose network comes up late and then changes its address. The cluster waits for
 //! the first address and moves to the second with all its pods. A backup restores it, also on a new host.
 
+mod host_commands;
 mod more_masters;
 mod restores;
 
@@ -32,6 +33,8 @@ fn main() -> ExitCode {
             cluster_follows_an_address_change,
             restores::restore_keeps_running_pods,
             restores::restore_on_a_new_host_starts_the_pods_again,
+            host_commands::overlapping_network_is_refused_before_any_data_exists,
+            host_commands::down_leaves_only_the_data,
             more_masters::node_follows_while_one_master_becomes_three_and_one_again
         ],
     )
@@ -144,6 +147,17 @@ impl IsolatedHost {
     fn get(&self, args: &[&str]) -> Result<Vec<Value>> {
         let list: Value = serde_json::from_str(&self.xctl(&[&["get"], args, &["-o", "json"]].concat())?)?;
         Ok(list["items"].as_array().context("the result is not a list")?.clone())
+    }
+
+    /// Waits until the proxy serves.
+    fn wait_for_api_service(&self) {
+        eventually("the Service kubernetes", Duration::from_secs(90), || {
+            let mut curl = command_in_namespace("curl".as_ref());
+            curl.args(["-fsS", "-m", "1", "--noproxy", "*", "https://10.43.0.1/version", "--cacert"]);
+            let output = curl.arg(self.dir.path().join("data/node/pki/ca.crt")).output()?;
+            ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+            Ok(())
+        });
     }
 
     /// Waits until [`Self::check_ready_at`] succeeds.

@@ -9,15 +9,14 @@ use anyhow::{Context as _, Result, ensure};
 use xebec_tests::suite::SharedCluster as _;
 use xebec_tests::waiting::eventually;
 
-use crate::{IsolatedHost, command_in_namespace, ip, xebec_command};
+use crate::{IsolatedHost, ip, xebec_command};
 
 pub(crate) fn node_follows_while_one_master_becomes_three_and_one_again(host: &mut IsolatedHost) {
     host.ensure_connected();
-    let token = wait_for(host, "a token", || host.xctl(&["token", "create", "--master"]));
-    let token = token.split_whitespace().find(|word| word.starts_with("xbc1")).expect("a token is printed");
-    fs::write(host.dir.path().join("token"), token).expect("the file is written");
-    let mut m2 = start_master(host, "m2", "10.96.0.2");
-    let mut m3 = start_master(host, "m3", "10.96.0.3");
+    let command =
+        wait_for(host, "a token", || host.xctl(&["token", "create", "--master", "--print-join-command"]));
+    let mut m2 = join_master(host, &command, "m2", "10.96.0.2");
+    let mut m3 = join_master(host, &command, "m3", "10.96.0.3");
     wait_for(host, "three voters", || {
         let status = host.xctl(&["cluster", "status"])?;
         ensure!(status.matches(" voter ").count() == 2, "{status}");
@@ -31,41 +30,57 @@ pub(crate) fn node_follows_while_one_master_becomes_three_and_one_again(host: &m
     }
     kill(&mut m2);
     host.kubeconfig = host.dir.path().join("m3.kubeconfig");
+    wait_for_node_to_know(host, "10.96.0.3:6443");
+    assert!(host.child.try_wait().expect("a child").is_none(), "`xebec up` goes on as a node");
     restart_node(host, "10.97.0.7");
     wait_for_node_to_know(host, "10.96.0.3:6443");
 
     // Now the proxy has no address left at which a master answers.
     kill(&mut m3);
-    let mut m3 = start_master(host, "m3", "10.96.0.4");
+    ip("addr add 10.96.0.4/32 dev lo");
+    let config = fs::read_to_string(host.dir.path().join("m3.toml")).expect("the file exists");
+    let mut m3 = start_component(host, "master", "m3", &config.replace("10.96.0.3", "10.96.0.4"));
     restart_node(host, "10.96.0.4");
-    wait_for(host, "the Service kubernetes", || {
-        let mut curl = command_in_namespace("curl".as_ref());
-        curl.args(["-fsS", "-m", "1", "--noproxy", "*", "https://10.43.0.1/version", "--cacert"]);
-        let output = curl.arg(node_dir(host).join("pki/ca.crt")).output()?;
-        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    host.wait_for_api_service();
+
+    host.change_address("10.97.0.8");
+    wait_for(host, "the node to follow its host's address", || {
+        let nodes = host.xctl(&["get", "nodes", "-o", "wide"])?;
+        ensure!(nodes.contains("10.97.0.8"), "{nodes}");
         Ok(())
     });
     kill(&mut m3);
 }
 
-/// Starts a master with the keys that `xebec join --master` writes.
-fn start_master(host: &IsolatedHost, name: &str, address: &str) -> Child {
+/// Completes a configuration with the printed `xebec join` command, and starts the master.
+fn join_master(host: &IsolatedHost, command: &str, name: &str, address: &str) -> Child {
     ip(&format!("addr add {address}/32 dev lo"));
-    let (dir, first) = (host.dir.path().display(), host.address);
-    let config = format!(
-        "name = '{name}'\ndata_dir = '{dir}/{name}'\nclient_address = '{address}:6443'\n\
-         peer_address = '{address}:6444'\njoin = ['{first}:6443']\ntoken_file = '{dir}/token'\n\
-         admin_kubeconfig = '{dir}/{name}.kubeconfig'\n"
+    let dir = host.dir.path().display();
+    let path = format!("{dir}/{name}.toml");
+    let folders = format!(
+        "data_dir = '{dir}/{name}'\ntoken_file = '{dir}/{name}.token'\nadmin_kubeconfig = '{dir}/{name}.kubeconfig'\n"
     );
-    start_component(host, "master", name, &config)
+    fs::write(&path, folders).expect("the file is written");
+    let mut join = xebec_command(host.dir.path());
+    join.args(command.split_whitespace().skip(1)).args([
+        "--name",
+        name,
+        "--address",
+        address,
+        "--config",
+        &path,
+    ]);
+    assert!(join.status().expect("xebec starts").success());
+    xebec_command(host.dir.path()).args(["master", "--config", &path]).spawn().expect("xebec starts")
 }
 
 /// Runs the node on its own, configured with one master.
 fn restart_node(host: &mut IsolatedHost, master: &str) {
     kill(&mut host.child);
-    let (dir, address) = (node_dir(host), host.address);
-    let config =
-        format!("name = 'n1'\ndata_dir = {dir:?}\naddress = '{address}'\nmasters = ['{master}:6443']\n");
+    let dir = node_dir(host);
+    let config = format!(
+        "name = 'n1'\ndata_dir = {dir:?}\naddress = '${{HOST_ADDRESS}}'\nmasters = ['{master}:6443']\n"
+    );
     host.child = start_component(host, "node", "n1", &config);
 }
 
