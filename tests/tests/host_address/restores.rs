@@ -31,9 +31,7 @@ pub(crate) fn restore_on_a_new_host_starts_the_pods_again(host: &mut IsolatedHos
     host.back_up();
     let uids = host.pod_field("/metadata/uid");
     host.kill_all();
-    ip("addr flush dev eth0");
-    ip("addr add 10.97.0.12/24 dev eth0");
-    ip("route replace default via 10.97.0.1");
+    host.change_address("10.97.0.12");
     host.restore_after_losing("data");
     host.wait_until_ready_at("10.97.0.12");
     assert_eq!(host.pod_field("/metadata/uid"), uids);
@@ -43,9 +41,7 @@ impl IsolatedHost {
     /// Takes a backup once the cluster is ready.
     fn back_up(&mut self) {
         self.ensure_connected();
-        eventually("the cluster", Duration::from_secs(90), || {
-            self.check_ready_at(&fs::read_to_string(self.dir.path().join("data/address"))?)
-        });
+        self.wait_until_ready_at(self.address);
         fs::write(self.dir.path().join("passphrase"), "three masts").expect("the file is written");
         self.xctl(&["cluster", "backup", "backup", "--passphrase-file", "passphrase"]).expect("a backup");
     }

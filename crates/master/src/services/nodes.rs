@@ -213,8 +213,8 @@ impl MasterContext {
             ca_certificate: self.keys.authority.certificate().to_owned(),
             cluster_id: self.cluster_id.clone(),
             masters: self.master_addresses(),
-            pod_cidr: self.config.cluster.pod_cidr.clone(),
-            service_cidr: self.config.cluster.service_cidr.clone(),
+            pod_cidr: self.config.cluster.pod_cidr().to_owned(),
+            service_cidr: self.config.cluster.service_cidr().to_owned(),
         })
     }
 

@@ -277,7 +277,7 @@ pub(super) async fn system_image() {
     let node = TestNode::new().await;
     let executable = std::env::current_exe().expect("a path");
     for _ in 0..2 {
-        let name = node.runtime.images().add_system_image(&executable, "test").expect("packs itself");
+        let name = node.runtime.images().add_system_image(&executable, &[], "test").expect("packs itself");
         assert_eq!(name, "xebec.local/system:test");
     }
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
