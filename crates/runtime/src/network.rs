@@ -107,8 +107,11 @@ impl PodNetwork {
         for (pod_uid, ip) in pods {
             outcome = outcome.and(veth::restore_host_end(&host, &veth::host_name(&pod_uid), ip).await);
         }
-        // The rules of an earlier agent stay until a master has sent the pod network.
-        let Some(pods) = cluster else { return outcome };
+        // Masters of version 0.1.0 do not send the pod network.
+        let ranges = own.iter().chain(peers.routed.iter().map(|(range, _)| range)).copied();
+        let Some(pods) = cluster.or_else(|| ranges.reduce(pod_range::common_supernet)) else {
+            return outcome;
+        };
         let settings = TableSettings {
             pods,
             nodes: peers.routed.iter().map(|(_, node)| *node).collect(),

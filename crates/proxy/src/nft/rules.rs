@@ -40,7 +40,9 @@
 //!   first.
 //! - **Connection tracking** is active because of the masquerade. The proxy's connections are
 //!   exempt and take no space in its table, except those of clients on the node itself: their
-//!   packets reach these chains only after they have left the socket.
+//!   packets reach these chains only after they have left the socket. Those to endpoints outside the
+//!   pod network are tracked too.
+//! - **The masquerade** is also in the agent's table, but an agent of version 0.1.0 has none.
 
 use ipnet::Ipv4Net;
 use xebec_netlink::Attributes;

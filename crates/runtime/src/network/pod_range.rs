@@ -19,6 +19,13 @@ pub(super) fn overlaps(one: Ipv4Net, other: Ipv4Net) -> bool {
     one.contains(&other) || other.contains(&one)
 }
 
+/// The smallest range that contains both.
+pub(super) fn common_supernet(one: Ipv4Net, other: Ipv4Net) -> Ipv4Net {
+    std::iter::successors(Some(one), Ipv4Net::supernet)
+        .find(|range| range.contains(&other))
+        .unwrap_or_default()
+}
+
 /// The addresses for pods: all except the first, the last, and the second, which is reserved for
 /// the node.
 pub(super) fn pod_addresses(range: Ipv4Net) -> impl Iterator<Item = Ipv4Addr> {

@@ -30,7 +30,8 @@ async fn set_network(node: &TestNode, manage_firewall: bool) {
     let network = NodeNetwork {
         pod_cidrs: vec!["10.77.1.0/24".into()],
         peers: vec![("10.77.2.0/24".into(), peer)],
-        cluster_cidr: Some("10.77.0.0/16".into()),
+        // As with a master of version 0.1.0.
+        cluster_cidr: None,
         address: Some(own),
         tunnel_nodes: [own, peer].into(),
         manage_firewall,
@@ -60,7 +61,7 @@ pub(super) async fn iptables_keeps_working() {
             }
             set_network(&node, false).await;
             assert_eq!(list(), before);
-            assert!(shell("nft list table inet xebec-node").contains("masquerade"));
+            assert!(shell("nft list table inet xebec-node").contains("!= 10.77.0.0/22 masquerade"));
         });
     }
 }
