@@ -10,6 +10,7 @@ pub(crate) mod network;
 pub(crate) mod network_config;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
+pub(crate) mod system_pods;
 pub(crate) mod system_reserved;
 
 /// The handler that runs every pod on this node.

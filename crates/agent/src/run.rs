@@ -33,6 +33,7 @@ use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
 use crate::node::pressure::NodePressure;
 use crate::node::reporter::NodeReporter;
+use crate::node::system_pods;
 use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
@@ -81,6 +82,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         node: node_service(&config, &runtime, &clock, &stop),
         stats: StatsService { runtime: runtime.clone() },
     };
+    tasks.spawn(system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone(), stop.clone()));
     let session = MasterSession {
         node_name: config.name.clone(),
         client: client.clone(),
