@@ -7,6 +7,7 @@ HOST_CASES=(
     wrong_token_changes_nothing
     second_host_joins_by_the_printed_command
     pods_have_their_cgroup_settings
+    exec_enters_a_pod_with_its_own_cgroups
     restart_keeps_the_pods
     firewall_policy_drop_cuts_nothing_off
     package_upgrade_keeps_the_pods
@@ -26,7 +27,7 @@ pods_reach_each_other() {
     on 1 bash -eux <<'EOF'
 set -- $(xctl get pods -l app=peer -o jsonpath='{.items[*].metadata.name} {.items[*].status.podIP}')
 [ $# = 4 ]
-seen_as() { xctl exec "$1" -- sh -c "for host in $2 nginx; do busybox timeout 20 wget -qO- \$host/cgi-bin/peer; done" | xargs; }
+seen_as() { xctl exec "$1" -- sh -c "for host in $2 nginx; do timeout 20 wget -qO- \$host/cgi-bin/peer; done" | xargs; }
 [ "$(seen_as "$1" "$4")" = "$3 $3" ]
 [ "$(seen_as "$2" "$3")" = "$4 $4" ]
 EOF
@@ -109,9 +110,29 @@ pods_have_their_cgroup_settings() {
 systemctl daemon-reload
 cd "/sys/fs/cgroup$(cut -d: -f3 "/proc/$(pgrep -ox httpd)/cgroup")"
 diff <(cat memory.max memory.swap.max memory.oom.group | xargs) <(echo 67108864 0 1) >&2
+grep -qv max ../../memory.max
+diff ../../cpu.weight /sys/fs/cgroup/xebec/cpu.weight >&2
 # The service has no process but the agent.
 diff /sys/fs/cgroup/system.slice/xebec-node.service/cgroup.procs <(systemctl show -P MainPID xebec-node) >&2
 EOF
+}
+
+# The pod moves into a child cgroup and enables a controller, as systemd and Docker do.
+exec_enters_a_pod_with_its_own_cgroups() {
+    on 1 xctl apply -f - <<'EOF'
+apiVersion: v1
+kind: Pod
+metadata: {name: nested}
+spec:
+  terminationGracePeriodSeconds: 1
+  containers:
+  - name: init
+    image: nginx
+    securityContext: {privileged: true}
+    command: [sh, -ec, "cd /sys/fs/cgroup; mkdir init; echo 1 >init/cgroup.procs; echo +memory >cgroup.subtree_control; exec sleep 999"]
+EOF
+    await "exec works" on 1 'xctl exec nested -- cat /proc/self/cgroup | grep -x 0::/init'
+    on 1 xctl delete pod nested
 }
 
 restart_keeps_the_pods() { keeps_the_pods 'systemctl try-restart xebec xebec-node'; }

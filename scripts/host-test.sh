@@ -45,7 +45,7 @@ start_registry() {
     local image=$WORK/image applet
     mkdir -p "$image/bin" "$image/www/cgi-bin"
     cp /bin/busybox "$image/bin"
-    for applet in sh httpd wget sleep cat; do ln -s busybox "$image/bin/$applet"; done
+    for applet in sh httpd wget sleep cat mkdir timeout; do ln -s busybox "$image/bin/$applet"; done
     echo welcome >"$image/www/index.html"
     # shellcheck disable=SC2016  # the web server sets the variable
     printf '#!/bin/sh\necho\necho "$REMOTE_ADDR"\n' >"$image/www/cgi-bin/peer"
