@@ -143,9 +143,20 @@ fn restored_cluster_has_the_objects_and_keys_of_the_backup(masters: &mut Masters
 }
 
 fn interrupted_restore_is_repeated_at_later_revisions(masters: &mut Masters) {
+    masters.eventually("the list of masters", || {
+        let list = masters.xctl().json(&["get", "configmap", "masters", "-n", "kube-system"])?;
+        ensure!(list.to_string().contains(&masters.client_address("m2")), "{list}");
+        Ok(())
+    });
     run(masters, &masters.xctl(), "backup twice").expect("a backup");
-    masters.names().iter().for_each(|name| masters.kill(name));
+    masters.kill("m1");
     let data = restore_into(masters, "twice", "m1");
+    // Like that of `xebec up`, this master knows the others only from the backup.
+    let config = masters.read_config("m1").replace("join = ", "# join = ");
+    fs::write(masters.master_dir("m1").join("master.toml"), config).expect("the file is written");
+    expect_refused_start(masters, "m1", "the restore would found a second cluster");
+    masters.kill("m2");
+    masters.kill("m3");
     let staged = data.join("restore.archive");
     let archive = fs::read(&staged).expect("the file is readable");
 
@@ -232,7 +243,10 @@ fn service_account(masters: &Masters) -> Xctl {
 
 /// Returns the revision of the new Secret.
 fn create_secret(masters: &Masters, master: &str, name: &str) -> u64 {
-    let create = || masters.xctl_for(master).json(&["create", "secret", "generic", name]);
+    let xctl = masters.xctl_for(master);
+    // An earlier attempt may have succeeded without an answer.
+    let create =
+        || xctl.json(&["create", "secret", "generic", name]).or_else(|_| xctl.json(&["get", "secret", name]));
     revision(&masters.eventually("a write", create))
 }
 

@@ -11,6 +11,7 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use xebec_backup::{Archive, staging};
 use xebec_raft::identity::Identity;
+use xebec_state::{Key, State};
 
 use super::{member_from_config, random_id, write_founder_files};
 use crate::admin;
@@ -45,7 +46,7 @@ async fn install_archive(
     let Archive { taken_at_us, sealing_key, mut state } = archive;
     let keys = ClusterKeys::load(&state, &SealingKey::new(&sealing_key)?)?;
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
-    check_no_other_master(config, &keys.authority.hash()).await?;
+    check_no_other_master(config, &state, &keys.authority.hash()).await?;
 
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     set_cluster_id(&mut state, &identity.cluster_id);
@@ -71,8 +72,13 @@ fn revision_bound(backup_revision: u64, taken_at_us: i64, now_us: i64) -> u64 {
 
 /// Nodes would follow either of two clusters with one CA. A master that only waits to join completes no
 /// handshake, so it does not count.
-async fn check_no_other_master(config: &MasterConfig, ca_hash: &str) -> Result<(), MasterError> {
-    let others = config.join.iter().filter(|address| **address != config.client_address);
+async fn check_no_other_master(
+    config: &MasterConfig,
+    state: &State,
+    ca_hash: &str,
+) -> Result<(), MasterError> {
+    let old_masters = published_masters(state).unwrap_or_default();
+    let others = config.join.iter().chain(&old_masters).filter(|address| **address != config.client_address);
     let probes = others.map(|address| async move {
         let connect = xebec_rpc::pinned::connect(address, ca_hash);
         matches!(tokio::time::timeout(HANDSHAKE_TIMEOUT, connect).await, Ok(Ok(_))).then_some(address)
@@ -84,6 +90,13 @@ async fn check_no_other_master(config: &MasterConfig, ca_hash: &str) -> Result<(
         xebec_raft::identity::fresh_join_instructions(&config.data_dir)
     );
     Err(restore_error(config, why))
+}
+
+/// The client addresses of the masters at the time of the backup.
+fn published_masters(state: &State) -> Option<Vec<String>> {
+    let entry = state.get(&Key::new("configmaps", "kube-system", "masters"))?;
+    let config_map: serde_json::Value = serde_json::from_slice(&entry.value).ok()?;
+    Some(config_map["data"]["servers"].as_str()?.split(',').map(str::to_owned).collect())
 }
 
 fn restore_error(config: &MasterConfig, why: impl Display) -> MasterError {
