@@ -112,11 +112,12 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     // The master stops after the agent, so that it can store the agent's last reports.
     let master_stop = CancellationToken::new();
     let node = async {
+        stop.run_until_cancelled(wait_until_member(&master)).await;
         let outcome = run_node(&kubeconfig, node, stop).await;
         master_stop.cancel();
         outcome
     };
-    let mut master = xebec_master::run(master, master_stop.clone());
+    let mut master = xebec_master::run(master.clone(), master_stop.clone());
     let mut node = Box::pin(node);
     tokio::select! {
         ended = &mut master => match ended {
@@ -153,6 +154,14 @@ async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: Cance
     }
     systemd::notify_ready();
     Ok(xebec_agent::run(node, stop).await?)
+}
+
+/// Until then, the kubeconfig may be that of an earlier cluster. A restore takes as long as its size demands,
+/// and a master that fails ends the process.
+async fn wait_until_member(master: &xebec_master::MasterConfig) {
+    while matches!(xebec_master::is_member(master), Ok(false)) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Lets a user run xctl as soon as the service has started.

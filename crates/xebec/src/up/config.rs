@@ -19,6 +19,9 @@ pub(crate) struct UpConfig {
     /// `None` follows the host's address.
     pub(crate) address: Option<IpAddr>,
     pub(crate) admin_kubeconfig: Option<PathBuf>,
+    /// For a master that has lost its data and joins the others again.
+    pub(crate) join: Vec<String>,
+    pub(crate) token_file: Option<PathBuf>,
     pub(crate) cluster: ClusterConfig,
     /// Any keys of a node's configuration, except those that tie it to the master.
     pub(crate) node: toml::Table,
@@ -36,6 +39,8 @@ impl Default for UpConfig {
             data_dir: "/var/lib/xebec".into(),
             address: None,
             admin_kubeconfig: None,
+            join: Vec::new(),
+            token_file: None,
             cluster: ClusterConfig::default(),
             node: toml::Table::new(),
             images_dir: None,
@@ -68,8 +73,8 @@ impl UpConfig {
             client_address: SocketAddr::new(address, CLIENT_PORT).to_string(),
             peer_address: SocketAddr::new(address, PEER_PORT).to_string(),
             bootstrap: true,
-            join: Vec::new(),
-            token_file: None,
+            join: self.join.clone(),
+            token_file: self.token_file.clone(),
             admin_kubeconfig: Some(self.kubeconfig_path()),
             cluster: self.cluster.clone(),
         }
@@ -130,6 +135,12 @@ mod tests {
         let texts =
             ["node.masters = []", "node.pod_pids_limit = 0", "node.labels = 1", "cluster.pod_cidr = 'x'"];
         let errors = texts.map(|text| parse(text).expect_err("is invalid") + "\n");
-        expect_test::expect![[""]].assert_eq(&errors.concat());
+        expect_test::expect![[r#"
+            node.masters: `xebec up` sets this key itself: remove it
+            node.pod_pids_limit = 0: set the maximum number of processes per pod, or -1 for no limit
+            [node]: invalid type: integer `1`, expected a map in `labels`
+            cluster.pod_cidr = "x": expected a CIDR, such as "10.42.0.0/16"
+        "#]]
+        .assert_eq(&errors.concat());
     }
 }
