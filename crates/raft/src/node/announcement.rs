@@ -26,6 +26,8 @@ use crate::types::{self, Member};
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a member's old address may take to answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the old address must also have announced nothing. A busy master may miss one probe.
+const MIN_SILENCE: Duration = Duration::from_secs(5);
 /// How long the leader waits for the commit of a new address. The next announcement retries.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an answer may take, including the receiver's probe and commit.
@@ -66,8 +68,11 @@ impl RaftHandle {
             {
                 return Err(Status::already_exists(format!(
                     "its data folder is a copy of that of the master at {old_address}, which still runs: \
-                     delete the copy, and join with a token and a name of its own"
+                     run only the one with the newer data, and join the other with an empty folder and a token"
                 )));
+            }
+            if self.peers.addresses.has_announced_within(id, MIN_SILENCE) {
+                return Err(Status::unavailable("this master was just heard at its old address"));
             }
             tracing::info!(name, old_address, peer_address, "a master has a new address");
         }

@@ -5,23 +5,32 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use crate::types::{Member, Membership};
 
-/// Announced peer addresses by Raft id. Clones share them.
+/// Announced peer addresses and their times, by Raft id. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct AddressBook(Arc<Mutex<BTreeMap<u64, String>>>);
+pub(crate) struct AddressBook(Arc<Mutex<BTreeMap<u64, (String, Instant)>>>);
 
 impl AddressBook {
     /// The address at which to call a member.
     pub(crate) fn resolve(&self, id: u64, recorded: &Member) -> String {
-        self.0.lock().expect("lock is not poisoned").get(&id).unwrap_or(&recorded.peer_address).clone()
+        let addresses = self.0.lock().expect("lock is not poisoned");
+        addresses.get(&id).map_or(&recorded.peer_address, |(address, _)| address).clone()
+    }
+
+    /// Whether a member has announced its address within `period`.
+    pub(crate) fn has_announced_within(&self, id: u64, period: Duration) -> bool {
+        self.0.lock().expect("lock is not poisoned").get(&id).is_some_and(|(_, time)| time.elapsed() < period)
     }
 
     /// Stores a member's address, and forgets those of former members.
     pub(crate) fn insert(&self, id: u64, address: &str, membership: &Membership) {
         let mut addresses = self.0.lock().expect("lock is not poisoned");
-        addresses.insert(id, address.to_owned());
+        addresses.insert(id, (address.to_owned(), Instant::now()));
         addresses.retain(|id, _| membership.get_node(id).is_some());
     }
 }
