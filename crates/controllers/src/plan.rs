@@ -1,5 +1,6 @@
 //! The result of a reconcile: an ordered list of writes as data.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use xebec_api::object::Object;
@@ -10,12 +11,21 @@ use crate::view::ClusterView;
 
 /// The writes of one reconcile. The driver executes them in order, stops at the first
 /// that fails, and reconciles the key again later.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct Plan {
     /// The writes in order. Consecutive creates do not depend on each other.
     pub actions: Vec<Action>,
     /// Reconcile the key again after this time, even without changes.
     pub requeue_after: Option<Duration>,
+    /// The object, reason and message of stored events by namespace, so that many warnings cost one list.
+    recorded_events: BTreeMap<String, BTreeSet<[String; 3]>>,
+}
+
+/// Plans are equal if they do the same.
+impl PartialEq for Plan {
+    fn eq(&self, other: &Self) -> bool {
+        self.actions == other.actions && self.requeue_after == other.requeue_after
+    }
 }
 
 /// A write.
@@ -191,12 +201,14 @@ impl Plan {
     ) {
         let namespace =
             Some(object.namespace()).filter(|namespace| !namespace.is_empty()).unwrap_or("default");
-        let is_recorded = view.list(EVENTS, Some(namespace)).iter().any(|event| {
-            event::INVOLVED_UID.get(event) == object.uid()
-                && event::REASON.get(event) == reason
-                && event::MESSAGE.get(event) == message
+        let recorded = self.recorded_events.entry(namespace.to_owned()).or_insert_with(|| {
+            let key = |event: &Object| {
+                [event::INVOLVED_UID.get(event), event::REASON.get(event), event::MESSAGE.get(event)]
+                    .map(str::to_owned)
+            };
+            view.list(EVENTS, Some(namespace)).iter().map(key).collect()
         });
-        if !is_recorded {
+        if !recorded.contains(&[object.uid(), reason, &message].map(str::to_owned)) {
             self.warn(component, object, reason, message);
         }
     }
