@@ -58,6 +58,8 @@ pub(crate) struct Engine {
     services: Ipv4Net,
     /// The elements in the kernel's sets. `None` at the start and after a failure.
     elements: Option<SetElements>,
+    /// The handle of the table that this engine installed.
+    table_handle: Option<u64>,
     settings: nft::TableSettings,
     workers: Workers,
     udp_worker: UdpWorker,
@@ -91,7 +93,16 @@ impl Engine {
         let udp_worker = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
         let udp_worker = udp_worker.map_err(EngineError::Listener)?;
         let time_wait_reuse = TimeWaitReuse::enable();
-        Ok(Self { forwarder, services, elements: None, settings, workers, udp_worker, time_wait_reuse })
+        Ok(Self {
+            forwarder,
+            services,
+            elements: None,
+            table_handle: None,
+            settings,
+            workers,
+            udp_worker,
+            time_wait_reuse,
+        })
     }
 
     /// Switches to new routes and node addresses. Writes only the changed elements to the kernel's
@@ -106,9 +117,10 @@ impl Engine {
         self.udp_worker.wake();
         previous.abort_removed_endpoints(&routes);
         let (new_elements, settings) = (new.clone(), self.settings);
-        run_blocking(move || {
+        let handle = self.table_handle;
+        self.table_handle = run_blocking(move || {
             match old.map(|old| nft::update_sets(&old, &new)) {
-                Some(Ok(())) => return Ok(()),
+                Some(Ok(())) => return Ok(handle),
                 Some(Err(error)) => {
                     tracing::warn!(%error, "cannot update the nftables sets; rebuilding the table")
                 }
@@ -127,10 +139,11 @@ impl Engine {
     pub(crate) async fn restore_kernel_state(&mut self) -> Result<(), EngineError> {
         let Some(elements) = self.elements.take() else { return Ok(()) };
         let (new_elements, settings, services) = (elements.clone(), self.settings, self.services);
-        run_blocking(move || {
+        let handle = self.table_handle;
+        self.table_handle = run_blocking(move || {
             policy_routing::install_routes(services)?;
-            if nft::is_table_intact(&settings)? {
-                return Ok(());
+            if nft::is_table_intact(&settings, handle)? {
+                return Ok(handle);
             }
             tracing::warn!("the nftables table was changed by another program; recreating it");
             nft::install_table(&settings, &new_elements)
@@ -175,9 +188,9 @@ fn remove_kernel_state(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
     nft::remove_table().and(policy_routing::remove_routes(service_cidr))
 }
 
-async fn run_blocking(
-    work: impl FnOnce() -> Result<(), NetlinkError> + Send + 'static,
-) -> Result<(), EngineError> {
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, NetlinkError> + Send + 'static,
+) -> Result<T, EngineError> {
     Ok(tokio::task::spawn_blocking(work).await??)
 }
 

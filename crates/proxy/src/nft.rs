@@ -55,15 +55,23 @@ pub(crate) struct SetElements {
 }
 
 /// Replaces the table in one transaction, so that Services with endpoints are never refused in
-/// between.
-pub(crate) fn install_table(settings: &TableSettings, elements: &SetElements) -> Result<(), NetlinkError> {
+/// between. Returns the table's handle, unless it is already gone again.
+pub(crate) fn install_table(
+    settings: &TableSettings,
+    elements: &SetElements,
+) -> Result<Option<u64>, NetlinkError> {
     let mut transaction = Transaction::new(PROXY_TABLE);
     transaction.replace_table(&rules::SETS, &rules::CHAINS);
     for (chain, expressions) in rules::rules(settings) {
         transaction.append_rule(chain, &expressions);
     }
     change_sets(&mut transaction, &SetElements::default(), elements);
-    transaction.commit()
+    transaction.commit()?;
+    find_handle()
+}
+
+fn find_handle() -> Result<Option<u64>, NetlinkError> {
+    Ok(nftables::find_table(PROXY_TABLE)?.map(|table| table.handle))
 }
 
 /// Changes the sets from one content to another in one transaction.
@@ -74,12 +82,14 @@ pub(crate) fn update_sets(from: &SetElements, to: &SetElements) -> Result<(), Ne
 }
 
 pub(crate) fn table_exists() -> Result<bool, NetlinkError> {
-    Ok(nftables::find_table(PROXY_TABLE)?.is_some())
+    Ok(find_handle()?.is_some())
 }
 
-/// Whether the table has its rules. A firewall restart may have deleted or flushed it.
-pub(crate) fn is_table_intact(settings: &TableSettings) -> Result<bool, NetlinkError> {
-    Ok(nftables::list_rules(PROXY_TABLE, None)?.len() == rules::rules(settings).len())
+/// Whether the table has its rules. A firewall restart may have deleted or flushed it, or loaded
+/// an outdated copy, which has another handle.
+pub(crate) fn is_table_intact(settings: &TableSettings, handle: Option<u64>) -> Result<bool, NetlinkError> {
+    Ok(find_handle()? == handle
+        && nftables::list_rules(PROXY_TABLE, None)?.len() == rules::rules(settings).len())
 }
 
 /// Deletes the table if it exists.

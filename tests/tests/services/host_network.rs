@@ -91,6 +91,8 @@ pub(crate) fn removed_rules_and_routes_come_back(demo: &Demo) {
         "ip route flush proto 118; ip route flush table all proto static; ip rule del pref 30821",
         "ip link del xebec.vxlan",
         "sysctl net.ipv4.ip_forward=0",
+        // A saved copy with all rules, but without the elements of the sets.
+        "{ echo flush ruleset; nft --terse list ruleset; } | nft -f -",
     ] {
         shell("n1", damage);
         eventually(&format!("the repair of `{damage}`"), TIMEOUT, || {
