@@ -130,6 +130,12 @@ impl Expressions {
         self.push("fib", Attributes::default().be32(1, to.0).be32(2, 3).be32(3, 1))
     }
 
+    /// Matches if the route to the source leaves through the packet's input interface. Kernels before 5.19
+    /// allow this in prerouting only.
+    pub fn has_reverse_path(self) -> Self {
+        self.push("fib", Attributes::default().be32(1, R0.0).be32(2, 1).be32(3, 1 | 8)).differs(R0, &[0; 4])
+    }
+
     /// Loads a constant.
     pub fn load(self, to: Register, value: &[u8]) -> Self {
         let value = Attributes::default().bytes(1, value);

@@ -54,3 +54,11 @@ pub fn pod_tunnel_packet() -> Expressions {
         .payload(Header::Transport, 12, 3, R0)
         .equals(R0, &network)
 }
+
+/// The address type "local", in host byte order.
+pub const RTN_LOCAL: u32 = 2;
+
+/// Matches packets to an address of this host.
+pub fn to_local_address(rule: Expressions) -> Expressions {
+    rule.destination_type(R0).equals(R0, &RTN_LOCAL.to_ne_bytes())
+}

@@ -48,8 +48,8 @@ use ipnet::Ipv4Net;
 use xebec_netlink::Attributes;
 use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0, R1, R2};
 use xebec_netlink::nftables::matches::{
-    DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network, masked,
-    pod_tunnel_packet,
+    DESTINATION, RTN_LOCAL, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
+    masked, pod_tunnel_packet, to_local_address,
 };
 use xebec_netlink::nftables::{Chain, Hook, Set};
 
@@ -122,13 +122,6 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15
         (OUTPUT, has_proxy_socket(ipv4()).notrack().into_attributes()),
         (POSTROUTING, leaves_network(ipv4(), pods).masquerade().into_attributes()),
     ]
-}
-
-/// The address type "local", in host byte order.
-const RTN_LOCAL: u32 = 2;
-
-fn to_local_address(rule: Expressions) -> Expressions {
-    rule.destination_type(R0).equals(R0, &RTN_LOCAL.to_ne_bytes())
 }
 
 /// Matches if a socket of the host listens there or has the connection.

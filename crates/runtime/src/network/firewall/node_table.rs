@@ -14,9 +14,9 @@
 //! forward          ip daddr PODS ct state established,related MARK
 //! output           TUNNEL ip daddr @nodes notrack MARK; ip daddr PODS MARK; socket transparent 1 MARK
 //!
-//! # And if it has direct routes to other nodes:
-//! input            ip saddr PODS MARK
-//! forward          ip daddr PODS ip saddr PODS MARK; ip daddr PODS ip saddr @nodes MARK
+//! # And if it has direct routes to other nodes, each with `fib saddr . iif oif != 0`:
+//! prerouting       fib daddr type local ip saddr PODS MARK
+//! prerouting       ip daddr PODS ip saddr PODS MARK; ip daddr PODS ip saddr @nodes MARK
 //! ```
 //!
 //! The proxy's connections are not tracked, so a firewall's rule for established connections misses
@@ -30,6 +30,7 @@ use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0};
 use xebec_netlink::nftables::matches::{
     DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, leaves_network, pod_tunnel_packet, source,
+    to_local_address,
 };
 use xebec_netlink::nftables::{self, Chain, Family, Hook, Set, Table, Transaction};
 use xebec_netlink::policy_routing::PACKET_MARK;
@@ -134,11 +135,13 @@ fn cluster_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
         matches.extend([(INPUT, arrives()), (FORWARD, arrives())]);
     }
     if settings.has_direct_routes {
-        matches.extend([
-            (INPUT, source(ipv4(), settings.pods)),
-            (FORWARD, source(to_pods(), settings.pods)),
-            (FORWARD, is_node(to_pods(), SOURCE)),
-        ]);
+        let by_source = [
+            source(to_local_address(ipv4()), settings.pods),
+            source(to_pods(), settings.pods),
+            is_node(to_pods(), SOURCE),
+        ];
+        // On another interface, such as a public one, these addresses are forged.
+        matches.extend(by_source.map(|rule| (PREROUTING, rule.has_reverse_path())));
     }
     matches
 }
