@@ -14,6 +14,7 @@ source "$ROOT/scripts/host-cases.sh"
 [ $# = 2 ] || { usage && exit 2; }
 DEB=$1 ARCHIVE=$2
 need_root
+[ -d "$SHARED/released" ] || die "$SHARED/released is missing: set XEBEC_SHARED"
 
 # The test runs in namespaces of its own: its ports are free, the guests reach nothing else, and
 # every process ends with it.
