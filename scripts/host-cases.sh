@@ -84,6 +84,7 @@ wrong_token_changes_nothing() {
 second_host_joins_by_the_printed_command() {
     # `script` gives xctl a terminal.
     on 2 "$(on 1 'script -qc "xctl token create" /dev/null' </dev/null | grep 'xebec join' | tr -d '\r')"
+    on 2 '{ xebec up || true; } 2>&1 | grep "a node of an existing cluster"'
     on 1 xctl apply -f - <<'EOF'
 apiVersion: apps/v1
 kind: DaemonSet

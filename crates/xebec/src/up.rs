@@ -99,8 +99,13 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     let (data_dir, kubeconfig) = (&config.data_dir, config.kubeconfig_path());
     let master = config.master_at(address);
     let node = config.node_at(address).map_err(anyhow::Error::msg)?;
-    // The networks cannot change once the cluster exists.
-    if !master.data_dir.exists() {
+    if !master.data_dir.exists() && master.join.is_empty() {
+        anyhow::ensure!(
+            kubeconfig.exists() || !node.data_dir.exists() || xebec_agent::needs_token(&node)?,
+            "{} belongs to a node of an existing cluster: run `xebec node` (xebec-node.service) instead",
+            node.data_dir.display()
+        );
+        // The networks cannot change once the cluster exists.
         xebec_runtime::check_cluster_networks(master.cluster.pod_cidr(), master.cluster.service_cidr())
             .await?;
     }
