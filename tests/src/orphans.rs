@@ -36,8 +36,9 @@ pub fn check_no_orphans(demo: &Demo, host: &str) -> Result<()> {
     let links =
         run_on_host(host, "ip -o link show")?.into_iter().filter(|line| line.contains(": xb")).count();
     ensure!(links == addresses.len(), "{host}: {links} links for {} pods", addresses.len());
-    let tables = run_on_host(host, "nft list tables")?;
-    ensure!(tables == ["table inet xebec"], "{host}: {tables:?}");
+    let mut tables = run_on_host(host, "nft list tables")?;
+    tables.sort();
+    ensure!(tables == ["table inet xebec", "table inet xebec-node"], "{host}: {tables:?}");
     check_mounts(&uids, demo, host, &data)
 }
 
