@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Two stock Debian hosts under QEMU, for scripts/host-test.sh. Guest 1 is 10.0.2.15 and guest 2 is
-# 10.0.2.16. They reach this side's loopback as 10.0.2.2, and port 80 of guest N is port 808N here.
+# Two stock Debian hosts under QEMU, for scripts/host-test.sh. Guest N is 10.0.2.1N, on a bridge
+# where this side is 10.0.2.1.
 
 SHARED=${XEBEC_SHARED:-$ROOT/../shared}
 GUEST_IMAGE=${XEBEC_GUEST_IMAGE:-${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest}
@@ -16,31 +16,41 @@ on() {
     # One connection serves all commands, because a handshake takes seconds under emulation.
     timeout 300 ssh -q -o ConnectTimeout=20 -o ServerAliveInterval=10 -o StrictHostKeyChecking=no \
         -o UserKnownHostsFile=/dev/null -o ControlMaster=auto -o ControlPersist=60 -o "ControlPath=$WORK/ssh$guest" \
-        -i "$GUEST_IMAGE/key" -p "220$guest" root@127.0.0.1 "set -eo pipefail; $*"
+        -i "$GUEST_IMAGE/key" "root@10.0.2.1$guest" "set -eo pipefail; $*"
 }
 
-# start_qemu NUMBER ARGUMENT…: starts a machine whose network card is on a hub with a cable to the other one.
-start_qemu() {
-    local number=$1
-    shift
-    qemu-system-x86_64 -accel tcg -cpu max -m 2048 -display none -serial "file:$WORK/console$number" \
-        -kernel "$GUEST_IMAGE/vmlinuz" -initrd "$GUEST_IMAGE/initrd" \
-        -append 'root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off' \
-        -drive "file=$GUEST_IMAGE/disk.img,if=virtio,format=raw,snapshot=on" \
-        -netdev hubport,id=card,hubid=0 -device "virtio-net-pci,netdev=card,mac=52:54:00:00:00:0$number" \
-        -netdev "socket,id=cable,localaddr=127.0.0.1:700$number,udp=127.0.0.1:700$((3 - number))" \
-        -netdev hubport,id=cable-port,hubid=0,netdev=cable "$@" </dev/null &
+start_network() {
+    ip link set lo up
+    ip link add lan type bridge
+    ip address add 10.0.2.1/24 dev lan
+    ip link set lan up
+    touch "$WORK/leases"
+    cat >"$WORK/udhcpd.conf" <<EOF
+interface lan
+start 10.0.2.11
+end 10.0.2.12
+lease_file $WORK/leases
+pidfile $WORK/udhcpd.pid
+option subnet 255.255.255.0
+option router 10.0.2.1
+option dns 10.0.2.1
+static_lease 52:54:00:00:00:01 10.0.2.11
+static_lease 52:54:00:00:00:02 10.0.2.12
+EOF
+    busybox udhcpd -f "$WORK/udhcpd.conf" >"$WORK/udhcpd.log" 2>&1 &
 }
 
-# The machine that asks DHCP first becomes guest 1.
 boot_guests() {
-    local guest forwards=
+    local guest
     for guest in 1 2; do
-        forwards+=",hostfwd=tcp:127.0.0.1:220$guest-10.0.2.$((14 + guest)):22"
-        forwards+=",hostfwd=tcp:127.0.0.1:808$guest-10.0.2.$((14 + guest)):80"
+        ip tuntap add guest$guest mode tap
+        ip link set guest$guest master lan up
+        qemu-system-x86_64 -accel tcg -cpu Westmere -m 2048 -display none -serial "file:$WORK/console$guest" \
+            -kernel "$GUEST_IMAGE/vmlinuz" -initrd "$GUEST_IMAGE/initrd" \
+            -append 'root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off' \
+            -drive "file=$GUEST_IMAGE/disk.img,if=virtio,format=raw,snapshot=on" -device virtio-rng-pci \
+            -nic "tap,ifname=guest$guest,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$guest" </dev/null &
     done
-    start_qemu 1 -netdev "user,id=router,ipv6=off$forwards" -netdev hubport,id=router-port,hubid=0,netdev=router
-    start_qemu 2
     for guest in 1 2; do
         await "guest $guest answers" on $guest true
     done

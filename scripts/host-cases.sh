@@ -20,7 +20,7 @@ HOST_CASES=(
     archive_purge_leaves_nothing
 )
 
-serves_port_80() { [ "$(curl -sS --max-time 10 "http://127.0.0.1:808$1")" = welcome ]; }
+serves_port_80() { [ "$(curl -sS --max-time 10 "http://10.0.2.1$1")" = welcome ]; }
 
 # Each pod of the DaemonSet calls the other directly, and the Service by name. Both see its own address.
 pods_reach_each_other() {

@@ -24,7 +24,6 @@ if [ $$ != 1 ]; then
     make_guest_image
     exec unshare --net --pid --kill-child "$0" "$@"
 fi
-ip link set lo up
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
 WORK=$(mktemp -d)
 
@@ -55,10 +54,10 @@ start_registry() {
     dpkg-deb --extract "$DEB" "$WORK/deb"
     "$WORK/deb/usr/bin/xebec" image pack "$image" --name nginx --cmd=/serve --output "$WORK/nginx.tar"
 
-    echo "{version: 0.1, http: {addr: '127.0.0.1:5000'}, storage: {inmemory: {}}}" >"$WORK/registry.yml"
+    echo "{version: 0.1, http: {addr: '10.0.2.1:5000'}, storage: {inmemory: {}}}" >"$WORK/registry.yml"
     docker-registry serve "$WORK/registry.yml" >"$WORK/registry.log" 2>&1 &
     await "the registry has the image" skopeo --insecure-policy copy --dest-tls-verify=false \
-        "oci-archive:$WORK/nginx.tar" docker://127.0.0.1:5000/library/nginx
+        "oci-archive:$WORK/nginx.tar" docker://10.0.2.1:5000/library/nginx
 }
 
 copy_packages() {
@@ -66,12 +65,12 @@ copy_packages() {
     for guest in 1 2; do
         on $guest 'cat >xebec.deb' <"$DEB"
         on $guest 'mkdir /etc/xebec; cat >/etc/xebec/registries.yaml' \
-            <<<'mirrors: {docker.io: {endpoint: ["http://10.0.2.2:5000"]}}'
+            <<<'mirrors: {docker.io: {endpoint: ["http://10.0.2.1:5000"]}}'
     done
     on 2 'mkdir archive; tar -xz -C archive --strip-components=1' <"$ARCHIVE"
 }
 
-for name in start_registry boot_guests copy_packages "${HOST_CASES[@]}"; do
+for name in start_network start_registry boot_guests copy_packages "${HOST_CASES[@]}"; do
     step "${name//_/ }"
     "$name" >/dev/null
     done_step
