@@ -28,8 +28,10 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use ipnet::Ipv4Net;
+use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
 use self::addresses::PodAddresses;
@@ -40,12 +42,16 @@ pub use self::overlap::check_cluster_networks;
 pub use self::removal::remove_host_network;
 use crate::{NodeNetwork, RuntimeError};
 
+/// How long a pod waits for the node's range, which may arrive just after the first pods.
+const RANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The fix for a Node with an unusable pod CIDR.
 const INVALID_CIDR_ADVICE: &str = "delete the Node, so that its agent registers it again with a new CIDR";
 
 /// The node's pod network and the addresses of its pods.
 pub(crate) struct PodNetwork {
     addresses: Mutex<PodAddresses>,
+    /// Whether the node has a range to take addresses from.
+    has_range: watch::Sender<bool>,
     /// The MTU of new pods.
     mtu: AtomicU32,
     last_sync: tokio::sync::Mutex<LastSync>,
@@ -64,6 +70,7 @@ impl PodNetwork {
     pub(crate) fn open(data_dir: &Path) -> PodNetwork {
         PodNetwork {
             addresses: Mutex::new(PodAddresses::open(&data_dir.join("addresses.json"))),
+            has_range: watch::Sender::default(),
             mtu: AtomicU32::new(route_plan::DEFAULT_MTU),
             last_sync: Default::default(),
         }
@@ -100,6 +107,7 @@ impl PodNetwork {
         let plan = host.plan(network, &peers.routed).await;
         self.mtu.store(plan.mtu, Ordering::Relaxed);
         self.lock().set_ranges(own.clone());
+        self.has_range.send_replace(!own.is_empty());
 
         let source = host.local_route(network.address).map(|route| route.destination.addr());
         let mut outcome = routes::set(&host, &own, source, &plan).await;
@@ -122,7 +130,11 @@ impl PodNetwork {
     }
 
     /// Returns the pod's address, or assigns one.
-    pub(crate) fn allocate(&self, pod_uid: &str) -> Result<Ipv4Addr, RuntimeError> {
+    pub(crate) async fn allocate(&self, pod_uid: &str) -> Result<Ipv4Addr, RuntimeError> {
+        // After the timeout, the allocation says what is missing.
+        let _ =
+            tokio::time::timeout(RANGE_TIMEOUT, self.has_range.subscribe().wait_for(|has_range| *has_range))
+                .await;
         self.lock().allocate(pod_uid)
     }
 

@@ -20,7 +20,7 @@ impl NodeRuntime {
     /// Creates a sandbox. The caller holds the pod's lock, and cleans up after a failure.
     pub(super) async fn launch(&self, spec: SandboxSpec) -> Result<Sandbox, RuntimeError> {
         let uid = spec.pod_uid.clone();
-        let ip = if spec.host_network { None } else { Some(self.shared.network.allocate(&uid)?) };
+        let ip = if spec.host_network { None } else { Some(self.shared.network.allocate(&uid).await?) };
         let config = ShimConfig {
             ips: ip.map(IpAddr::V4).into_iter().collect(),
             cgroup: self.cgroup(&uid),

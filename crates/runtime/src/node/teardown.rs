@@ -40,8 +40,11 @@ impl NodeRuntime {
         let dir = self.run_dir(uid);
         errors.extend(run_blocking(move || remove_dir(&dir)).await.err());
         first_error(errors)?;
-        self.sandboxes().remove(uid);
-        self.notify(uid);
+        // After a failed launch nothing has changed, and an event would make the caller retry without a pause.
+        let removed = self.sandboxes().remove(uid);
+        if removed.is_some() {
+            self.notify(uid);
+        }
         Ok(())
     }
 

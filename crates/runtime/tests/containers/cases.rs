@@ -46,6 +46,7 @@ pub(crate) fn all() -> Vec<Trial> {
         attach::stdin_once_closes_after_the_first_client,
         attach::older_shim_reports_unsupported_requests,
         network::connect,
+        network::sandbox_waits_for_the_pod_range,
         network::containers_share_an_address,
         containers::user_and_privileges,
         containers::mounts_and_limits,

@@ -35,6 +35,21 @@ pub(super) async fn containers_share_an_address() {
     assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
 
+pub(super) async fn sandbox_waits_for_the_pod_range() {
+    let node = TestNode::new().await;
+    node.runtime.set_network(NodeNetwork::default()).await.expect("removes the range");
+    let mut events = node.runtime.events();
+    let error = node.runtime.run_sandbox(node.sandbox("u1")).await.expect_err("there is no range");
+    assert_eq!(error.to_string(), "pod network: this node has no pod range yet");
+    assert!(events.try_recv().is_err(), "an event would cause a retry at once");
+
+    let network = NodeNetwork { pod_cidrs: vec!["10.77.1.0/24".into()], ..NodeNetwork::default() };
+    let started =
+        tokio::try_join!(node.runtime.run_sandbox(node.sandbox("u1")), node.runtime.set_network(network));
+    assert_eq!(started.expect("runs").0.ips.len(), 1);
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+}
+
 pub(super) async fn routes() {
     let node = TestNode::new().await;
     ip("link add up0 type veth peer name up1");
