@@ -1,6 +1,7 @@
-//! The constant part of the table: six sets, three chains, fifteen rules.
+//! The constant part of the table: six sets, three chains, eighteen rules.
 //!
 //! In nft syntax, with these abbreviations:
+//! - a line with `tproxy` stands for two rules, with `meta l4proto tcp` and `meta l4proto udp`;
 //! - TAKE is `notrack meta mark set mark accept`;
 //! - OUTSIDE is `ip saddr != PODS ip saddr != @nodes fib saddr type != local`.
 //!
@@ -95,17 +96,19 @@ pub(super) const CHAINS: [Chain; 3] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 18] {
     let (services, pods) = (settings.services, settings.pods);
     [
-        (PREROUTING, redirect(service(&SERVICES_SET), settings)),
+        (PREROUTING, redirect(service(&SERVICES_SET), TCP, settings)),
+        (PREROUTING, redirect(service(&SERVICES_SET), UDP, settings)),
         (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(TCP)), settings)),
         (PREROUTING, destination(ipv4_protocol(TCP), services).reject_with_reset().into_attributes()),
         (PREROUTING, destination(ipv4(), services).reject_with_icmp().into_attributes()),
         (PREROUTING, tunnel_from_unknown_node().drop().into_attributes()),
         (PREROUTING, has_host_socket(to_local_address(service(&EXTERNAL_SET))).accept().into_attributes()),
         (PREROUTING, from_outside(service(&INSIDE_ONLY_EXTERNAL_SET), pods).drop().into_attributes()),
-        (PREROUTING, redirect(service(&EXTERNAL_SET), settings)),
+        (PREROUTING, redirect(service(&EXTERNAL_SET), TCP, settings)),
+        (PREROUTING, redirect(service(&EXTERNAL_SET), UDP, settings)),
         (
             PREROUTING,
             has_host_socket(to_local_address(node_port(&NODE_PORTS_SET))).accept().into_attributes(),
@@ -116,7 +119,8 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 15
                 .drop()
                 .into_attributes(),
         ),
-        (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), settings)),
+        (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), TCP, settings)),
+        (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), UDP, settings)),
         (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(UDP)), settings)),
         (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(ICMP)), settings)),
         (OUTPUT, has_proxy_socket(ipv4()).notrack().into_attributes()),
@@ -153,7 +157,10 @@ fn tunnel_from_unknown_node() -> Expressions {
     to_local_address(source.lookup_absent(NODES, NODES_SET.id, R0))
 }
 
-fn redirect(rule: Expressions, settings: &TableSettings) -> Attributes {
+/// The kernel needs no match on the protocol. But without one, `nft` refuses a saved ruleset, and the host
+/// would boot without its firewall.
+fn redirect(rule: Expressions, protocol: u8, settings: &TableSettings) -> Attributes {
+    let rule = rule.meta(Meta::Protocol, R0).equals(R0, &[protocol]);
     let address = octets(*settings.listener.ip());
     let rule = rule.load(R0, &address).load(R1, &settings.listener.port().to_be_bytes());
     deliver_locally(rule.tproxy(R0, R1), settings)
