@@ -66,7 +66,7 @@ impl NodePki {
                 Err(error) => tracing::warn!(%error, "node.key is invalid: generating a new key"),
             }
         }
-        let key = KeyPair::generate().map_err(certificate_error)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(certificate_error)?;
         self.write("node.key", key.serialize_pem().as_bytes())?;
         Ok(key)
     }

@@ -67,7 +67,7 @@ impl CertificateAuthority {
     /// # Errors
     /// [`MasterError::Certificate`].
     pub(crate) fn create(cluster_id: &str, now: Timestamp) -> Result<Self, MasterError> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, format!("xebec-ca-{cluster_id}"));
@@ -154,7 +154,7 @@ impl CertificateAuthority {
         purpose: &CertificatePurpose,
         now: Timestamp,
     ) -> Result<(String, String), MasterError> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = params(purpose, now)?.signed_by(&key, &self.issuer()?)?;
         Ok((key.serialize_pem(), certificate.pem()))
     }
@@ -184,7 +184,7 @@ fn read_request(csr_pem: &str) -> Result<CertificateSigningRequestParams, Master
 /// # Errors
 /// [`MasterError::Certificate`].
 pub(crate) fn generate_key_and_csr() -> Result<(String, String), MasterError> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let csr = CertificateParams::default().serialize_request(&key)?;
     Ok((key.serialize_pem(), csr.pem()?))
 }

@@ -32,7 +32,7 @@ impl ClusterKeys {
     /// # Errors
     /// [`MasterError::Certificate`].
     pub(crate) fn create(authority: CertificateAuthority) -> Result<Self, MasterError> {
-        let key = rcgen::KeyPair::generate()?;
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         Ok(Self { authority, accounts_private: key.serialize_pem(), accounts_public: key.public_key_pem() })
     }
 
