@@ -3,8 +3,6 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use futures::FutureExt as _;
-use futures::future::{BoxFuture, Shared, WeakShared};
 use rustls::ClientConfig;
 use tonic::service::interceptor::InterceptedService;
 
@@ -16,8 +14,6 @@ use crate::server::Server;
 
 /// A connection to a master that adds the client's token, for any service.
 pub type Channel = InterceptedService<tonic::transport::Channel, BearerInterceptor>;
-
-type ConnectAttempt = BoxFuture<'static, Result<tonic::transport::Channel, RequestFailure>>;
 
 pub(crate) struct MasterPool {
     state: Mutex<PoolState>,
@@ -33,8 +29,6 @@ struct PoolState {
 struct MasterConnection {
     server: Server,
     channel: Option<tonic::transport::Channel>,
-    /// The attempt that requests are waiting for, if any.
-    attempt: Option<WeakShared<ConnectAttempt>>,
 }
 
 impl MasterPool {
@@ -80,7 +74,7 @@ impl MasterPool {
         let mut state = self.lock();
         state.tls = tls;
         state.bearer = bearer;
-        state.masters.iter_mut().for_each(|master| (master.channel, master.attempt) = (None, None));
+        state.masters.iter_mut().for_each(|master| master.channel = None);
         Ok(())
     }
 
@@ -96,7 +90,8 @@ impl MasterPool {
         if let Some(channel) = cached {
             return Ok(InterceptedService::new(channel, bearer));
         }
-        let channel = self.connect_once(server).await?;
+        let channel = connector::connect(server, Arc::clone(&tls)).await;
+        let channel = channel.map_err(|error| RequestFailure::from_connect_error(&error))?;
         let mut state = self.lock();
         // If the credentials changed meanwhile, only this call uses the connection.
         if Arc::ptr_eq(&state.tls, &tls)
@@ -105,26 +100,6 @@ impl MasterPool {
             master.channel = Some(channel.clone());
         }
         Ok(InterceptedService::new(channel, bearer))
-    }
-
-    /// Joins the running attempt, or starts one. With a handshake for each request, a busy master would
-    /// finish none in time.
-    fn connect_once(&self, server: &Server) -> Shared<ConnectAttempt> {
-        let mut state = self.lock();
-        let (target, tls) = (server.clone(), Arc::clone(&state.tls));
-        let master = state.masters.iter_mut().find(|master| master.server == *server);
-        let previous = master.as_ref().and_then(|master| master.attempt.as_ref()?.upgrade());
-        if let Some(running) = previous.filter(|attempt| attempt.peek().is_none()) {
-            return running;
-        }
-        let connect = async move {
-            connector::connect(&target, tls).await.map_err(|error| RequestFailure::from_connect_error(&error))
-        };
-        let attempt = connect.boxed().shared();
-        if let Some(master) = master {
-            master.attempt = attempt.downgrade();
-        }
-        attempt
     }
 
     fn cached(
@@ -156,24 +131,6 @@ fn tls_and_bearer(credentials: &Credentials) -> Result<(Arc<ClientConfig>, Beare
 
 impl MasterConnection {
     fn new(server: Server) -> Self {
-        Self { server, channel: None, attempt: None }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn concurrent_requests_open_one_connection() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-        listener.set_nonblocking(true).expect("the mode is set");
-        let address = listener.local_addr().expect("an address");
-        let server: Server = format!("http://{address}").parse().expect("a valid server");
-        let anonymous = Credentials { trust: crate::Trust::None, identity: crate::Identity::Anonymous };
-        let pool = MasterPool::new(vec![server.clone()], &anonymous).expect("a pool");
-        let channels = futures::future::join_all((0..20).map(|_| pool.channel(&server))).await;
-        assert!(channels.iter().all(Result::is_ok));
-        assert_eq!(listener.incoming().map_while(Result::ok).count(), 1);
+        Self { server, channel: None }
     }
 }
