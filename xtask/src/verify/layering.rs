@@ -10,6 +10,10 @@ use super::fail_if_any;
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("api", &[]),
     ("schema", &["api"]),
+    ("cel", &["api"]),
+    ("apply", &["api", "schema"]),
+    ("crd", &["api", "cel", "schema"]),
+    ("admission", &["api", "apply", "cel", "schema"]),
     ("kinds", &["api", "schema"]),
     ("state", &[]),
     ("scheduler", &["api"]),
@@ -23,7 +27,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("backup", &["state"]),
     ("raft", &["rpc", "state"]),
     ("runtime", &["api", "netlink"]),
-    ("apiserver", &["api", "kinds", "rpc", "schema", "state"]),
+    ("apiserver", &["admission", "api", "apply", "crd", "kinds", "rpc", "schema", "state"]),
     ("master", &["api", "apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
     ("agent", &["api", "client", "kinds", "netlink", "rpc", "runtime"]),
     ("proxy", &["client", "datagram", "dataplane", "netlink"]),
@@ -33,8 +37,20 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.
-const PURE_CRATES: &[&str] =
-    &["api", "schema", "kinds", "state", "scheduler", "controllers", "dataplane", "why"];
+const PURE_CRATES: &[&str] = &[
+    "api",
+    "schema",
+    "cel",
+    "apply",
+    "crd",
+    "admission",
+    "kinds",
+    "state",
+    "scheduler",
+    "controllers",
+    "dataplane",
+    "why",
+];
 
 /// Third-party crates that a pure crate must not depend on.
 const IMPURE_CRATES: &[&str] =

@@ -1,0 +1,1 @@
+//! Admission webhooks and policies: what matches a request, and what it decides.

@@ -1,0 +1,1 @@
+//! Server-side apply: field sets, merges and conflicts.

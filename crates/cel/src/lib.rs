@@ -1,0 +1,1 @@
+//! CEL expressions with the libraries and cost limits of Kubernetes.

@@ -1,0 +1,1 @@
+//! The schemas of CustomResourceDefinitions: pruning, defaults and validation.
