@@ -11,7 +11,7 @@ mod node;
 mod rbac;
 
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
@@ -19,6 +19,7 @@ use xebec_state::State;
 pub(crate) use rbac::PolicyRule;
 use rbac::{RESOURCES, SubjectGrants};
 
+use crate::compiled::Compiled;
 use crate::{MASTERS_GROUP, User};
 
 /// The attributes of a request that authorization depends on.
@@ -95,14 +96,7 @@ impl<'a> AccessRequest<'a> {
 /// Authorizes requests with the compiled rules of the latest state. Clones share the rules.
 #[derive(Clone, Default)]
 pub struct Authorizer {
-    cached: Arc<Mutex<Option<CachedGrants>>>,
-}
-
-#[derive(Clone)]
-struct CachedGrants {
-    /// The latest revision that these rules are known to be valid for.
-    revision: u64,
-    grants: Arc<SubjectGrants>,
+    grants: Arc<Compiled<SubjectGrants>>,
 }
 
 impl Authorizer {
@@ -116,21 +110,6 @@ impl Authorizer {
 
     /// The compiled rules of a state. They are recompiled only when a role or binding changed.
     pub(crate) fn grants(&self, state: &State) -> Arc<SubjectGrants> {
-        let cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let unchanged = |cached: &CachedGrants| {
-            cached.revision == state.revision()
-                || cached.revision < state.revision()
-                    && RESOURCES.iter().all(|resource| state.changed_at(resource) <= cached.revision)
-        };
-        let grants = match cached.filter(unchanged) {
-            Some(cached) => cached.grants,
-            None => Arc::new(SubjectGrants::compile(state)),
-        };
-        let newest = CachedGrants { revision: state.revision(), grants: grants.clone() };
-        let mut slot = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        if slot.as_ref().is_none_or(|current| current.revision < newest.revision) {
-            *slot = Some(newest);
-        }
-        grants
+        self.grants.get(state, &RESOURCES, |_| SubjectGrants::compile(state))
     }
 }

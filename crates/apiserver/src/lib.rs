@@ -15,6 +15,7 @@
 pub mod authentication;
 mod authorizer;
 pub mod clock;
+mod compiled;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod grpc;
