@@ -213,7 +213,7 @@ mod tests {
         let make = async |object: serde_json::Value| {
             let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
             let target = Target::from_object(&object).expect("a kind");
-            let target = Target::collection(target.row, object.namespace());
+            let target = Target::collection(&target.row, object.namespace());
             server.create(&admin, &target, object).await.expect("created");
         };
         for name in ["n1", "n2"] {

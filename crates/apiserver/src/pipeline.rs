@@ -64,7 +64,7 @@ impl<'a> AdmissionContext<'a> {
 }
 
 /// Runs the stages between decode and propose on an object with complete metadata.
-pub(crate) fn admit(
+pub(crate) async fn admit(
     admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
@@ -87,7 +87,7 @@ pub(crate) fn admit(
 }
 
 /// The same for an update through a subresource, which changes only one part and the metadata.
-pub(crate) fn admit_subresource(
+pub(crate) async fn admit_subresource(
     admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: &Object,
@@ -98,10 +98,10 @@ pub(crate) fn admit_subresource(
 
 /// The error for a write that admission refuses, as in Kubernetes.
 fn forbidden(row: &Resource, name: &str, detail: &str) -> ApiError {
-    let dot = if row.group.is_empty() { "" } else { "." };
-    let message = format!("{}{dot}{} {name:?} is forbidden: {detail}", row.plural, row.group);
+    let dot = if row.group().is_empty() { "" } else { "." };
+    let message = format!("{}{dot}{} {name:?} is forbidden: {detail}", row.plural(), row.group());
     let mut error = ApiError::new(Reason::Forbidden, message);
-    for (key, value) in [("name", name), ("group", row.group), ("kind", row.plural)] {
+    for (key, value) in [("name", name), ("group", row.group()), ("kind", row.plural())] {
         if !value.is_empty() {
             error.details.insert(key.into(), value.into());
         }
@@ -138,11 +138,11 @@ impl ApiServer {
         W: Future<Output = Result<T, ApiError>>,
     {
         let request = async {
-            if resource_table::is_review(target.row) && verb != Verb::Create {
+            if resource_table::is_review(&target.row) && verb != Verb::Create {
                 return Err(never_stored_error(target, verb));
             }
             self.authorize_request(ctx, verb, target, selectors).await?;
-            if let Some(detail) = deprecated_version(target.row).filter(|_| ctx.wants_warnings()) {
+            if let Some(detail) = deprecated_version(&target.row).filter(|_| ctx.wants_warnings()) {
                 ctx.warnings.add(detail);
             }
             if !verb.is_read() {

@@ -140,16 +140,16 @@ fn aggregating(name: &str, from: &[&str], rules: Vec<Value>) -> Object {
 fn rules_for(wanted: impl Fn(&Resource) -> bool, verbs: &[&str], subresources: &[&str]) -> Vec<Value> {
     let rows = resource_table::all().iter().filter(|row| row.namespaced && wanted(row));
     rows.map(|row| {
-        let mut resources = vec![row.plural.to_owned()];
+        let mut resources = vec![row.plural().to_owned()];
         let found = row.subresources.iter().filter(|name| subresources.contains(name));
-        resources.extend(found.map(|name| format!("{}/{name}", row.plural)));
-        json!({"apiGroups": [row.group], "resources": resources, "verbs": verbs})
+        resources.extend(found.map(|name| format!("{}/{name}", row.plural())));
+        json!({"apiGroups": [row.group()], "resources": resources, "verbs": verbs})
     })
     .collect()
 }
 
 fn view_rules() -> Vec<Value> {
-    let mut rules = rules_for(|row| !NOT_VIEWED.contains(&row.plural), READ, &["status", "scale", "log"]);
+    let mut rules = rules_for(|row| !NOT_VIEWED.contains(&row.plural()), READ, &["status", "scale", "log"]);
     rules.push(rule(&[""], &["namespaces", "namespaces/status"], READ));
     rules
 }
@@ -158,7 +158,7 @@ fn edit_rules() -> Vec<Value> {
     let mut rules = view_rules();
     rules.push(rule(&[""], &["secrets"], READ));
     rules.extend(rules_for(
-        |row| !NOT_EDITED.contains(&row.plural),
+        |row| !NOT_EDITED.contains(&row.plural()),
         WRITE,
         &["scale", "eviction", "token", "attach", "exec", "portforward"],
     ));

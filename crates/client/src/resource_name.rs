@@ -2,6 +2,7 @@
 //! kinds that this program does not know.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
@@ -15,7 +16,7 @@ pub struct ResourceName {
     /// The plural name, such as `pods`.
     pub plural: Cow<'static, str>,
     /// The version; `""` for the server's preferred one.
-    pub version: &'static str,
+    pub version: Cow<'static, str>,
 }
 
 impl ResourceName {
@@ -23,7 +24,7 @@ impl ResourceName {
     pub(crate) fn target(&self, namespace: &str, name: &str, subresource: &str) -> v1::Target {
         v1::Target {
             group: self.group.clone().into_owned(),
-            version: self.version.to_owned(),
+            version: self.version.clone().into_owned(),
             resource: self.plural.clone().into_owned(),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
@@ -34,16 +35,24 @@ impl ResourceName {
 
 impl From<&Resource> for ResourceName {
     fn from(row: &Resource) -> Self {
-        let is_preferred =
-            resource_table::find(row.group, row.plural).is_some_and(|found| found.versions == row.versions);
-        let version = if is_preferred { "" } else { row.versions[0] };
-        Self { group: row.group.into(), plural: row.plural.into(), version }
+        let is_preferred = resource_table::find(row.group(), row.plural())
+            .is_some_and(|found| found.version() == row.version());
+        let version = if is_preferred { "" } else { row.version() };
+        let [group, plural, version] =
+            [row.group(), row.plural(), version].map(|name| name.to_owned().into());
+        Self { group, plural, version }
+    }
+}
+
+impl From<&Arc<Resource>> for ResourceName {
+    fn from(row: &Arc<Resource>) -> Self {
+        Self::from(&**row)
     }
 }
 
 impl From<(&'static str, &'static str)> for ResourceName {
     fn from((group, plural): (&'static str, &'static str)) -> Self {
-        Self { group: group.into(), plural: plural.into(), version: "" }
+        Self { group: group.into(), plural: plural.into(), version: "".into() }
     }
 }
 

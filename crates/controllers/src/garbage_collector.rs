@@ -70,7 +70,7 @@ impl Controller for GarbageCollector {
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
-        for resource in resource_table::all().iter().map(xebec_kinds::resource::Resource::storage_name) {
+        for resource in resource_table::all().iter().map(|row| row.storage_name()) {
             let mut objects = view.list(&resource, None);
             objects.retain(|object| object.is_terminating() || !owner_references(object).is_empty());
             keys.extend(objects.iter().map(|object| ObjectKey::from_object(&resource, object)));

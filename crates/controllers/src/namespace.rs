@@ -76,7 +76,7 @@ fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut P
 /// triggers the next reconcile. Events are not waited for, since deletions create new ones.
 fn delete_content(view: &dyn ClusterView, namespace: &Object, plan: &mut Plan) -> RemainingContent {
     let mut remaining = RemainingContent::default();
-    let (pods, others): (Vec<&Resource>, Vec<&Resource>) =
+    let (pods, others): (Vec<_>, Vec<_>) =
         resource_table::all().iter().filter(|row| row.namespaced).partition(|row| row.storage_name() == PODS);
     for rows in [pods, others] {
         for row in rows {

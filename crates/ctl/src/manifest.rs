@@ -144,14 +144,14 @@ fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocume
 
 /// Suggests the correct version or spelling for an unknown kind.
 fn suggest_kind(version: &str, kind: &str) -> String {
-    let has_same_name = |resource: &&Resource| resource.kind.eq_ignore_ascii_case(kind);
-    let mut similar = resource_table::all().iter().filter(has_same_name);
+    let has_same_name = |resource: &&Resource| resource.kind().eq_ignore_ascii_case(kind);
+    let mut similar = resource_table::all().iter().map(AsRef::as_ref).filter(has_same_name);
     let in_version = similar.clone().find(|resource| resource.api_version().eq_ignore_ascii_case(version));
     match in_version.or_else(|| similar.next()) {
-        Some(resource) if resource.kind == kind => format!("its apiVersion is {}", resource.api_version()),
-        Some(resource) if resource.api_version() == version => format!("use {:?}", resource.kind),
+        Some(resource) if resource.kind() == kind => format!("its apiVersion is {}", resource.api_version()),
+        Some(resource) if resource.api_version() == version => format!("use {:?}", resource.kind()),
         Some(resource) => {
-            format!("use {:?}, whose apiVersion is {}", resource.kind, resource.api_version())
+            format!("use {:?}, whose apiVersion is {}", resource.kind(), resource.api_version())
         }
         None => "`xctl api-resources` lists all kinds".to_owned(),
     }

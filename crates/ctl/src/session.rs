@@ -36,8 +36,8 @@ impl Session {
 
 /// Formats an object's name as kubectl does: `deployment.apps/web`.
 pub(crate) fn reference(resource: &Resource, name: &str) -> String {
-    let dot = if resource.group.is_empty() { "" } else { "." };
-    format!("{}{dot}{}/{name}", resource.singular, resource.group)
+    let dot = if resource.group().is_empty() { "" } else { "." };
+    format!("{}{dot}{}/{name}", resource.singular(), resource.group())
 }
 
 /// Removes `metadata.managedFields`, which only programs read.

@@ -31,7 +31,7 @@ fn decode_with(
     prune_unknown: bool,
 ) -> Result<Vec<FieldError>, FieldError> {
     let mut value = std::mem::take(object).into_value();
-    let schema = || schema_table::for_kind(&row.api_version(), row.kind);
+    let schema = || schema_table::for_kind(&row.api_version(), row.kind());
     let unknown = strict_decoding::normalize(&mut value, schema, row.inspect, prune_unknown);
     if let Value::Object(map) = value {
         *object = Object::from_map(map);
@@ -47,7 +47,7 @@ fn without_secrets(row: &Resource, error: FieldError) -> FieldError {
         _ if is_data_entry => "a string; put quotes around it",
         _ => return error,
     };
-    if row.kind == "Secret" && error.message.starts_with("invalid ") {
+    if row.kind() == "Secret" && error.message.starts_with("invalid ") {
         return FieldError { message: format!("invalid type: expected {expected}"), ..error };
     }
     error

@@ -86,7 +86,8 @@ fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, A
         _ => row.strategy.selectable_field(object, field),
     };
     value.ok_or_else(|| {
-        let message = format!("field label not supported: {field}: {} cannot be selected by it", row.plural);
+        let message =
+            format!("field label not supported: {field}: {} cannot be selected by it", row.plural());
         ApiError::new(Reason::BadRequest, message)
     })
 }

@@ -29,8 +29,8 @@ impl GroupVersion {
         if group.is_empty() { format!("api/{version}") } else { format!("apis/{group}/{version}") }
     }
 
-    fn from_resource(row: &Resource) -> Self {
-        Self { group: row.group, version: row.versions[0] }
+    fn from_resource(row: &'static Resource) -> Self {
+        Self { group: row.group(), version: row.version() }
     }
 }
 
@@ -38,7 +38,7 @@ impl GroupVersion {
 #[must_use]
 pub fn group_versions() -> Vec<GroupVersion> {
     let mut all: Vec<GroupVersion> =
-        resource_table::all_versions().map(GroupVersion::from_resource).collect();
+        resource_table::all_versions().map(AsRef::as_ref).map(GroupVersion::from_resource).collect();
     all.sort();
     all.dedup();
     all
@@ -48,6 +48,7 @@ pub fn group_versions() -> Vec<GroupVersion> {
 #[must_use]
 pub fn v3(group_version: GroupVersion, release: &str) -> Value {
     let rows: Vec<&Resource> = resource_table::all_versions()
+        .map(AsRef::as_ref)
         .filter(|row| GroupVersion::from_resource(row) == group_version)
         .collect();
     let mut paths = Map::new();
@@ -92,10 +93,10 @@ mod tests {
             let path = format!(
                 "/{}{namespace_segment}/{}/{{name}}",
                 GroupVersion::from_resource(row).path(),
-                row.plural
+                row.plural()
             );
             let patch = &document["paths"][&path]["patch"];
-            let kind = json!({"group": row.group, "version": row.versions[0], "kind": row.kind});
+            let kind = json!({"group": row.group(), "version": row.version(), "kind": row.kind()});
             assert_eq!(patch["x-kubernetes-group-version-kind"], kind, "{path}");
             let schemas = document["components"]["schemas"].as_object().expect("schemas");
             let matching = schemas.values().filter(|schema| {

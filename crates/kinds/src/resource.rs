@@ -11,29 +11,36 @@ use xebec_schema::strict_decoding::DecodeFindings;
 
 /// A kind: its names, and how it is stored, validated and printed.
 pub struct Resource {
-    /// The group, `""` for the core group.
-    pub group: &'static str,
-    /// Served versions; the first is the storage version.
-    pub versions: &'static [&'static str],
-    /// The kind, such as `Deployment`.
-    pub kind: &'static str,
-    /// The plural, such as `deployments`.
-    pub plural: &'static str,
-    /// The singular, such as `deployment`.
-    pub singular: &'static str,
-    /// The short names, such as `["deploy"]`.
-    pub short_names: &'static [&'static str],
+    /// What the kind is called.
+    pub names: ResourceNames,
     /// Whether the objects are in a namespace.
     pub namespaced: bool,
     /// The subresources, such as `["status", "scale"]`. With `"status"`, writes to the object do not
     /// change the status, and status writes change nothing else.
     pub subresources: &'static [&'static str],
     /// The behavior that is specific to this kind.
-    pub strategy: &'static dyn Strategy,
+    pub strategy: Box<dyn Strategy>,
     /// The resource that the objects are stored as, if it is another one.
     pub stored_as: Option<StoredForm>,
     /// Decodes an object as its `k8s-openapi` type. Use it through [`crate::decoding::decode`].
     pub inspect: fn(&Value) -> Result<DecodeFindings, FieldError>,
+}
+
+/// The names of a kind in one version.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResourceNames {
+    /// The group, `""` for the core group.
+    pub group: String,
+    /// The version, such as `v1`. Each version of a kind has its own row.
+    pub version: String,
+    /// The kind, such as `Deployment`.
+    pub kind: String,
+    /// The plural, such as `deployments`.
+    pub plural: String,
+    /// The singular, such as `deployment`.
+    pub singular: String,
+    /// The short names, such as `["deploy"]`.
+    pub short_names: Vec<String>,
 }
 
 /// How objects of one resource are stored as those of another, so that two versions or groups of a kind
@@ -54,24 +61,64 @@ pub struct StoredForm {
 }
 
 impl Resource {
-    /// The `apiVersion` of the storage version, such as `apps/v1` or `v1`.
+    /// See [`ResourceNames::group`].
+    #[must_use]
+    pub fn group(&self) -> &str {
+        &self.names.group
+    }
+
+    /// See [`ResourceNames::version`].
+    #[must_use]
+    pub fn version(&self) -> &str {
+        &self.names.version
+    }
+
+    /// See [`ResourceNames::kind`].
+    #[must_use]
+    pub fn kind(&self) -> &str {
+        &self.names.kind
+    }
+
+    /// See [`ResourceNames::plural`].
+    #[must_use]
+    pub fn plural(&self) -> &str {
+        &self.names.plural
+    }
+
+    /// See [`ResourceNames::singular`].
+    #[must_use]
+    pub fn singular(&self) -> &str {
+        &self.names.singular
+    }
+
+    /// See [`ResourceNames::short_names`].
+    #[must_use]
+    pub fn short_names(&self) -> &[String] {
+        &self.names.short_names
+    }
+
+    /// The `apiVersion`, such as `apps/v1` or `v1`.
     #[must_use]
     pub fn api_version(&self) -> String {
-        let version = self.versions[0];
-        if self.group.is_empty() { version.to_owned() } else { format!("{}/{version}", self.group) }
+        let version = self.version();
+        if self.group().is_empty() { version.to_owned() } else { format!("{}/{version}", self.group()) }
     }
 
     /// The name in the store, such as `pods` or `apps/deployments`.
     #[must_use]
     pub fn storage_name(&self) -> String {
-        if self.group.is_empty() { self.plural.to_owned() } else { format!("{}/{}", self.group, self.plural) }
+        if self.group().is_empty() {
+            self.plural().to_owned()
+        } else {
+            format!("{}/{}", self.group(), self.plural())
+        }
     }
 
     /// Whether one request can delete all objects. As in Kubernetes, this is not possible for
     /// namespaces, since it would delete everything.
     #[must_use]
     pub fn has_deletecollection(&self) -> bool {
-        !(self.group.is_empty() && self.plural == "namespaces")
+        !(self.group().is_empty() && self.plural() == "namespaces")
     }
 
     /// Whether two versions of an object differ in fields that controllers react to.

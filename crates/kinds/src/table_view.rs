@@ -36,7 +36,7 @@ pub fn cells(row: &Resource, object: &Object, wide: bool, with_namespace: bool, 
         cells.push(object.name().to_owned());
     }
     let kind_cells = row.strategy.cells(object, now);
-    assert_eq!(kind_cells.len(), columns.len(), "{}: one cell for each column", row.kind);
+    assert_eq!(kind_cells.len(), columns.len(), "{}: one cell for each column", row.kind());
     let (wide_cells, narrow): (Vec<_>, Vec<_>) =
         columns.iter().zip(kind_cells).partition(|(column, _)| column.wide);
     cells.extend(narrow.into_iter().map(|(_, cell)| cell));

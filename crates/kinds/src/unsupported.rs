@@ -77,14 +77,14 @@ pub fn reason_for_kind(kind: &str) -> Option<&'static str> {
 /// the object as the client sent it.
 #[must_use]
 pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<String> {
-    if let Some(reason) = reason_for_kind(row.kind) {
+    if let Some(reason) = reason_for_kind(row.kind()) {
         let is_changed = old.is_none_or(|old| row.has_new_content(new, old));
-        return is_changed.then(|| format!("{} has no effect: {reason}", row.kind)).into_iter().collect();
+        return is_changed.then(|| format!("{} has no effect: {reason}", row.kind())).into_iter().collect();
     }
-    if has_word(kinds::SUPPORTED, row.kind) {
+    if has_word(kinds::SUPPORTED, row.kind()) {
         return Vec::new();
     }
-    let Some(root) = schema_table::for_kind(&row.api_version(), row.kind) else { return Vec::new() };
+    let Some(root) = schema_table::for_kind(&row.api_version(), row.kind()) else { return Vec::new() };
     let mut search = UnsupportedFieldSearch::default();
     search.visit_fields(root, new.as_map(), old.map(Object::as_map), "");
     search.into_warnings()

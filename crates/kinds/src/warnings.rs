@@ -31,7 +31,7 @@ struct PodParts<'a> {
 /// The warning for a deprecated version of a kind.
 #[must_use]
 pub fn deprecated_version(row: &Resource) -> Option<&'static str> {
-    let is_endpoints = row.group.is_empty() && row.kind == "Endpoints";
+    let is_endpoints = row.group().is_empty() && row.kind() == "Endpoints";
     is_endpoints
         .then_some("v1 Endpoints is deprecated since Kubernetes 1.33: use discovery.k8s.io/v1 EndpointSlice")
 }
@@ -41,12 +41,12 @@ pub fn deprecated_version(row: &Resource) -> Option<&'static str> {
 pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
     let mut warnings = Vec::new();
     if is_new {
-        check_pod_name(row.kind, object, &mut warnings);
+        check_pod_name(row.kind(), object, &mut warnings);
     }
-    if let Some(pod) = pod_parts(row.kind, object) {
+    if let Some(pod) = pod_parts(row.kind(), object) {
         pod_warnings::check(&pod, &mut warnings);
     }
-    match row.kind {
+    match row.kind() {
         "Service" => service_warnings::check(object, &mut warnings),
         kind => other_kinds::check(kind, object, is_new, &mut warnings),
     }

@@ -15,11 +15,11 @@ const GROUP: &str = "rbac.authorization.k8s.io";
 /// Checks a role or binding before it is stored. Other objects always pass.
 pub(crate) fn check(admission: &AdmissionContext<'_>, object: &Object) -> Result<(), ApiError> {
     let user = &admission.ctx.user;
-    if admission.target.row.group != GROUP || user.is_in(MASTERS_GROUP) {
+    if admission.target.row.group() != GROUP || user.is_in(MASTERS_GROUP) {
         return Ok(());
     }
     let namespace = object.namespace();
-    match admission.target.row.plural {
+    match admission.target.row.plural() {
         plural @ ("roles" | "clusterroles") => {
             if is_allowed(admission, "escalate", plural, namespace, object.name()) {
                 return Ok(());

@@ -88,7 +88,7 @@ pub(super) fn page(page: &Page, row: &Resource, encoding: v1::Encoding) -> v1::L
         resource_version: page.revision.to_string(),
         r#continue: page.continue_token.clone(),
         remaining_item_count: page.remaining,
-        kind: row.kind.to_owned(),
+        kind: row.kind().to_owned(),
         api_version: row.api_version(),
     }
 }
@@ -108,15 +108,14 @@ pub(super) fn event(event: &WatchEvent, encoding: v1::Encoding) -> v1::WatchEven
 }
 
 pub(super) fn info(row: &Resource) -> v1::ResourceInfo {
-    let owned = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect();
     v1::ResourceInfo {
-        group: row.group.to_owned(),
-        version: row.versions[0].to_owned(),
-        resource: row.plural.to_owned(),
-        singular: row.singular.to_owned(),
-        kind: row.kind.to_owned(),
-        short_names: owned(row.short_names),
+        group: row.group().to_owned(),
+        version: row.version().to_owned(),
+        resource: row.plural().to_owned(),
+        singular: row.singular().to_owned(),
+        kind: row.kind().to_owned(),
+        short_names: row.short_names().to_vec(),
         namespaced: row.namespaced,
-        subresources: owned(row.subresources),
+        subresources: row.subresources.iter().map(|name| (*name).to_owned()).collect(),
     }
 }

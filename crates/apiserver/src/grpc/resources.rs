@@ -47,7 +47,7 @@ impl ResourcesService {
         let (ctx, request) = self.open(request)?;
         let target = convert::target(request.target.clone())?;
         let page = self.server.list(&ctx, &target, &convert::list_options(&request)).await?;
-        Ok(convert::page(&page, target.row, request.encoding()))
+        Ok(convert::page(&page, &target.row, request.encoding()))
     }
 
     async fn watch_objects(&self, request: Request<v1::WatchRequest>) -> Result<EventStream, ApiError> {
@@ -150,7 +150,7 @@ impl Resources for ResourcesService {
     /// Every authenticated user may list the kinds.
     async fn discover(&self, request: Request<v1::DiscoverRequest>) -> GrpcResult<v1::DiscoverResponse> {
         let opened = self.open(request).map(|_| v1::DiscoverResponse {
-            resources: resource_table::all().iter().map(convert::info).collect(),
+            resources: resource_table::all().iter().map(|row| convert::info(row)).collect(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         });
         to_grpc_result(opened)

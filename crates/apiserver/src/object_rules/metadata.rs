@@ -84,7 +84,7 @@ fn free_name(admission: &AdmissionContext<'_>, base: &str, seed: u64) -> String 
         // An odd step far larger than the range of suffixes, so that the names of one seed are
         // unrelated.
         name = generated(base, &suffix(seed.wrapping_add(attempt.wrapping_mul(0x9e37_79b9_7f4a_7c15))));
-        let target = Target::object(admission.target.row, &admission.target.namespace, &name);
+        let target = Target::object(&admission.target.row, &admission.target.namespace, &name);
         if admission.state.get(&target.key()).is_none() {
             break;
         }

@@ -25,7 +25,7 @@ impl ApiServer {
         let resource = target.resource();
         let namespace = target.rbac_namespace(verb.as_str());
         let mut attributes =
-            AccessRequest::new(verb.as_str(), target.row.group, &resource, namespace, &target.name);
+            AccessRequest::new(verb.as_str(), target.row.group(), &resource, namespace, &target.name);
         attributes.field_selector = selectors.field;
         self.check_access(ctx, &attributes).await
     }
@@ -37,7 +37,7 @@ impl ApiServer {
     pub fn authorize(&self, ctx: &RequestContext, verb: &str, target: &Target) -> Result<(), ApiError> {
         let resource = target.resource();
         let namespace = target.rbac_namespace(verb);
-        let attributes = AccessRequest::new(verb, target.row.group, &resource, namespace, &target.name);
+        let attributes = AccessRequest::new(verb, target.row.group(), &resource, namespace, &target.name);
         if self.authorizer().allows(&self.state(), &ctx.user, &attributes) {
             return Ok(());
         }

@@ -73,14 +73,14 @@ fn strict_error(row: &Resource, body_kind: BodyKind, messages: &[String]) -> Api
         BodyKind::Whole => not_an_object(row, &detail),
         BodyKind::Patch => {
             let cause = FieldError::new("FieldValueInvalid", "patch", format!("Invalid value: {detail}"));
-            ApiError::invalid(row.group, row.kind, "", vec![cause])
+            ApiError::invalid(row.group(), row.kind(), "", vec![cause])
         }
     }
 }
 
 /// The error for a body that is not an object of its kind, as in Kubernetes.
 fn not_an_object(row: &Resource, detail: &str) -> ApiError {
-    let (version, kind) = (row.versions[0], row.kind);
+    let (version, kind) = (row.version(), row.kind());
     bad_request(format!("{kind} in version {version:?} cannot be handled as a {kind}: {detail}"))
 }
 
@@ -95,19 +95,19 @@ fn check_fields(
     if size > MAX_BYTES {
         return Err(bad_request(format!("the object has {size} bytes; the limit is {MAX_BYTES}")));
     }
-    let row = target.row;
+    let row = &target.row;
     let explained = ctx.field_validation == FieldValidation::Explained;
     let decoded =
         if explained { decoding::decode(row, object) } else { decoding::decode_and_prune(row, object) };
     match decoded {
         Ok(unknown) if unknown.is_empty() => Ok(()),
-        Ok(unknown) if explained => Err(ApiError::invalid(row.group, row.kind, object.name(), unknown)),
+        Ok(unknown) if explained => Err(ApiError::invalid(row.group(), row.kind(), object.name(), unknown)),
         Ok(unknown) => {
             let messages = unknown.iter().map(|error| format!("unknown field {:?}", error.field));
             report_fields(ctx, row, body_kind, messages.collect())
         }
         Err(cause) if explained || body_kind == BodyKind::Patch => {
-            Err(ApiError::invalid(row.group, row.kind, object.name(), vec![cause]))
+            Err(ApiError::invalid(row.group(), row.kind(), object.name(), vec![cause]))
         }
         Err(cause) => Err(not_an_object(row, &format!("{}: {}", cause.field, cause.message))),
     }
@@ -133,7 +133,7 @@ fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {
 
 fn check_type(object: &mut Object, target: &Target) -> Result<(), ApiError> {
     let expected = target.row.api_version();
-    for (field, expected) in [("apiVersion", expected.as_str()), ("kind", target.row.kind)] {
+    for (field, expected) in [("apiVersion", expected.as_str()), ("kind", target.row.kind())] {
         let found = object.text(&[field]);
         if found.is_empty() {
             object.set(&[field], expected);

@@ -12,7 +12,7 @@ pub(crate) fn run(
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     match old {
         None => row.strategy.prepare_create(new),
         Some(old) => row.strategy.prepare_update(new, old),

@@ -3,7 +3,7 @@
 //! ```text
 //!        ┌──────────── barrier ◄── refused, or nothing to write on a state that may be stale
 //!        ▼                                 ▲
-//!  state ─► decide (pure) ─► transaction ─► propose ─► applied ─► response
+//!  state ────► decide ─────► transaction ─► propose ─► applied ─► response
 //!                                              │
 //!                                           unknown ─► barrier ─► was it applied? ─► yes ─► response
 //! ```
@@ -71,11 +71,14 @@ impl ApiServer {
     }
 
     /// Decides and proposes until the write is applied or fails permanently.
-    pub(crate) async fn commit<T>(
+    pub(crate) async fn commit<T, D>(
         &self,
         ctx: &RequestContext,
-        mut decide: impl FnMut(&Arc<State>) -> Result<WriteDecision<T>, ApiError> + Send,
-    ) -> Result<T, ApiError> {
+        mut decide: impl FnMut(Arc<State>) -> D + Send,
+    ) -> Result<T, ApiError>
+    where
+        D: Future<Output = Result<WriteDecision<T>, ApiError>>,
+    {
         let mut unknown: Vec<PendingProposal<T>> = Vec::new();
         let mut fresh = false;
         for _ in 0..MAX_ATTEMPTS {
@@ -83,7 +86,7 @@ impl ApiServer {
             if let Some(response) = find_applied(&state, &mut unknown)? {
                 return Ok(response);
             }
-            let decision = match decide(&state) {
+            let decision = match decide(state.clone()).await {
                 Ok(decision) if !ctx.dry_run && !decision.transaction.operations.is_empty() => decision,
                 unproposed => {
                     if !fresh {

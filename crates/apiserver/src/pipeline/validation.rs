@@ -45,8 +45,8 @@ pub(crate) fn check_metadata(
     if causes.is_empty() {
         return Ok(());
     }
-    let row = admission.target.row;
-    Err(ApiError::invalid(row.group, row.kind, new.name(), causes))
+    let row = &admission.target.row;
+    Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes))
 }
 
 pub(crate) fn run(
@@ -54,7 +54,7 @@ pub(crate) fn run(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     let mut causes = match old {
         None => metadata::validate(row, new),
         Some(old) => metadata::validate_update(new, old),
@@ -77,7 +77,7 @@ pub(crate) fn run(
         }
     });
     if !causes.is_empty() {
-        return Err(ApiError::invalid(row.group, row.kind, new.name(), causes));
+        return Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes));
     }
     escalation::check(admission, new)
 }

@@ -13,7 +13,7 @@ pub(super) fn find_without_effect(
     old: Option<&Object>,
 ) -> Vec<String> {
     if admission.ctx.wants_warnings() {
-        unsupported::warnings(admission.target.row, new, old)
+        unsupported::warnings(&admission.target.row, new, old)
     } else {
         Vec::new()
     }
@@ -26,9 +26,9 @@ pub(super) fn add(
     new: &Object,
     old: Option<&Object>,
 ) {
-    let (ctx, row) = (admission.ctx, admission.target.row);
+    let (ctx, row) = (admission.ctx, &admission.target.row);
     // As in Kubernetes, updates of labels and of pods do not repeat the warnings.
-    let is_needed = old.is_none_or(|old| row.kind != "Pod" && row.has_new_content(new, old));
+    let is_needed = old.is_none_or(|old| row.kind() != "Pod" && row.has_new_content(new, old));
     if ctx.wants_warnings() && is_needed {
         warnings::warnings(row, new, old.is_none()).into_iter().for_each(|text| ctx.warnings.add(text));
     }

@@ -1,6 +1,7 @@
 //! The target of a request: a collection, an object, or a subresource.
 
 use std::fmt;
+use std::sync::Arc;
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
@@ -12,7 +13,7 @@ use xebec_state::Key;
 #[derive(Clone)]
 pub struct Target {
     /// The kind.
-    pub row: &'static Resource,
+    pub row: Arc<Resource>,
     /// The namespace, `""` for cluster scope, or for all namespaces in a list or watch.
     pub namespace: String,
     /// The name, `""` for a collection.
@@ -30,14 +31,19 @@ impl fmt::Debug for Target {
 impl Target {
     /// A collection. An empty namespace means cluster scope or all namespaces.
     #[must_use]
-    pub fn collection(row: &'static Resource, namespace: &str) -> Self {
+    pub fn collection(row: &Arc<Resource>, namespace: &str) -> Self {
         let namespace = if row.namespaced { namespace } else { "" };
-        Self { row, namespace: namespace.into(), name: String::new(), subresource: String::new() }
+        Self {
+            row: row.clone(),
+            namespace: namespace.into(),
+            name: String::new(),
+            subresource: String::new(),
+        }
     }
 
     /// An object.
     #[must_use]
-    pub fn object(row: &'static Resource, namespace: &str, name: &str) -> Self {
+    pub fn object(row: &Arc<Resource>, namespace: &str, name: &str) -> Self {
         Self { name: name.into(), ..Self::collection(row, namespace) }
     }
 
@@ -69,7 +75,7 @@ impl Target {
     ) -> Result<Self, ApiError> {
         let row = resource_table::find_version(group, version, plural).or_else(|| {
             let review = resource_table::find_review(group, plural);
-            review.filter(|row| version.is_empty() || row.versions.contains(&version))
+            review.filter(|row| version.is_empty() || row.version() == version)
         });
         let row = row.ok_or_else(|| unknown(group, version, plural))?;
         if !subresource.is_empty() && !row.has_subresource(subresource) {
@@ -98,29 +104,29 @@ impl Target {
     #[must_use]
     pub fn resource(&self) -> String {
         if self.subresource.is_empty() {
-            self.row.plural.to_owned()
+            self.row.plural().to_owned()
         } else {
-            format!("{}/{}", self.row.plural, self.subresource)
+            format!("{}/{}", self.row.plural(), self.subresource)
         }
     }
 
     /// The namespace whose roles apply. As in Kubernetes, a Namespace is inside itself, so that a role
     /// in it can grant access to it, except for creating it.
     pub(crate) fn rbac_namespace(&self, verb: &str) -> &str {
-        let is_namespace = self.row.group.is_empty() && self.row.plural == "namespaces";
+        let is_namespace = self.row.group().is_empty() && self.row.plural() == "namespaces";
         if is_namespace && verb != "create" { &self.name } else { &self.namespace }
     }
 
     /// The error `pods "web" not found`.
     #[must_use]
     pub fn not_found(&self) -> ApiError {
-        ApiError::not_found(self.row.group, self.row.plural, &self.name)
+        ApiError::not_found(self.row.group(), self.row.plural(), &self.name)
     }
 
     /// The error `Operation cannot be fulfilled on pods "web": …`.
     #[must_use]
     pub fn conflict(&self, detail: &str) -> ApiError {
-        let mut error = ApiError::conflict(self.row.group, self.row.plural, &self.name);
+        let mut error = ApiError::conflict(self.row.group(), self.row.plural(), &self.name);
         let resource = self.qualified();
         error.message = format!("Operation cannot be fulfilled on {resource} {:?}: {detail}", self.name);
         error
@@ -129,10 +135,10 @@ impl Target {
     /// The resource with its group: `deployments.apps` or `pods`.
     #[must_use]
     pub fn qualified(&self) -> String {
-        if self.row.group.is_empty() {
+        if self.row.group().is_empty() {
             self.resource()
         } else {
-            format!("{}.{}", self.resource(), self.row.group)
+            format!("{}.{}", self.resource(), self.row.group())
         }
     }
 

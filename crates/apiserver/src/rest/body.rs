@@ -104,7 +104,7 @@ impl RawBody {
             Encoding::Yaml => {
                 let text = text_file::decode(self.bytes.to_vec())
                     .map_err(|error| bad_request(format!("the request body is not valid YAML: {error}")))?;
-                let object_type = row.and_then(|row| schema_table::for_kind(&row.api_version(), row.kind));
+                let object_type = row.and_then(|row| schema_table::for_kind(&row.api_version(), row.kind()));
                 yaml::parse(&text, object_type, MAX_BYTES).map_err(|error| yaml_error(&error))
             }
             Encoding::Protobuf => protobuf::decode(&self.bytes)

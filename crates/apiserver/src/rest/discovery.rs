@@ -91,20 +91,23 @@ fn negotiate_form(
 /// All kinds: stored kinds, then reviews, then metrics. Metrics come last because they share names with
 /// stored kinds.
 fn served() -> impl Iterator<Item = &'static Resource> {
-    resource_table::all_versions().chain(resource_table::reviews()).chain(resource_table::metrics())
+    resource_table::all_versions()
+        .chain(resource_table::reviews())
+        .chain(resource_table::metrics())
+        .map(AsRef::as_ref)
 }
 
 /// The resources of a group and version.
 fn rows(group: &str, version: &str) -> impl Iterator<Item = &'static Resource> {
-    served().filter(move |row| row.group == group && row.versions.contains(&version))
+    served().filter(move |row| row.group() == group && row.version() == version)
 }
 
 /// All groups in the order of the table. The core group has an empty name.
 fn group_names() -> Vec<&'static str> {
     let mut names = Vec::new();
     for row in served() {
-        if !names.contains(&row.group) {
-            names.push(row.group);
+        if !names.contains(&row.group()) {
+            names.push(row.group());
         }
     }
     names
@@ -113,11 +116,9 @@ fn group_names() -> Vec<&'static str> {
 /// The versions of a group, the preferred one first.
 fn versions(group: &str) -> Vec<&'static str> {
     let mut versions = Vec::new();
-    for row in served().filter(|row| row.group == group) {
-        for version in row.versions {
-            if !versions.contains(version) {
-                versions.push(*version);
-            }
+    for row in served().filter(|row| row.group() == group) {
+        if !versions.contains(&row.version()) {
+            versions.push(row.version());
         }
     }
     versions
@@ -145,18 +146,18 @@ fn list(group: &str, version: &str, request: &Request) -> Response {
 
 /// The `APIResource` entries of a resource and its subresources.
 fn api_resources(row: &'static Resource, version: &str) -> Vec<Value> {
-    let mut whole = json!({"name": row.plural, "singularName": row.singular, "namespaced": row.namespaced,
-        "kind": row.kind, "verbs": verbs::for_resource(row)});
-    if !row.short_names.is_empty() {
-        whole["shortNames"] = json!(row.short_names);
+    let mut whole = json!({"name": row.plural(), "singularName": row.singular(), "namespaced": row.namespaced,
+        "kind": row.kind(), "verbs": verbs::for_resource(row)});
+    if !row.short_names().is_empty() {
+        whole["shortNames"] = json!(row.short_names());
     }
     if let Some(categories) = verbs::categories(row) {
         whole["categories"] = json!(categories);
     }
     let subresources = verbs::subresources(row).map(|subresource| {
-        let mut value = json!({"name": format!("{}/{}", row.plural, subresource.name), "singularName": "",
+        let mut value = json!({"name": format!("{}/{}", row.plural(), subresource.name), "singularName": "",
             "namespaced": row.namespaced, "kind": subresource.kind, "verbs": subresource.verbs});
-        if (subresource.group, subresource.version) != (row.group, version) {
+        if (subresource.group, subresource.version) != (row.group(), version) {
             value["group"] = subresource.group.into();
             value["version"] = subresource.version.into();
         }

@@ -22,16 +22,16 @@ impl Representation {
     /// Encodes one object. Objects of another kind than the target's, such as a Scale or a Status, are
     /// always complete.
     pub(super) fn object(&self, target: &Target, object: Object) -> Value {
-        if object.kind() != target.row.kind {
+        if object.kind() != target.row.kind() {
             return object.into_value();
         }
         match self.form {
             ObjectForm::Whole => object.into_value(),
             ObjectForm::Metadata(version) => metadata_only(&object, version),
             ObjectForm::Table(version) => {
-                let mut table = Table::new(target.row, version, true);
+                let mut table = Table::new(&target.row, version, true);
                 table.set_version(object.resource_version());
-                table.push(target.row, object, self.include, self.now);
+                table.push(&target.row, object, self.include, self.now);
                 json!(table)
             }
         }
@@ -40,17 +40,17 @@ impl Representation {
     /// Encodes the object of a watch event. Only the `first` Table of a watch has column definitions.
     pub(super) fn event(&self, target: &Target, object: Object, first: bool, bookmark: bool) -> Value {
         let ObjectForm::Table(version) = self.form else { return self.object(target, object) };
-        let mut table = Table::new(target.row, version, first);
+        let mut table = Table::new(&target.row, version, first);
         table.set_version(object.resource_version());
         if !bookmark {
-            table.push(target.row, object, self.include, self.now);
+            table.push(&target.row, object, self.include, self.now);
         }
         json!(table)
     }
 
     /// Encodes a page of a list.
     pub(super) fn page(&self, target: &Target, page: Page) -> PageView {
-        let row = target.row;
+        let row = &target.row;
         let metadata = list_metadata(&page);
         match self.form {
             ObjectForm::Table(version) => {
@@ -71,7 +71,7 @@ impl Representation {
             ObjectForm::Whole => {
                 let items = page.items.into_iter().map(without_type).collect();
                 PageView::ObjectList(ObjectList::new(
-                    format!("{}List", row.kind),
+                    format!("{}List", row.kind()),
                     row.api_version(),
                     metadata,
                     items,

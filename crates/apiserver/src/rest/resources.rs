@@ -68,7 +68,7 @@ async fn dispatch(
         return Ok(streams::serve(&api.server, stream).await);
     }
     let verb = verb(request.method(), &target, watch || query.flag("watch"))?;
-    let (media, form) = negotiate::form(request.headers(), !resource_table::is_review(target.row))?;
+    let (media, form) = negotiate::form(request.headers(), !resource_table::is_review(&target.row))?;
     let now = api.server.settings().clock.now().as_second();
     let representation = Representation { form, include: IncludeObject::from_query(&query)?, now };
     let call = ResourceRequest {
@@ -149,7 +149,7 @@ impl ResourceRequest {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
         let body = async {
             let (patch, duplicates) = patch(&self.receive(request).await?)?;
-            decode::check_duplicates(&ctx, self.target.row, BodyKind::Patch, &duplicates)?;
+            decode::check_duplicates(&ctx, &self.target.row, BodyKind::Patch, &duplicates)?;
             Ok(patch)
         };
         let object = self.server.patch_from(&ctx, &self.target, body).await?;
@@ -158,8 +158,8 @@ impl ResourceRequest {
 
     /// Decodes the object in a body.
     fn decode_object(&self, ctx: &RequestContext, body: &RawBody) -> Result<Object, ApiError> {
-        let (object, duplicates) = body.object(Some(self.target.row))?;
-        decode::check_duplicates(ctx, self.target.row, BodyKind::Whole, &duplicates)?;
+        let (object, duplicates) = body.object(Some(&self.target.row))?;
+        decode::check_duplicates(ctx, &self.target.row, BodyKind::Whole, &duplicates)?;
         Ok(object)
     }
 
@@ -167,7 +167,7 @@ impl ResourceRequest {
         let requested = self.delete_options(request);
         let object = self.server.delete_from(&self.ctx, &self.target, requested).await?;
         let returns_object =
-            object.is_terminating() || DELETE_RETURNS_OBJECT.contains(&self.target.row.plural);
+            object.is_terminating() || DELETE_RETURNS_OBJECT.contains(&self.target.row.plural());
         if returns_object {
             return Ok(self.send(StatusCode::OK, object));
         }
@@ -218,9 +218,9 @@ fn not_implemented(what: &str, instead: &str) -> ApiError {
 
 /// The `Status` for a deleted object.
 fn deleted_status(target: &Target, object: &Object) -> Value {
-    let mut details = json!({"name": object.name(), "kind": target.row.plural, "uid": object.uid()});
-    if !target.row.group.is_empty() {
-        details["group"] = target.row.group.into();
+    let mut details = json!({"name": object.name(), "kind": target.row.plural(), "uid": object.uid()});
+    if !target.row.group().is_empty() {
+        details["group"] = target.row.group().into();
     }
     json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details})
 }

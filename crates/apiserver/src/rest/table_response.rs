@@ -117,9 +117,9 @@ mod tests {
                 .iter()
                 .map(|column| column["name"].as_str().unwrap_or_default().to_uppercase())
                 .collect();
-            assert_eq!(names, table_view::headers(row, true, false), "{}", row.kind);
+            assert_eq!(names, table_view::headers(row, true, false), "{}", row.kind());
             let wide = columns.iter().filter(|column| column["priority"] == 1).count();
-            assert_eq!(columns.len() - wide, table_view::headers(row, false, false).len(), "{}", row.kind);
+            assert_eq!(columns.len() - wide, table_view::headers(row, false, false).len(), "{}", row.kind());
         }
         assert_eq!(title("UP-TO-DATE"), "Up-to-date");
         assert_eq!(title("CLUSTER-IP"), "Cluster-IP");

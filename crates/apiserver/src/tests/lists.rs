@@ -116,7 +116,7 @@ async fn watches_resume_without_gaps_or_duplicates() {
             let gone = target("configmaps", &name);
             api.0.delete(&admin(), &gone, &DeleteOptions::default()).await.expect("deleted");
         }
-        let other = Target::collection(collection.row, "kube-system");
+        let other = Target::collection(&collection.row, "kube-system");
         api.0.create(&admin(), &other, config_map(&format!("other{number}"), "1")).await.expect("created");
     }
     let all = events(&api, &collection, "", start).await;

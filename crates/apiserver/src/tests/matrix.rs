@@ -1,5 +1,7 @@
 //! The behavior that all kinds share, for every row of the resource table.
 
+use std::sync::Arc;
+
 use serde_json::{Value, json};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
@@ -13,7 +15,7 @@ use crate::{DeleteOptions, ListOptions, Patch, RequestContext, Target, WatchKind
 /// A kind under test.
 struct KindCase {
     api: TestServer,
-    row: &'static Resource,
+    row: &'static Arc<Resource>,
     name: String,
 }
 
@@ -28,12 +30,12 @@ impl KindCase {
 
     async fn create(&self) -> Object {
         let created = self.api.0.create(&admin(), &self.collection(), sample(self.row, "first")).await;
-        created.unwrap_or_else(|error| panic!("create {}: {error}", self.row.kind))
+        created.unwrap_or_else(|error| panic!("create {}: {error}", self.row.kind()))
     }
 
     async fn patch(&self, target: &Target, patch: Value) -> Object {
         let patched = self.api.0.patch(&admin(), target, &Patch::Merge(patch)).await;
-        patched.unwrap_or_else(|error| panic!("patch {}: {error}", self.row.kind))
+        patched.unwrap_or_else(|error| panic!("patch {}: {error}", self.row.kind()))
     }
 
     async fn get(&self) -> Result<Object, Reason> {
@@ -65,7 +67,7 @@ async fn every_kind_can_be_created() {
 #[tokio::test(start_paused = true)]
 async fn create_completes_the_metadata() {
     for_every_row(async |row: KindCase| {
-        let kind = row.row.kind;
+        let kind = row.row.kind();
         let mut request = sample(row.row, "first");
         request.set(&["metadata", "uid"], "mine");
         request.set(&["metadata", "generation"], 9);
@@ -107,9 +109,9 @@ async fn generated_names_are_completed() {
         let Ok(created) = row.api.0.create(&admin(), &row.collection(), request).await else {
             // The names of these kinds are derived from other fields.
             assert!(
-                ["IPAddress", "CustomResourceDefinition", "APIService"].contains(&row.row.kind),
+                ["IPAddress", "CustomResourceDefinition", "APIService"].contains(&row.row.kind()),
                 "{}",
-                row.row.kind
+                row.row.kind()
             );
             return;
         };
@@ -121,7 +123,7 @@ async fn generated_names_are_completed() {
 #[tokio::test(start_paused = true)]
 async fn unknown_fields_are_refused() {
     for_every_row(async |row: KindCase| {
-        let kind = row.row.kind;
+        let kind = row.row.kind();
         let mut request = sample(row.row, "first");
         request.set(&["metadata", "lables"], json!({}));
         let error = row.api.0.create(&admin(), &row.collection(), request).await.expect_err(kind);
@@ -142,7 +144,7 @@ async fn unknown_fields_are_refused() {
 #[tokio::test(start_paused = true)]
 async fn updates_apply_to_the_given_version_only() {
     for_every_row(async |row: KindCase| {
-        let kind = row.row.kind;
+        let kind = row.row.kind();
         let created = row.create().await;
         let unchanged = row.api.0.update(&admin(), &row.target(), created.clone()).await.expect(kind);
         assert_eq!(unchanged, created, "{kind}: nothing changed, nothing is written");
@@ -179,7 +181,7 @@ async fn updates_apply_to_the_given_version_only() {
 #[tokio::test(start_paused = true)]
 async fn status_subresource_is_written_separately() {
     for_every_row(async |row: KindCase| {
-        let kind = row.row.kind;
+        let kind = row.row.kind();
         if !row.row.has_subresource("status") {
             return;
         }
@@ -229,7 +231,7 @@ async fn status_subresource_is_written_separately() {
 #[tokio::test(start_paused = true)]
 async fn finalizers_delay_deletion_and_watchers_see_each_step() {
     for_every_row(async |row: KindCase| {
-        let kind = row.row.kind;
+        let kind = row.row.kind();
         let before = row.api.0.state().revision();
         let mut request = sample(row.row, "first");
         request.set(&["metadata", "finalizers"], json!(["example.com/wait"]));
@@ -247,7 +249,7 @@ async fn finalizers_delay_deletion_and_watchers_see_each_step() {
         assert!(row.api.0.patch(&admin(), &row.target(), &Patch::Merge(more)).await.is_err(), "{kind}");
 
         row.patch(&row.target(), json!({"metadata": {"finalizers": null}})).await;
-        if row.row.kind == "Namespace" {
+        if row.row.kind() == "Namespace" {
             let mut empty = row.get().await.expect(kind);
             empty.set(&["spec", "finalizers"], json!([]));
             row.api.0.update(&admin(), &row.target().subresource("finalize"), empty).await.expect(kind);
@@ -265,7 +267,7 @@ async fn finalizers_delay_deletion_and_watchers_see_each_step() {
 #[tokio::test(start_paused = true)]
 async fn scope_is_checked() {
     for_every_row(async |row: KindCase| {
-        let kind = row.row.kind;
+        let kind = row.row.kind();
         if row.row.namespaced {
             let nowhere = Target::collection(row.row, "nowhere");
             let mut request = sample(row.row, "first");
@@ -281,8 +283,8 @@ async fn scope_is_checked() {
                 row.api.0.create(&admin(), &everywhere, sample(row.row, "first")).await.expect_err(kind);
             assert_eq!(error.reason, Reason::BadRequest, "{kind}");
         } else {
-            let version = row.row.versions[0];
-            let request = Target::new(row.row.group, version, row.row.plural, "default", "a", "");
+            let version = row.row.version();
+            let request = Target::new(row.row.group(), version, row.row.plural(), "default", "a", "");
             assert_eq!(request.err().map(|error| error.reason), Some(Reason::BadRequest), "{kind}");
         }
     })

@@ -232,7 +232,7 @@ async fn privilege_escalation_is_refused() {
     let roles = target("roles", "");
     let make = async |value: Value| {
         let object = object(value);
-        let target = Target::collection(Target::from_object(&object).expect("a kind").row, "default");
+        let target = Target::collection(&Target::from_object(&object).expect("a kind").row, "default");
         api.0.create(&jane, &target, object).await.map_err(|error| error.message)
     };
     let allowed = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "delete"]}]);

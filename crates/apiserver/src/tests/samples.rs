@@ -10,7 +10,7 @@ use super::object;
 pub(super) fn sample(row: &Resource, name: &str) -> Object {
     let mut object = object(body(row));
     object.set(&["apiVersion"], row.api_version());
-    object.set(&["kind"], row.kind);
+    object.set(&["kind"], row.kind());
     object.set(&["metadata", "name"], name_for(row, name));
     if row.namespaced {
         object.set(&["metadata", "namespace"], "default");
@@ -20,7 +20,7 @@ pub(super) fn sample(row: &Resource, name: &str) -> Object {
 
 /// The names of some kinds are derived from other fields.
 fn name_for(row: &Resource, name: &str) -> String {
-    match row.kind {
+    match row.kind() {
         "IPAddress" => format!("10.0.0.{}", 1 + name.bytes().map(u32::from).sum::<u32>() % 250),
         "CustomResourceDefinition" => format!("{name}s.example.com"),
         "APIService" => format!("v1.{name}.example.com"),
@@ -43,7 +43,7 @@ fn selector() -> Value {
 fn body(row: &Resource) -> Value {
     let role_ref = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"});
     let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
-    match row.kind {
+    match row.kind() {
         "Pod" => json!({"spec": pod_spec("Always")}),
         "PodTemplate" => json!({"template": template("Always")}),
         "Deployment" | "ReplicaSet" | "DaemonSet" => {
@@ -67,7 +67,7 @@ fn body(row: &Resource) -> Value {
             "hostPath": {"path": "/tmp"}}})
         }
         "RoleBinding" | "ClusterRoleBinding" => json!({"roleRef": role_ref, "subjects": []}),
-        "Event" if row.group.is_empty() => {
+        "Event" if row.group().is_empty() => {
             json!({"involvedObject": {"namespace": "default", "name": "a", "kind": "Pod"}})
         }
         "Event" => {
@@ -115,5 +115,5 @@ pub(super) fn status(row: &Resource, name: &str) -> Value {
         object.set(&["status"], status.clone());
         row.unknown_fields(&object).is_ok_and(|unknown| unknown.is_empty())
     };
-    candidates.into_iter().find(fits).unwrap_or_else(|| panic!("no status fits {}", row.kind))
+    candidates.into_iter().find(fits).unwrap_or_else(|| panic!("no status fits {}", row.kind()))
 }

@@ -114,7 +114,8 @@ async fn separately_stored_events_are_migrated() {
         event.set(&["metadata", "namespace"], namespace);
         let operations = vec![codec::put(Target::object(row, namespace, name).key(), &event)];
         let transaction = xebec_state::Transaction { operations, ..Default::default() };
-        let decide = |_: &_| Ok(WriteDecision { transaction: transaction.clone(), finish: Box::new(|_| ()) });
+        let decide =
+            |_| async { Ok(WriteDecision { transaction: transaction.clone(), finish: Box::new(|_| ()) }) };
         api.0.commit(&admin(), decide).await.expect("stored");
     };
     let old =

@@ -72,7 +72,8 @@ impl ApiServer {
         ctx: &RequestContext,
         bindings: &[Binding],
     ) -> Result<Vec<BindResult>, ApiError> {
-        self.commit(ctx, |state| {
+        self.commit(ctx, |state| async move {
+            let state = &state;
             let decision = self.decide_bindings(ctx, bindings, state);
             // A failure on a stale state is not final: the bindings are decided again.
             let stale = decision.failed && decision.decision.transaction.operations.is_empty();

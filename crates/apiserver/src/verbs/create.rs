@@ -44,7 +44,7 @@ impl ApiServer {
         let handler = move |mut object: Object| async move {
             check_subresource_body(ctx, target, &mut object)?;
             match target.subresource.as_str() {
-                "" if resource_table::is_review(target.row) => self.review(ctx, target, object).await,
+                "" if resource_table::is_review(&target.row) => self.review(ctx, target, object).await,
                 "" => self.create_object(ctx, target, object).await,
                 "binding" => self.create_binding(ctx, target, &object).await,
                 "eviction" => self.create_eviction(ctx, target, &object).await,
@@ -63,12 +63,13 @@ impl ApiServer {
         mut object: Object,
     ) -> Result<Object, ApiError> {
         decode::run(ctx, &mut object, requested, decode::BodyKind::Whole)?;
-        let object = stored_form::encode(requested, object, None)?;
-        let target = Target { name: object.name().to_owned(), ..requested.stored() };
-        let identity = NewIdentity::generate(&*self.settings().ids, &object);
-        let created = self.commit(ctx, |state| {
-            let admission = AdmissionContext::new(self, ctx, &target, state);
-            decide(&admission, object.clone(), &identity)
+        let object = &stored_form::encode(requested, object, None)?;
+        let target = &Target { name: object.name().to_owned(), ..requested.stored() };
+        let identity = &NewIdentity::generate(&*self.settings().ids, object);
+        let created = self.commit(ctx, |state| async move {
+            let state = &state;
+            let admission = AdmissionContext::new(self, ctx, target, state);
+            decide(&admission, object.clone(), identity).await
         });
         created.await.map(|created| stored_form::decode(requested, created))
     }
@@ -78,26 +79,26 @@ impl ApiServer {
 fn check_subresource_body(ctx: &RequestContext, target: &Target, body: &mut Object) -> Result<(), ApiError> {
     let Some(row) = resource_table::subresource_kind(&target.subresource) else { return Ok(()) };
     // Both versions are the same kind. Kubernetes accepts the old one permanently.
-    if body.api_version() == "policy/v1beta1" && row.kind == "Eviction" {
+    if body.api_version() == "policy/v1beta1" && row.kind() == "Eviction" {
         body.set(&["apiVersion"], row.api_version());
     }
     // The status is part of the response. Clients may send one (client-go sends an empty one),
     // which is ignored.
     body.remove(&["status"]);
-    let own = Target { row, ..target.clone() }.subresource("");
+    let own = Target { row: row.clone(), ..target.clone() }.subresource("");
     decode::run(ctx, body, &own, decode::BodyKind::Whole)
 }
 
 /// Decides the transaction that stores the new object.
-fn decide(
+async fn decide(
     admission: &AdmissionContext<'_>,
     mut object: Object,
     identity: &NewIdentity,
 ) -> Result<WriteDecision<Object>, ApiError> {
     let namespace = require_active_namespace(admission.state, admission.target)?;
     metadata::on_create(admission, &mut object, identity)?;
-    pipeline::admit(admission, &mut object, None)?;
-    let row = admission.target.row;
+    pipeline::admit(admission, &mut object, None).await?;
+    let row = &admission.target.row;
     let target = Target::object(row, &admission.target.namespace, object.name());
     check_name_is_free(admission.state, &target)?;
     let mut extra = allocate(admission, None, Some(&mut object))?;
@@ -108,7 +109,7 @@ fn decide(
 
 fn check_name_is_free(state: &Arc<State>, target: &Target) -> Result<(), ApiError> {
     match state.get(&target.key()) {
-        Some(_) => Err(ApiError::already_exists(target.row.group, target.row.plural, &target.name)),
+        Some(_) => Err(ApiError::already_exists(target.row.group(), target.row.plural(), &target.name)),
         None => Ok(()),
     }
 }

@@ -65,18 +65,19 @@ impl ApiServer {
         if !target.subresource.is_empty() {
             return Err(method_not_allowed(target, "delete"));
         }
-        let stored = target.stored();
-        let deleted = self.commit(ctx, |state| {
-            let admission = AdmissionContext::new(self, ctx, &stored, state);
-            let old = read(state, &stored)?;
-            decide(&admission, &old, options)
+        let stored = &target.stored();
+        let deleted = self.commit(ctx, |state| async move {
+            let state = &state;
+            let admission = AdmissionContext::new(self, ctx, stored, state);
+            let old = read(state, stored)?;
+            decide(&admission, &old, options).await
         });
         deleted.await.map(|deleted| stored_form::decode(target, deleted))
     }
 }
 
 /// Decides the transaction that deletes the stored object `old`.
-pub(super) fn decide(
+pub(super) async fn decide(
     admission: &AdmissionContext<'_>,
     old: &Object,
     options: &DeleteOptions,
@@ -165,7 +166,7 @@ fn seconds(count: u64) -> SignedDuration {
 
 /// The grace period. Only pods that may be running on a node have one.
 fn grace_seconds(admission: &AdmissionContext<'_>, object: &Object, requested: Option<u64>) -> u64 {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     let own = row.strategy.default_grace_seconds(object).map(u64::from);
     if row.storage_name() != "pods" {
         return own.map_or(0, |own| requested.unwrap_or(own));

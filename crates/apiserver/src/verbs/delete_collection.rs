@@ -58,7 +58,7 @@ impl ApiServer {
         item: &Object,
         options: &DeleteOptions,
     ) -> Result<Option<Object>, ApiError> {
-        let target = Target::object(target.row, item.namespace(), item.name());
+        let target = Target::object(&target.row, item.namespace(), item.name());
         let options = DeleteOptions { uid: Some(item.uid().to_owned()), ..options.clone() };
         match self.delete_object(ctx, &target, &options).await {
             Ok(object) => Ok(Some(object)),

@@ -28,13 +28,14 @@ impl ApiServer {
     ) -> Result<Object, ApiError> {
         target.check_name()?;
         let (options, is_dry_run) = delete_options(eviction)?;
-        let ctx = RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
-        let pod = target.clone().subresource("");
-        self.commit(&ctx, |state| {
-            let admission = AdmissionContext::new(self, &ctx, &pod, state);
-            let old = read(state, &pod)?;
+        let ctx = &RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
+        let (pod, options) = (&target.clone().subresource(""), &options);
+        self.commit(ctx, |state| async move {
+            let state = &state;
+            let admission = AdmissionContext::new(self, ctx, pod, state);
+            let old = read(state, pod)?;
             let updated_budget = update_budget(state, &old)?;
-            let mut decision = delete::decide(&admission, &old, &options)?;
+            let mut decision = delete::decide(&admission, &old, options).await?;
             if let Some((key, budget)) = updated_budget {
                 let transaction = &mut decision.transaction;
                 transaction.preconditions.push(Precondition::AtRevision(key.clone(), revision(&budget)));

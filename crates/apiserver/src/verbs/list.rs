@@ -185,7 +185,7 @@ impl ObjectFilter {
         let labels = LabelSelector::parse(labels)
             .map_err(|error| ApiError::new(Reason::BadRequest, error.to_string()))?;
         let fields = FieldSelector::parse(fields)?;
-        fields.check(target.row)?;
+        fields.check(&target.row)?;
         Ok(Self { target: target.clone(), labels, fields })
     }
 
@@ -202,6 +202,6 @@ impl ObjectFilter {
         // A watch on a single object specifies its name.
         Ok((self.target.name.is_empty() || self.target.name == object.name())
             && self.labels.matches(object)
-            && self.fields.matches(self.target.row, object)?)
+            && self.fields.matches(&self.target.row, object)?)
     }
 }

@@ -45,17 +45,18 @@ impl ApiServer {
             body.await
         };
         let handler = move |patch: P| async move {
-            let stored = target.stored();
-            let patched = self.commit(ctx, |state| {
-                let admission = AdmissionContext::new(self, ctx, &stored, state);
-                let old = read(state, &stored)?;
+            let (stored, patch) = (&target.stored(), patch.borrow());
+            let patched = self.commit(ctx, |state| async move {
+                let state = &state;
+                let admission = AdmissionContext::new(self, ctx, stored, state);
+                let old = read(state, stored)?;
                 let base = match target.subresource.as_str() {
                     "scale" => scale::from_object(&old),
                     _ => stored_form::decode(target, old.clone()),
                 };
-                let mut request = apply(base, patch.borrow(), old.resource_version())?;
+                let mut request = apply(base, patch, old.resource_version())?;
                 update::check_body(ctx, &mut request, target, BodyKind::Patch)?;
-                update::decide(&admission, stored_form::encode(target, request, Some(&old))?, &old)
+                update::decide(&admission, stored_form::encode(target, request, Some(&old))?, &old).await
             });
             patched.await.map(|patched| stored_form::decode(target, patched))
         };

@@ -24,7 +24,7 @@ impl ApiServer {
         decode::run(ctx, &mut review, target, decode::BodyKind::Whole)?;
         self.barrier().await?;
         let state = self.state();
-        let status = match target.row.kind {
+        let status = match target.row.kind() {
             "SelfSubjectReview" => json!({"userInfo": user_info(&ctx.user)}),
             "SelfSubjectAccessReview" => access::evaluate(self, &state, &ctx.user, &review)?,
             "SubjectAccessReview" | "LocalSubjectAccessReview" => {

@@ -1,6 +1,7 @@
 //! Migrates Events of `events.k8s.io` that an earlier version stored separately. They move to the
 //! core Events, so that they are listed and expire like the others.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use xebec_api::error::ApiError;
@@ -24,7 +25,7 @@ impl ApiServer {
         let targets: Vec<Target> =
             names.map(|(namespace, name, _)| Target::object(row, namespace, name)).collect();
         for target in targets {
-            self.commit(ctx, |state| decide(state, &target)).await?;
+            self.commit(ctx, |state| ready(decide(&state, &target))).await?;
         }
         Ok(())
     }

@@ -13,13 +13,13 @@ impl Target {
     /// The target of the same objects in their stored version.
     pub(crate) fn stored(&self) -> Self {
         let form = self.row.stored_as.and_then(|form| resource_table::find(form.group, form.plural));
-        Self { row: form.unwrap_or(self.row), ..self.clone() }
+        Self { row: form.unwrap_or(&self.row).clone(), ..self.clone() }
     }
 }
 
 /// Converts a stored object to the version that the request for `target` uses.
 pub(super) fn decode(target: &Target, mut object: Object) -> Object {
-    if let Some(form) = target.row.stored_as.filter(|_| object.kind() == target.row.kind) {
+    if let Some(form) = target.row.stored_as.filter(|_| object.kind() == target.row.kind()) {
         (form.decode)(&mut object);
     }
     object
@@ -29,9 +29,9 @@ pub(super) fn decode(target: &Target, mut object: Object) -> Object {
 /// it replaces.
 pub(super) fn encode(target: &Target, mut object: Object, old: Option<&Object>) -> Result<Object, ApiError> {
     let Some(form) = target.row.stored_as else { return Ok(object) };
-    let row = target.row;
+    let row = &target.row;
     let refuse =
-        |name: &str, causes: Vec<FieldError>| Err(ApiError::invalid(row.group, row.kind, name, causes));
+        |name: &str, causes: Vec<FieldError>| Err(ApiError::invalid(row.group(), row.kind(), name, causes));
     let causes = match old {
         None => row.strategy.validate(&object),
         Some(old) => row.strategy.validate_update(&object, &decode(target, old.clone())),
@@ -41,7 +41,7 @@ pub(super) fn encode(target: &Target, mut object: Object, old: Option<&Object>) 
     }
     (form.encode)(&mut object);
     // The contents of the annotations are validated here for the first time.
-    match decoding::decode_and_prune(target.stored().row, &mut object) {
+    match decoding::decode_and_prune(&target.stored().row, &mut object) {
         Ok(_) => Ok(object),
         Err(cause) => refuse(object.name(), vec![cause]),
     }

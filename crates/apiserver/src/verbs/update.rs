@@ -45,11 +45,12 @@ impl ApiServer {
         };
         let handler = move |mut object: Object| async move {
             check_body(ctx, &mut object, target, BodyKind::Whole)?;
-            let stored = target.stored();
-            let updated = self.commit(ctx, |state| {
-                let admission = AdmissionContext::new(self, ctx, &stored, state);
-                let old = read(state, &stored)?;
-                decide(&admission, stored_form::encode(target, object.clone(), Some(&old))?, &old)
+            let (stored, object) = (&target.stored(), &object);
+            let updated = self.commit(ctx, |state| async move {
+                let state = &state;
+                let admission = AdmissionContext::new(self, ctx, stored, state);
+                let old = read(state, stored)?;
+                decide(&admission, stored_form::encode(target, object.clone(), Some(&old))?, &old).await
             });
             updated.await.map(|updated| stored_form::decode(target, updated))
         };
@@ -72,13 +73,13 @@ pub(super) fn check_body(
 }
 
 /// Decides the transaction that replaces the stored object `old` by `request`.
-pub(super) fn decide(
+pub(super) async fn decide(
     admission: &AdmissionContext<'_>,
     request: Object,
     old: &Object,
 ) -> Result<WriteDecision<Object>, ApiError> {
     metadata::check_preconditions(admission, &request, old)?;
-    let part = |path: &[&str]| subresource::merge(admission.target.row, old, &request, path);
+    let part = |path: &[&str]| subresource::merge(&admission.target.row, old, &request, path);
     let mut new = match admission.target.subresource.as_str() {
         "status" => part(&["status"]),
         "finalize" => part(&["spec", "finalizers"]),
@@ -92,10 +93,10 @@ pub(super) fn decide(
     };
     let whole = matches!(admission.target.subresource.as_str(), "" | "scale");
     if whole {
-        pipeline::admit(admission, &mut new, Some(old))?;
+        pipeline::admit(admission, &mut new, Some(old)).await?;
     } else {
-        pipeline::admit_subresource(admission, &mut new, old)?;
-        subresource::default_status(admission.target.row, &mut new);
+        pipeline::admit_subresource(admission, &mut new, old).await?;
+        subresource::default_status(&admission.target.row, &mut new);
     }
     let extra = if whole { allocate(admission, Some(old), Some(&mut new))? } else { Default::default() };
     new.set(&["metadata", "resourceVersion"], old.resource_version());

@@ -35,7 +35,7 @@ pub(super) struct RemainingContent {
 impl RemainingContent {
     /// Counts a remaining object.
     pub(super) fn count(&mut self, row: &Resource, object: &Object) {
-        *self.objects.entry(format!("{}.{}", row.plural, row.group)).or_default() += 1;
+        *self.objects.entry(format!("{}.{}", row.plural(), row.group())).or_default() += 1;
         for finalizer in object::FINALIZERS.iter(object) {
             *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
         }

@@ -220,7 +220,7 @@ fn kind_names(last: &str) -> Candidates {
     let (before, _) =
         last.rsplit_once(',').map_or((String::new(), last), |(before, rest)| (format!("{before},"), rest));
     let mut kinds: Vec<String> =
-        resource_table::all().iter().map(|resource| format!("{before}{}", resource.plural)).collect();
+        resource_table::all().iter().map(|resource| format!("{before}{}", resource.plural())).collect();
     kinds.sort();
     kinds.dedup();
     Candidates::Words(kinds)

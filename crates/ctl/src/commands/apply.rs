@@ -148,7 +148,7 @@ async fn update_object(
 pub(super) fn encode_string_data(resource: &Resource, manifest: &Object) -> Object {
     use base64::Engine as _;
     let mut manifest = manifest.clone();
-    if resource.kind != "Secret" || !resource.group.is_empty() {
+    if resource.kind() != "Secret" || !resource.group().is_empty() {
         return manifest;
     }
     if let Some(serde_json::Value::Object(texts)) = manifest.remove(&["stringData"]) {

@@ -64,7 +64,7 @@ async fn create_review(session: &Session, group: &str, plural: &str, spec: Value
     let row = find_review(group, plural).ok_or_else(|| anyhow!("the resource table lacks {plural}"))?;
     let mut request = Object::default();
     request.set(&["apiVersion"], row.api_version());
-    request.set(&["kind"], row.kind);
+    request.set(&["kind"], row.kind());
     request.set(&["metadata"], json!({}));
     if !spec.is_null() {
         request.set(&["spec"], spec);
@@ -100,7 +100,7 @@ fn access_review_spec(session: &Session, args: &CanIArgs, verb: &str, target: &s
         ("*", "*", session.namespace.as_str())
     } else {
         let row = resource_arg::resolve_kind(kind)?;
-        (row.group, row.plural, session.namespace_for(row))
+        (row.group(), row.plural(), session.namespace_for(row))
     };
     let namespace = if args.all_namespaces { "" } else { namespace };
     Ok(json!({"resourceAttributes": {

@@ -40,7 +40,7 @@ impl NodeArgs {
 /// Parses NAME or `node/NAME`.
 fn node_name(word: &str) -> Result<String> {
     match word.split_once('/') {
-        Some((kind, name)) if resource_arg::resolve_kind(kind)?.kind == "Node" => Ok(name.to_owned()),
+        Some((kind, name)) if resource_arg::resolve_kind(kind)?.kind() == "Node" => Ok(name.to_owned()),
         Some(_) => bail!("{word:?} is not a node: expected NAME or node/NAME"),
         None => Ok(word.to_owned()),
     }

@@ -113,7 +113,7 @@ async fn describe_object(
     object: &Object,
 ) -> Result<String> {
     let mut page = DescriptionPage::default();
-    match (resource.group, resource.kind) {
+    match (resource.group(), resource.kind()) {
         ("", "Pod") => pod::describe(object, &mut page),
         ("", "Node") => node::describe(object, &node::list_pods(session, object).await?, &mut page),
         ("", "Service") => {

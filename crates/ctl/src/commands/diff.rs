@@ -69,8 +69,8 @@ fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Resul
     {
         object.remove(&["metadata", "annotations"]);
     }
-    let group = if resource.group.is_empty() { String::new() } else { format!("{}.", resource.group) };
-    let name = format!("{group}{}.{}.{}", resource.singular, object.namespace(), object.name());
+    let group = if resource.group().is_empty() { String::new() } else { format!("{}.", resource.group()) };
+    let name = format!("{group}{}.{}.{}", resource.singular(), object.namespace(), object.name());
     let text = yaml::to_string(&object.into_value());
     std::fs::write(directory.join(name), text).context("cannot write a temporary file")
 }

@@ -71,7 +71,7 @@ fn involved_object_selector(args: &EventsArgs) -> Result<String> {
     let Some(target) = &args.r#for else { return Ok(String::new()) };
     let (kind, name) =
         target.split_once('/').ok_or_else(|| anyhow!("--for {target:?}: expected TYPE/NAME"))?;
-    Ok(format!("involvedObject.kind={},involvedObject.name={name}", resource_arg::resolve_kind(kind)?.kind))
+    Ok(format!("involvedObject.kind={},involvedObject.name={name}", resource_arg::resolve_kind(kind)?.kind()))
 }
 
 fn matches_types(args: &EventsArgs, event: &Object) -> bool {

@@ -91,11 +91,11 @@ impl VersionSchemas {
 fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
     let (kind, fields) = path.split_once('.').unwrap_or((path, ""));
     let resource = resource_arg::resolve_kind(kind)?;
-    let version = resource.versions.first().copied().unwrap_or_default();
-    let schemas = VersionSchemas::load(resource.group, version)
+    let version = resource.version();
+    let schemas = VersionSchemas::load(resource.group(), version)
         .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
     let kind_schema = schemas
-        .kind_schema(resource.kind, resource.group)
+        .kind_schema(resource.kind(), resource.group())
         .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
     let (mut schema, mut field) = (kind_schema, None);
     for name in fields.split('.').filter(|name| !name.is_empty()) {
@@ -109,10 +109,10 @@ fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
         (schema, field) = (found, Some(name));
     }
     let mut text = String::new();
-    if !resource.group.is_empty() {
-        text.push_str(&format!("GROUP:      {}\n", resource.group));
+    if !resource.group().is_empty() {
+        text.push_str(&format!("GROUP:      {}\n", resource.group()));
     }
-    text.push_str(&format!("KIND:       {}\nVERSION:    {version}\n\n", resource.kind));
+    text.push_str(&format!("KIND:       {}\nVERSION:    {version}\n\n", resource.kind()));
     if let Some(field) = field {
         text.push_str(&format!("FIELD: {field} <{}>\n\n", schemas.type_name(schema)));
     }

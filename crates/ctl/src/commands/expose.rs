@@ -154,7 +154,7 @@ fn parse_pairs(option: &str, words: &[String]) -> Result<Map<String, Value>> {
 }
 
 fn pod_selector(resource: &Resource, object: &Object) -> Result<Map<String, Value>> {
-    let found = match resource.kind {
+    let found = match resource.kind() {
         "Pod" => object.get(&["metadata", "labels"]),
         "Service" | "ReplicationController" => object.get(&["spec", "selector"]),
         "Deployment" | "ReplicaSet" => {
@@ -166,18 +166,18 @@ fn pod_selector(resource: &Resource, object: &Object) -> Result<Map<String, Valu
             }
             object.get(&["spec", "selector", "matchLabels"])
         }
-        _ => bail!("cannot expose a {}: expose deployments, replicasets, pods or services", resource.kind),
+        _ => bail!("cannot expose a {}: expose deployments, replicasets, pods or services", resource.kind()),
     };
     let found = found.and_then(Value::as_object).filter(|labels| !labels.is_empty());
     found.cloned().ok_or_else(|| anyhow!("{} has no labels to select pods by: use --selector", object.name()))
 }
 
 fn declared_ports(resource: &Resource, object: &Object) -> Vec<i64> {
-    if resource.kind == "Service" {
+    if resource.kind() == "Service" {
         let ports = object.get(&["spec", "ports"]).and_then(Value::as_array).into_iter().flatten();
         return ports.filter_map(|port| port.get("port")?.as_i64()).collect();
     }
-    let path: &[&str] = if resource.kind == "Pod" { &["spec"] } else { &["spec", "template", "spec"] };
+    let path: &[&str] = if resource.kind() == "Pod" { &["spec"] } else { &["spec", "template", "spec"] };
     let containers = object.get(path).and_then(|spec| spec.get("containers")?.as_array());
     let ports = containers.into_iter().flatten().filter_map(|container| container.get("ports")?.as_array());
     ports.flatten().filter_map(|port| port.get("containerPort")?.as_i64()).collect()

@@ -66,7 +66,7 @@ pub(crate) async fn run(session: &Session, args: &PatchArgs, out: &mut Output) -
     let mut printer = ChangePrinter::default();
     for (resource, before) in object_selector::fetch_objects(session, &args.words, &object_selector).await? {
         if !args.subresource.is_empty() && !resource.has_subresource(&args.subresource) {
-            bail!("{} have no subresource {:?}", resource.plural, args.subresource);
+            bail!("{} have no subresource {:?}", resource.plural(), args.subresource);
         }
         if dry_run.is_client() {
             printer.print_change(&args.output_args, resource, before, "patched", out)?;

@@ -114,7 +114,7 @@ pub(crate) async fn run(session: &Session, command: &RolloutCommand, out: &mut O
         RolloutCommand::Resume(args) => set_paused(session, args, false, out).await?,
         RolloutCommand::Undo(args) => {
             for (resource, name) in resolve_workloads(session, &args.workloads).await? {
-                if resource.kind == "StatefulSet" {
+                if resource.kind() == "StatefulSet" {
                     bail!("undo is only supported for deployments and daemonsets so far");
                 }
                 let message = undo::run(session, resource, &name, args.to_revision).await?;
@@ -133,8 +133,10 @@ async fn resolve_workloads(
     let mut workloads = Vec::new();
     for arg in resource_arg::parse_resource_args(&args.words)? {
         let resource = arg.resource;
-        if resource.group != "apps" || !matches!(resource.kind, "Deployment" | "DaemonSet" | "StatefulSet") {
-            bail!("{} have no rollouts: only deployments, daemonsets and statefulsets do", resource.plural);
+        if resource.group() != "apps"
+            || !matches!(resource.kind(), "Deployment" | "DaemonSet" | "StatefulSet")
+        {
+            bail!("{} have no rollouts: only deployments, daemonsets and statefulsets do", resource.plural());
         }
         if !arg.names.is_empty() {
             if !args.selector.is_empty() {
@@ -156,8 +158,8 @@ async fn resolve_workloads(
 async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &mut Output) -> Result<()> {
     let action = if paused { "paused" } else { "resumed" };
     for (resource, name) in resolve_workloads(session, args).await? {
-        if resource.kind != "Deployment" {
-            bail!("{} cannot be {action}: only deployments can", resource.plural);
+        if resource.kind() != "Deployment" {
+            bail!("{} cannot be {action}: only deployments can", resource.plural());
         }
         let changed = update_with_retry(session, resource, &name, |object| {
             if paused {

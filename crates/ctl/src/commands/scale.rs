@@ -30,7 +30,10 @@ pub(crate) async fn run(session: &Session, args: &ScaleArgs, out: &mut Output) -
     for target in object_selector::resolve_targets(session, &args.words, &args.object_selector).await? {
         let (resource, namespace, name) = target.map_err(|error| anyhow!(error))?;
         if !resource.has_subresource("scale") {
-            bail!("{} cannot be scaled: only deployments, replicasets and statefulsets can", resource.plural);
+            bail!(
+                "{} cannot be scaled: only deployments, replicasets and statefulsets can",
+                resource.plural()
+            );
         }
         if let Some(expected) = args.current_replicas {
             let scale = session.client.get_subresource(resource, &namespace, &name, "scale").await?;

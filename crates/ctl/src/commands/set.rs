@@ -139,13 +139,13 @@ async fn update_each(
 
 /// The path of the pod spec in objects of this kind.
 fn template_path(resource: &Resource) -> Result<&'static [&'static str]> {
-    match resource.kind {
+    match resource.kind() {
         "Pod" => Ok(&["spec"]),
         "CronJob" => Ok(&["spec", "jobTemplate", "spec", "template", "spec"]),
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" | "Job" | "ReplicationController" => {
             Ok(&["spec", "template", "spec"])
         }
-        _ => bail!("{} have no containers", resource.plural),
+        _ => bail!("{} have no containers", resource.plural()),
     }
 }
 

@@ -52,8 +52,8 @@ pub(crate) async fn run(session: &Session, args: &TaintArgs, out: &mut Output) -
     };
     for target in object_selector::resolve_targets(session, &words, &args.object_selector).await? {
         let (resource, _, name) = target.map_err(|error| anyhow!(error))?;
-        if resource.kind != "Node" {
-            bail!("{} have no taints: only nodes do", resource.plural);
+        if resource.kind() != "Node" {
+            bail!("{} have no taints: only nodes do", resource.plural());
         }
         if update_with_retry(session, resource, &name, |node| apply_changes(node, &changes, args.overwrite))
             .await?

@@ -56,7 +56,7 @@ pub(crate) async fn run(session: &Session, args: &WaitArgs, out: &mut Output) ->
         if wait_for_object(session, &args.r#for, resource, &namespace, &name, deadline).await? {
             out.line(format!("{} condition met", reference(resource, &name)))?;
         } else {
-            timeouts.push(format!("timed out waiting for the condition on {}/{name}", resource.plural));
+            timeouts.push(format!("timed out waiting for the condition on {}/{name}", resource.plural()));
         }
     }
     if timeouts.is_empty() { Ok(()) } else { bail!("{}", timeouts.join("; ")) }

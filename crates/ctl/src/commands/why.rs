@@ -110,7 +110,7 @@ async fn explain_missing(
     let mut facts = new_facts(session);
     let namespace = session.namespace_for(resource);
     facts_query::add_similar(session, resource, namespace, &mut facts).await?;
-    let hints = xebec_why::explain_missing(&facts, resource.kind, namespace, name);
+    let hints = xebec_why::explain_missing(&facts, resource.kind(), namespace, name);
     if hints.is_empty() {
         return Err(error.into());
     }

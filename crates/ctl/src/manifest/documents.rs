@@ -26,7 +26,7 @@ pub(crate) fn parse_value(text: &str, resource: Option<&Resource>) -> Result<Par
         return Ok(parsed);
     }
     let object_type =
-        resource.and_then(|resource| schema_table::for_kind(&resource.api_version(), resource.kind));
+        resource.and_then(|resource| schema_table::for_kind(&resource.api_version(), resource.kind()));
     yaml::parse(text, object_type, max_json_bytes(text)).map_err(|error| error.to_string())
 }
 

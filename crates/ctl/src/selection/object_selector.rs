@@ -112,7 +112,7 @@ async fn select_objects(
                 let found = list_matching(session, resource, object_selector).await?;
                 selected.extend(found.into_iter().map(|object| Ok(SelectedObject::Found(resource, object))));
             }
-            (true, false) => bail!("specify the {} by name, or use -l SELECTOR or --all", resource.plural),
+            (true, false) => bail!("specify the {} by name, or use -l SELECTOR or --all", resource.plural()),
             (false, true) => bail!("names cannot be combined with -l, --field-selector or --all"),
         }
     }

@@ -33,13 +33,13 @@ pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Objec
     };
     let owner = resource_arg::resolve_kind(kind)?;
     let object = session.client.get(owner, session.namespace_for(owner), name).await?;
-    if owner.kind == "Pod" {
+    if owner.kind() == "Pod" {
         return Ok(vec![object]);
     }
     let selector = object.get(&["spec", "selector"]);
     let labels = selector.and_then(|selector| selector.get("matchLabels").or(Some(selector)));
     let labels = labels.and_then(Value::as_object).filter(|labels| !labels.is_empty());
-    let labels = labels.ok_or_else(|| anyhow!("{} do not select pods", owner.plural))?;
+    let labels = labels.ok_or_else(|| anyhow!("{} do not select pods", owner.plural()))?;
     let pairs = labels.iter().filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
     let mut pods = list_selected_pods(session, pairs.collect::<Vec<_>>().join(",")).await?;
     pods.sort_by_key(|pod| pod.text(&["status", "phase"]) != "Running");

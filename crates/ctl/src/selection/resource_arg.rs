@@ -45,7 +45,7 @@ pub(crate) fn parse_named_objects(words: &[String]) -> Result<Vec<(&'static Reso
     let mut named = Vec::new();
     for arg in parse_resource_args(words)? {
         if arg.names.is_empty() {
-            bail!("missing {} name: expected {} NAME", arg.resource.singular, arg.resource.singular);
+            bail!("missing {} name: expected {} NAME", arg.resource.singular(), arg.resource.singular());
         }
         named.extend(arg.names.into_iter().map(|name| (arg.resource, name)));
     }
@@ -86,13 +86,13 @@ fn resolve_kinds(list: &str) -> Result<Vec<&'static Resource>> {
 
 /// Resolves a kind by its name, short name or `NAME.GROUP`.
 pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
-    resource_table::resolve(word).ok_or_else(|| {
+    resource_table::resolve(word).map(AsRef::as_ref).ok_or_else(|| {
         let similar = resource_table::all().iter().find(|resource| {
             let similar = |name: &str| is_typo(name, &word.to_ascii_lowercase());
-            similar(resource.plural) || similar(resource.singular)
+            similar(resource.plural()) || similar(resource.singular())
         });
         let hint =
-            similar.map(|resource| format!(" (did you mean {:?}?)", resource.plural)).unwrap_or_default();
+            similar.map(|resource| format!(" (did you mean {:?}?)", resource.plural())).unwrap_or_default();
         anyhow!("unknown kind {word:?}{hint}: `xctl api-resources` lists all kinds")
     })
 }
@@ -110,7 +110,7 @@ mod tests {
         let words: Vec<String> = words.split_whitespace().map(String::from).collect();
         match parse_resource_args(&words) {
             Ok(all) => {
-                let all = all.iter().map(|arg| format!("{}[{}]", arg.resource.plural, arg.names.join(" ")));
+                let all = all.iter().map(|arg| format!("{}[{}]", arg.resource.plural(), arg.names.join(" ")));
                 all.collect::<Vec<_>>().join(" ")
             }
             Err(error) => error.to_string(),

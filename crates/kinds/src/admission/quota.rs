@@ -72,9 +72,9 @@ fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
                 || match row.storage_name().as_str() {
                     "pods" => is_pod_resource(name),
                     "services" => name == "services" || name.starts_with("services."),
-                    "persistentvolumeclaims" => name == row.plural || is_claim_resource(name),
+                    "persistentvolumeclaims" => name == row.plural() || is_claim_resource(name),
                     "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
-                        name == row.plural
+                        name == row.plural()
                     }
                     _ => false,
                 }
@@ -83,10 +83,10 @@ fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
 
 /// The name of the object count: `count/pods` or `count/deployments.apps`.
 fn count_name(row: &Resource) -> String {
-    if row.group.is_empty() {
-        format!("count/{}", row.plural)
+    if row.group().is_empty() {
+        format!("count/{}", row.plural())
     } else {
-        format!("count/{}.{}", row.plural, row.group)
+        format!("count/{}.{}", row.plural(), row.group())
     }
 }
 
@@ -107,7 +107,7 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
         }
         "persistentvolumeclaims" => add_claim_usage(object, &mut usage),
         "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
-            usage.insert(row.plural.to_owned(), one);
+            usage.insert(row.plural().to_owned(), one);
         }
         _ => {}
     }

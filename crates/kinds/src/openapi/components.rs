@@ -23,7 +23,7 @@ pub(super) fn for_resources(rows: &[&Resource]) -> Map<String, Value> {
         COMMON_TYPES.iter().filter_map(|name| schema_table::get(name)).collect();
     let mut schemas = Map::new();
     for row in rows {
-        let Some(definition) = schema_table::for_kind(&row.api_version(), row.kind) else { continue };
+        let Some(definition) = schema_table::for_kind(&row.api_version(), row.kind()) else { continue };
         roots.push(definition);
         roots.extend(paths::bodies(row).filter_map(|(version, kind)| schema_table::for_kind(version, kind)));
         schemas.insert(format!("{PREFIX}{}List", definition.name), list_schema(row, definition));
@@ -34,11 +34,11 @@ pub(super) fn for_resources(rows: &[&Resource]) -> Map<String, Value> {
 }
 
 fn list_schema(row: &Resource, definition: &TypeSchema) -> Value {
-    let name = format!("{}List", row.kind);
-    let kind = json!([{"group": row.group, "version": row.versions[0], "kind": name}]);
+    let name = format!("{}List", row.kind());
+    let kind = json!([{"group": row.group(), "version": row.version(), "kind": name}]);
     json!({
         "type": "object",
-        "description": format!("A list of {} objects.", row.kind),
+        "description": format!("A list of {} objects.", row.kind()),
         "required": ["items"],
         "properties": {
             "apiVersion": {"type": "string"},

@@ -10,13 +10,13 @@ use crate::resource::Resource;
 /// Adds the paths of a resource.
 pub(super) fn add(paths: &mut Map<String, Value>, row: &'static Resource) {
     let base = format!("/{}", GroupVersion::from_resource(row).path());
-    let body = BodyType::for_kind(&row.api_version(), row.kind);
+    let body = BodyType::for_kind(&row.api_version(), row.kind());
     let list = Operation { action: "list", body };
     let namespace_segment = if row.namespaced { "/namespaces/{namespace}" } else { "" };
-    let collection = format!("{base}{namespace_segment}/{}", row.plural);
+    let collection = format!("{base}{namespace_segment}/{}", row.plural());
     if row.namespaced {
         let all_namespaces = path_item(&[], &[("get", list)]);
-        paths.insert(format!("{base}/{}", row.plural), all_namespaces);
+        paths.insert(format!("{base}/{}", row.plural()), all_namespaces);
     }
     let namespace: &[&str] = if row.namespaced { &["namespace"] } else { &[] };
     let collection_operations = [

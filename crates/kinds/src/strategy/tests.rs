@@ -43,7 +43,7 @@ fn format_errors(errors: &[FieldError]) -> String {
 /// The violations of a new object.
 fn create_errors(value: &Value) -> String {
     let object = admitted(value);
-    let strategy = row(&object).strategy;
+    let strategy = &row(&object).strategy;
     format_errors(&[strategy.validate(&object), strategy.validate_create(&object)].concat())
 }
 
@@ -51,7 +51,7 @@ fn create_errors(value: &Value) -> String {
 fn update_errors(new: &Value, old: &Value) -> String {
     let old = admitted(old);
     let mut new = object(new);
-    let strategy = row(&new).strategy;
+    let strategy = &row(&new).strategy;
     strategy.prepare_update(&mut new, &old);
     strategy.default_fields(&mut new);
     format_errors(&strategy.validate_update(&new, &old))
@@ -63,16 +63,16 @@ fn pretty(object: &Object) -> String {
 
 fn minimal(row: &Resource) -> Value {
     let metadata = if row.namespaced { json!({"name": "a", "namespace": "b"}) } else { json!({"name": "a"}) };
-    json!({"apiVersion": row.api_version(), "kind": row.kind, "metadata": metadata})
+    json!({"apiVersion": row.api_version(), "kind": row.kind(), "metadata": metadata})
 }
 
 #[test]
 fn every_kind_accepts_a_minimal_object() {
     for row in resource_table::all() {
         let object = admitted(&minimal(row));
-        assert_eq!(crate::metadata::validate(row, &object), [], "{}", row.kind);
+        assert_eq!(crate::metadata::validate(row, &object), [], "{}", row.kind());
         // Defaults must be known fields with the right types.
-        assert_eq!(row.unknown_fields(&object), Ok(Vec::new()), "{}", row.kind);
+        assert_eq!(row.unknown_fields(&object), Ok(Vec::new()), "{}", row.kind());
     }
 }
 
@@ -82,7 +82,7 @@ fn defaulting_is_idempotent() {
         let once = admitted(&minimal(row));
         let mut twice = once.clone();
         row.strategy.default_fields(&mut twice);
-        assert_eq!(once, twice, "{}", row.kind);
+        assert_eq!(once, twice, "{}", row.kind());
     }
 }
 
@@ -93,7 +93,7 @@ fn every_kind_has_a_cell_for_each_column() {
         for (wide, namespaces) in [(false, false), (true, false), (true, true)] {
             let headers = crate::table_view::headers(row, wide, namespaces);
             let cells = crate::table_view::cells(row, &object, wide, namespaces, NOW);
-            assert_eq!(headers.len(), cells.len(), "{}: {headers:?}", row.kind);
+            assert_eq!(headers.len(), cells.len(), "{}: {headers:?}", row.kind());
         }
     }
 }

@@ -60,14 +60,14 @@ fn every_field_is_listed_once() {
     let bodies = ["binding", "eviction", "token"].into_iter().filter_map(resource_table::subresource_kind);
     for row in resource_table::all().iter().chain(resource_table::reviews()).chain(bodies) {
         let schema =
-            schema_table::for_kind(&row.api_version(), row.kind).expect("every resource has a schema");
+            schema_table::for_kind(&row.api_version(), row.kind()).expect("every resource has a schema");
         let listings = [
-            has_word(kinds::SUPPORTED, row.kind),
-            reason_for_kind(row.kind).is_some(),
+            has_word(kinds::SUPPORTED, row.kind()),
+            reason_for_kind(row.kind()).is_some(),
             find_row(schema.name).is_some(),
         ];
         let count = listings.into_iter().filter(|is_listed| *is_listed).count();
-        assert_eq!(count, 1, "{} {} must be listed exactly once", row.api_version(), row.kind);
+        assert_eq!(count, 1, "{} {} must be listed exactly once", row.api_version(), row.kind());
         if listings[2] {
             walk.visit(schema);
         }
@@ -177,9 +177,10 @@ fn unsupported_kinds_cause_warnings_when_their_content_changes() {
     labeled["spec"]["policyTypes"] = json!(["Egress"]);
     assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), expected);
     let mut silent = Vec::new();
-    for row in resource_table::all().iter().filter(|row| reason_for_kind(row.kind).is_some()) {
-        if !warnings(row, &Object::default(), None)[0].starts_with(&format!("{} has no effect: ", row.kind)) {
-            silent.push(row.kind);
+    for row in resource_table::all().iter().filter(|row| reason_for_kind(row.kind()).is_some()) {
+        if !warnings(row, &Object::default(), None)[0].starts_with(&format!("{} has no effect: ", row.kind()))
+        {
+            silent.push(row.kind());
         }
     }
     assert_eq!(silent, [""; 0]);

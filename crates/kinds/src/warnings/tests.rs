@@ -359,7 +359,7 @@ fn other_kinds() {
 
 #[test]
 fn only_old_versions_are_deprecated() {
-    let old: Vec<&str> = resource_table::all().iter().filter_map(deprecated_version).collect();
+    let old: Vec<&str> = resource_table::all().iter().filter_map(|row| deprecated_version(row)).collect();
     assert_eq!(
         old,
         ["v1 Endpoints is deprecated since Kubernetes 1.33: use discovery.k8s.io/v1 EndpointSlice"]

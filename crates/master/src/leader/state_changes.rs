@@ -45,9 +45,8 @@ pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
 /// resource without objects may still have events.
 fn storage_names() -> impl Iterator<Item = &'static str> {
     static NAMES: std::sync::OnceLock<Vec<String>> = std::sync::OnceLock::new();
-    let names = NAMES.get_or_init(|| {
-        xebec_kinds::resource_table::all().iter().map(xebec_kinds::resource::Resource::storage_name).collect()
-    });
+    let names = NAMES
+        .get_or_init(|| xebec_kinds::resource_table::all().iter().map(|row| row.storage_name()).collect());
     names.iter().map(String::as_str)
 }
 

@@ -25,11 +25,11 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
     let has_finalizers = object_items(namespace, &["metadata", "finalizers"]).next().is_some();
     let mut remaining: BTreeMap<&str, Vec<&Object>> = BTreeMap::new();
     for resource in
-        resource_table::all().iter().filter(|resource| resource.namespaced && resource.kind != "Event")
+        resource_table::all().iter().filter(|resource| resource.namespaced && resource.kind() != "Event")
     {
-        let objects = facts.in_namespace(resource.kind, namespace.name());
+        let objects = facts.in_namespace(resource.kind(), namespace.name());
         if !objects.is_empty() {
-            remaining.insert(resource.plural, objects);
+            remaining.insert(resource.plural(), objects);
         }
     }
     if remaining.is_empty() {

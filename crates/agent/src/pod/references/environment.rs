@@ -109,7 +109,7 @@ impl EnvResolver {
             Some(value) => Ok(Some(lossy_text(value))),
             None if optional => Ok(None),
             None => {
-                let kind = resource_table::find("", plural).expect("a built-in kind").kind;
+                let kind = resource_table::find("", plural).expect("a built-in kind").kind();
                 Err(format!("couldn't find key {key} in {kind} {namespace}/{name}"))
             }
         }

@@ -68,6 +68,7 @@ mod tests {
 
     fn in_memory(limit: Option<&str>) -> EmptyDirVolumeSource {
         EmptyDirVolumeSource {
+            mode: None,
             medium: Some("Memory".into()),
             size_limit: limit.map(|text| QuantityText(text.into())),
         }

@@ -18,7 +18,7 @@ pub(crate) fn check(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     if row.storage_name() != "services" {
         return Ok(());
     }

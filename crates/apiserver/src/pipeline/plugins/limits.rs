@@ -34,7 +34,7 @@ pub(crate) fn check(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     let violations = match row.storage_name().as_str() {
         "pods" if old.is_none() => limit_range::pod_violations(&ranges(admission)?, new),
         "persistentvolumeclaims" => limit_range::claim_violations(&ranges(admission)?, new),

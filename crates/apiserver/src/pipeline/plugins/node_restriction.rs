@@ -31,7 +31,7 @@ pub(crate) fn run(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let Some(node) = admission.ctx.user.node() else { return Ok(()) };
-    let row = admission.target.row;
+    let row = &admission.target.row;
     let refuse = |detail: String| {
         Err(forbidden(row, new.name(), &format!("node {node:?} is not allowed to {detail}")))
     };
@@ -44,7 +44,7 @@ pub(crate) fn run(
         _ => return Ok(()),
     };
     if new.name() != node {
-        return refuse(format!("modify {} {:?}", row.singular, new.name()));
+        return refuse(format!("modify {} {:?}", row.singular(), new.name()));
     }
     if !is_node {
         return Ok(());

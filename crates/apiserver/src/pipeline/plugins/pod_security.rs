@@ -35,7 +35,7 @@ pub(crate) fn check(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     let Some(path) = path(&row.storage_name()) else { return Ok(()) };
     let Some(spec) = new.get(path).filter(|spec| old.and_then(|old| old.get(path)) != Some(*spec)) else {
         return Ok(());
@@ -45,7 +45,7 @@ pub(crate) fn check(
     };
     let mut namespace = codec::decode(entry)?;
     admission.settings().pod_security.fill_in(&mut namespace);
-    if row.kind == "Pod"
+    if row.kind() == "Pod"
         && let Some(detail) = violation(&namespace, "enforce", spec)
     {
         return Err(forbidden(row, new.name(), &format!("violates {detail}")));

@@ -23,7 +23,7 @@ pub(crate) fn apply(
     pod: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let row = admission.target.row;
+    let row = &admission.target.row;
     if old.is_some() || row.storage_name() != "pods" {
         return Ok(());
     }

@@ -38,14 +38,14 @@ fn resource(row: &'static Resource, version: &str) -> Value {
     let kind =
         |group: &str, version: &str, kind: &str| json!({"group": group, "version": version, "kind": kind});
     let mut value = json!({
-        "resource": row.plural,
-        "responseKind": kind(row.group, version, row.kind),
+        "resource": row.plural(),
+        "responseKind": kind(row.group(), version, row.kind()),
         "scope": if row.namespaced { "Namespaced" } else { "Cluster" },
-        "singularResource": row.singular,
+        "singularResource": row.singular(),
         "verbs": verbs::for_resource(row),
     });
-    if !row.short_names.is_empty() {
-        value["shortNames"] = json!(row.short_names);
+    if !row.short_names().is_empty() {
+        value["shortNames"] = json!(row.short_names());
     }
     if let Some(categories) = verbs::categories(row) {
         value["categories"] = json!(categories);

@@ -66,7 +66,7 @@ pub(super) fn categories(row: &Resource) -> Option<[&'static str; 1]> {
 /// The subresources that this server serves.
 pub(super) fn subresources(row: &'static Resource) -> impl Iterator<Item = SubresourceVerbs> {
     row.subresources.iter().filter_map(|name| {
-        let own = (row.group, row.versions[0], row.kind);
+        let own = (row.group(), row.version(), row.kind());
         let ((group, version, kind), verbs) = match *name {
             "status" | "approval" => (own, READ_AND_UPDATE),
             "scale" => (("autoscaling", "v1", "Scale"), READ_AND_UPDATE),

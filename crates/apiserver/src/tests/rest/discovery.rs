@@ -76,7 +76,7 @@ async fn all_discovery_forms_agree() {
     for row in resource_table::all().iter().chain(resource_table::reviews()).chain(resource_table::metrics())
     {
         let name = json!(row.api_version());
-        let expected = format!("{name} \"{}\" ", row.plural);
+        let expected = format!("{name} \"{}\" ", row.plural());
         assert!(plain.iter().any(|line| line.starts_with(&expected)), "{expected}");
     }
 }

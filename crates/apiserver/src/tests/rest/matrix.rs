@@ -8,13 +8,17 @@ use super::super::samples::{sample, status};
 use super::{METADATA, RestFixture, TABLE, TestRequest};
 
 fn version_path(row: &Resource) -> String {
-    let version = row.versions[0];
-    if row.group.is_empty() { format!("/api/{version}") } else { format!("/apis/{}/{version}", row.group) }
+    let version = row.version();
+    if row.group().is_empty() {
+        format!("/api/{version}")
+    } else {
+        format!("/apis/{}/{version}", row.group())
+    }
 }
 
 fn collection(row: &Resource) -> String {
     let namespace = if row.namespaced { "/namespaces/default" } else { "" };
-    format!("{}{namespace}/{}", version_path(row), row.plural)
+    format!("{}{namespace}/{}", version_path(row), row.plural())
 }
 
 /// Runs a check for every kind, on a server with one object of that kind.
@@ -23,7 +27,7 @@ async fn for_every_row(check: impl AsyncFn(&RestFixture, &'static Resource, Valu
         let rest = RestFixture::new().await;
         let sample = sample(row, "first").into_value();
         let created = rest.send("POST", &collection(row), &sample).await;
-        assert_eq!(created.code, 201, "{}: {}", row.kind, created.text());
+        assert_eq!(created.code, 201, "{}: {}", row.kind(), created.text());
         check(&rest, row, created.json()).await;
     }
 }
@@ -35,11 +39,11 @@ fn name(object: &Value) -> &str {
 #[tokio::test(start_paused = true)]
 async fn every_kind_is_created_read_listed_and_deleted() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let (kind, path) = (row.kind, format!("{}/{}", collection(row), name(&created)));
+        let (kind, path) = (row.kind(), format!("{}/{}", collection(row), name(&created)));
         assert_eq!((&created["kind"], &created["apiVersion"]), (&json!(kind), &json!(row.api_version())));
         assert_eq!(rest.get(&path).await.json(), created, "{kind}");
 
-        for path in [collection(row), format!("{}/{}", version_path(row), row.plural)] {
+        for path in [collection(row), format!("{}/{}", version_path(row), row.plural())] {
             let list = rest.get(&path).await.json();
             assert_eq!(list["kind"], json!(format!("{kind}List")), "{kind}");
             assert_eq!(list["apiVersion"], json!(row.api_version()), "{kind}");
@@ -72,7 +76,7 @@ async fn every_kind_is_created_read_listed_and_deleted() {
         assert_eq!(*uid, created["metadata"]["uid"], "{kind}");
         let missing = rest.get(&path).await;
         assert_eq!(missing.code, 404, "{kind}");
-        let details = json!({"name": name(&created), "kind": row.plural, "group": row.group});
+        let details = json!({"name": name(&created), "kind": row.plural(), "group": row.group()});
         for (key, value) in missing.json()["details"].as_object().expect("details") {
             assert_eq!(*value, details[key], "{kind}");
         }
@@ -83,7 +87,7 @@ async fn every_kind_is_created_read_listed_and_deleted() {
 #[tokio::test(start_paused = true)]
 async fn every_kind_supports_tables_and_metadata_only() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let kind = row.kind;
+        let kind = row.kind();
         let table = rest.call(TestRequest::new("GET", &collection(row)).header("accept", TABLE)).await.json();
         assert_eq!((&table["kind"], &table["apiVersion"]), (&json!("Table"), &json!("meta.k8s.io/v1")));
         assert_ne!(table["metadata"]["resourceVersion"], json!("0"), "{kind}");
@@ -115,7 +119,7 @@ async fn every_kind_supports_tables_and_metadata_only() {
 #[tokio::test(start_paused = true)]
 async fn every_kind_can_be_watched_after_a_list() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let kind = row.kind;
+        let kind = row.kind();
         let before = created["metadata"]["resourceVersion"].as_str().expect("a version");
         let path = format!("{}/{}", collection(row), name(&created));
         let patch = json!({"metadata": {"labels": {"a": "b"}}}).to_string();
@@ -141,7 +145,7 @@ async fn every_kind_can_be_watched_after_a_list() {
             "{}/{}?watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true\
              &fieldSelector=metadata.name%3D{}",
             version_path(row),
-            row.plural,
+            row.plural(),
             name(&created).replace(':', "%3A")
         );
         let seen = rest.lines(TestRequest::new("GET", &initial), 2).await;
@@ -155,7 +159,7 @@ async fn every_kind_can_be_watched_after_a_list() {
 #[tokio::test(start_paused = true)]
 async fn status_and_scale_routes_match_discovery() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let (kind, path) = (row.kind, format!("{}/{}", collection(row), name(&created)));
+        let (kind, path) = (row.kind(), format!("{}/{}", collection(row), name(&created)));
         if row.has_subresource("status") {
             let expected = status(row, "first");
             let patch = TestRequest::new("PATCH", &format!("{path}/status"))
@@ -181,7 +185,7 @@ async fn status_and_scale_routes_match_discovery() {
 #[tokio::test(start_paused = true)]
 async fn every_collection_can_be_deleted_by_a_selector() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let kind = row.kind;
+        let kind = row.kind();
         let path = format!("{}/{}", collection(row), name(&created));
         let none = format!("{}?labelSelector=nobody%3Dhas-this", collection(row));
         if kind == "Namespace" {

@@ -61,5 +61,5 @@ pub(super) fn subject(target: &Target, review: &Object) -> Result<User, ApiError
     if causes.is_empty() {
         return Ok(user);
     }
-    Err(ApiError::invalid(target.row.group, target.row.kind, "", causes))
+    Err(ApiError::invalid(target.row.group(), target.row.kind(), "", causes))
 }

@@ -66,7 +66,7 @@ pub(super) fn transition(event: &Event, matcher: &ObjectFilter) -> Result<Option
 pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> WatchEvent {
     let mut object = Object::default();
     object.set(&["apiVersion"], target.row.api_version());
-    object.set(&["kind"], target.row.kind);
+    object.set(&["kind"], target.row.kind());
     codec::set_revision(&mut object, revision);
     if first {
         object.set(&["metadata", "annotations"], json!({"k8s.io/initial-events-end": "true"}));

@@ -48,7 +48,7 @@ impl WatchPermission {
         let (resource, namespace) = (target.resource(), target.rbac_namespace(verb));
         let attributes = AccessRequest {
             field_selector: &self.field_selector,
-            ..AccessRequest::new(verb, target.row.group, &resource, namespace, &target.name)
+            ..AccessRequest::new(verb, target.row.group(), &resource, namespace, &target.name)
         };
         let state = store.state();
         is_token_revoked(&self.user, &state) || !self.authorizer.allows(&state, &self.user, &attributes)

@@ -85,7 +85,7 @@ impl Pruner {
             );
         }
         Ok(Some(Self {
-            kinds: if kinds.is_empty() { default().collect() } else { kinds },
+            kinds: if kinds.is_empty() { default().map(AsRef::as_ref).collect() } else { kinds },
             selector: args.selector.clone(),
             applied_uids: BTreeSet::new(),
             applied_namespaces: BTreeSet::new(),
@@ -145,7 +145,7 @@ fn parse_kind(text: &str) -> Result<&'static Resource> {
     };
     let api_version =
         if matches!(*group, "core" | "") { (*version).to_owned() } else { format!("{group}/{version}") };
-    resource_table::by_kind(&api_version, kind).ok_or_else(|| {
+    resource_table::by_kind(&api_version, kind).map(AsRef::as_ref).ok_or_else(|| {
         anyhow!("--prune-allowlist {text:?}: unknown kind: `xctl api-resources` lists all kinds")
     })
 }

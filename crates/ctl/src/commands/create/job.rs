@@ -84,7 +84,7 @@ async fn job_from_cron_job(session: &Session, name: &str, from: &str) -> Result<
     let syntax_error = || anyhow!("--from {from}: expected cronjob/NAME");
     let (kind, cron_job_name) = from.split_once('/').ok_or_else(syntax_error)?;
     let resource = resource_arg::resolve_kind(kind)?;
-    if resource.kind != "CronJob" {
+    if resource.kind() != "CronJob" {
         bail!(syntax_error());
     }
     let cron_job = session.client.get(resource, &session.namespace, cron_job_name).await?;
@@ -95,7 +95,7 @@ async fn job_from_cron_job(session: &Session, name: &str, from: &str) -> Result<
         }
     }
     job.set(&["metadata", "annotations", INSTANTIATE_ANNOTATION], "manual");
-    let owner = json!({"apiVersion": resource.api_version(), "kind": resource.kind, "name": cron_job.name(),
+    let owner = json!({"apiVersion": resource.api_version(), "kind": resource.kind(), "name": cron_job.name(),
         "uid": cron_job.uid(), "controller": true});
     job.set(&["metadata", "ownerReferences"], json!([owner]));
     if let Some(spec) = cron_job.get(&["spec", "jobTemplate", "spec"]) {

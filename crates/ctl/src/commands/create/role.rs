@@ -64,5 +64,5 @@ fn rule_resource(word: &str) -> Result<(&'static str, String)> {
         None => (word, String::new()),
     };
     let resource = resource_arg::resolve_kind(kind)?;
-    Ok((resource.group, format!("{}{subresource}", resource.plural)))
+    Ok((resource.group(), format!("{}{subresource}", resource.plural())))
 }

@@ -113,7 +113,7 @@ pub(super) fn column_cells(columns: &[(String, JsonPath)], object: &Value) -> Ve
 pub(crate) fn full_value(resource: &Resource, object: Object) -> Value {
     let mut object = without_managed_fields(object);
     if object.kind().is_empty() {
-        object.set(&["kind"], resource.kind);
+        object.set(&["kind"], resource.kind());
         object.set(&["apiVersion"], resource.api_version());
     }
     object.into_value()

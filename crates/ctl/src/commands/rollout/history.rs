@@ -68,7 +68,7 @@ pub(super) async fn revisions(
     resource: &'static Resource,
     object: &Object,
 ) -> Result<Vec<(i64, Object)>> {
-    let kind = if resource.kind == "Deployment" { "replicasets.apps" } else { "controllerrevisions.apps" };
+    let kind = if resource.kind() == "Deployment" { "replicasets.apps" } else { "controllerrevisions.apps" };
     let stored = session
         .client
         .list(resource_arg::resolve_kind(kind)?, object.namespace(), &ListParams::default())

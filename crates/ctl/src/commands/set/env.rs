@@ -43,7 +43,7 @@ pub(super) async fn variables_from(
     let syntax_error = || anyhow!("--from {source}: expected configmap/NAME or secret/NAME");
     let (kind, name) = source.split_once('/').ok_or_else(syntax_error)?;
     let resource = resource_arg::resolve_kind(kind)?;
-    let reference = match (resource.group, resource.kind) {
+    let reference = match (resource.group(), resource.kind()) {
         ("", "ConfigMap") => "configMapKeyRef",
         ("", "Secret") => "secretKeyRef",
         _ => bail!(syntax_error()),

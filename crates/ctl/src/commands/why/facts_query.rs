@@ -88,7 +88,7 @@ pub(super) async fn add_similar(
     facts: &mut ClusterFacts,
 ) -> Result<()> {
     add_kind(session, resource, namespace, facts).await?;
-    if matches!(resource.kind, "ConfigMap" | "Secret") {
+    if matches!(resource.kind(), "ConfigMap" | "Secret") {
         for kind in CONFIG_USER_KINDS {
             add_kind(session, resolve_kind(kind)?, namespace, facts).await?;
         }
@@ -121,7 +121,7 @@ async fn add_kind(
     match session.client.list(resource, namespace, &ListParams::default()).await {
         Ok(list) => {
             let known = list.items.into_iter().map(|object| with_kind(resource, object));
-            facts.set_objects(resource.kind, known.collect());
+            facts.set_objects(resource.kind(), known.collect());
             Ok(true)
         }
         // The user lacks permission, or the server does not know the kind.
@@ -133,7 +133,7 @@ async fn add_kind(
 /// Items of a list may lack `kind` and `apiVersion`.
 fn with_kind(resource: &Resource, mut object: Object) -> Object {
     if object.kind().is_empty() {
-        object.set(&["kind"], resource.kind);
+        object.set(&["kind"], resource.kind());
         object.set(&["apiVersion"], resource.api_version());
     }
     object

@@ -43,9 +43,9 @@ pub(super) async fn reject_bare_name(session: &Session, words: &[String]) -> Res
         };
         let names = || list.items.iter().map(|object| object.name());
         if names().any(|known| known == name) {
-            exact.push(format!("{}/{name}", resource.singular));
+            exact.push(format!("{}/{name}", resource.singular()));
         } else if let Some(similar_match) = similar_name(name, names()) {
-            similar.push(format!("{}/{similar_match}", resource.singular));
+            similar.push(format!("{}/{similar_match}", resource.singular()));
         }
     }
     let mut suggestions = if exact.is_empty() { similar } else { exact };

@@ -66,8 +66,8 @@ fn sample_scalar(schema: &TypeSchema, shape: &Shape) -> Value {
 #[test]
 fn every_resource_has_a_schema() {
     for row in resource_table::all() {
-        let schema = schema_table::for_kind(&row.api_version(), row.kind);
-        let schema = schema.unwrap_or_else(|| panic!("{} {} has no schema", row.api_version(), row.kind));
+        let schema = schema_table::for_kind(&row.api_version(), row.kind());
+        let schema = schema.unwrap_or_else(|| panic!("{} {} has no schema", row.api_version(), row.kind()));
         for name in ["apiVersion", "kind", "metadata"] {
             assert!(schema.field(name).is_some(), "{}.{name}", schema.name);
         }
@@ -77,11 +77,11 @@ fn every_resource_has_a_schema() {
 #[test]
 fn k8s_openapi_has_every_field_of_the_schema() {
     for row in resource_table::all() {
-        let schema = schema_table::for_kind(&row.api_version(), row.kind).expect("a schema");
+        let schema = schema_table::for_kind(&row.api_version(), row.kind()).expect("a schema");
         let object = sample_object(schema, &mut Vec::new());
-        let findings = (row.inspect)(&object).unwrap_or_else(|error| panic!("{}: {error:?}", row.kind));
+        let findings = (row.inspect)(&object).unwrap_or_else(|error| panic!("{}: {error:?}", row.kind()));
         let unknown: Vec<&str> = findings.unknown.iter().map(|error| error.field.as_str()).collect();
-        assert_eq!(unknown, [""; 0], "{}", row.kind);
+        assert_eq!(unknown, [""; 0], "{}", row.kind());
     }
 }
 

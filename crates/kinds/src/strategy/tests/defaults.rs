@@ -226,7 +226,7 @@ fn a_service_keeps_its_address_and_node_ports_over_an_update() {
     let old = admitted(&service("NodePort", true));
     let carried = |kind: &str| {
         let mut new = object(&service(kind, false));
-        let strategy = row(&new).strategy;
+        let strategy = &row(&new).strategy;
         strategy.prepare_update(&mut new, &old);
         strategy.default_fields(&mut new);
         let spec = |field: &str| new.get(&["spec", field]).cloned().unwrap_or_default().to_string();
