@@ -8,6 +8,7 @@
 pub mod config_text;
 pub mod error;
 pub mod host_port;
+pub mod json_path;
 pub mod name;
 pub mod node_affinity;
 pub mod node_labels;

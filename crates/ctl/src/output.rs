@@ -2,7 +2,6 @@
 
 pub(crate) mod error_hints;
 pub(crate) mod go_template;
-pub(crate) mod jsonpath;
 pub(crate) mod printable;
 pub(crate) mod terminal;
 pub(crate) mod text_table;

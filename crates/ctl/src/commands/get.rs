@@ -6,12 +6,12 @@ mod watch;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
+use xebec_api::json_path::JsonPath;
 use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
-use crate::output::jsonpath::JsonPath;
 use crate::output::{Output, error_hints};
 use crate::selection::resource_arg::{self, ResourceArg};
 use crate::session::Session;

@@ -4,12 +4,12 @@ use std::str::FromStr;
 
 use anyhow::{Result, anyhow, bail};
 use serde_json::Value;
+use xebec_api::json_path::{JsonPath, JsonPathTemplate};
 use xebec_api::text_file;
 use xebec_schema::text_format::yaml;
 
 use super::print::pretty_json;
 use crate::output::go_template::GoTemplate;
-use crate::output::jsonpath::{JsonPath, JsonPathTemplate};
 
 /// How objects are printed.
 #[derive(Clone, Debug, PartialEq)]

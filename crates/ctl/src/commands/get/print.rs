@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_kinds::resource::Resource;
@@ -11,7 +12,6 @@ use xebec_kinds::table_view;
 use xebec_schema::text_format::yaml;
 
 use super::{GetArgs, OutputFormat, StructuredFormat};
-use crate::output::jsonpath::{JsonPath, scalar};
 use crate::output::{Output, text_table};
 use crate::session::{Session, reference, without_managed_fields};
 

@@ -1,10 +1,9 @@
 //! The conditions of `wait --for`.
 
 use serde_json::Value;
+use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
 use xebec_api::pod::condition;
-
-use crate::output::jsonpath::{JsonPath, scalar};
 
 /// What to wait for.
 #[derive(Clone, Debug, PartialEq)]

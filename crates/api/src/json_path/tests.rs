@@ -85,6 +85,16 @@ fn templates_print_text_and_ranges() {
     assert_eq!(print("{.kind"), "\"{.kind\": unclosed brace");
 }
 
+#[test]
+fn the_search_for_a_first_match_is_bounded() {
+    let mut object = Object::default();
+    object.set(&["a"], (0..64).fold(json!(1), |inner, _| json!([inner])));
+    let first =
+        |step: &str| JsonPath::parse(&format!(".a{}", step.repeat(64))).expect("a path").first(&object);
+    assert_eq!(first("[0]"), Some(json!(1)));
+    assert_eq!(first("[0,0]"), None);
+}
+
 proptest! {
     #[test]
     fn never_panics(text in r#"[\.\[\]\{\}\*@\$\?\(\)=!<>'" a-c0-3:,\\-]{0,40}"#) {

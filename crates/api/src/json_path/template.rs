@@ -7,7 +7,7 @@ use super::{JsonPath, parse, scalar};
 
 /// A parsed template.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct JsonPathTemplate(Vec<TemplatePart>);
+pub struct JsonPathTemplate(Vec<TemplatePart>);
 
 #[derive(Clone, Debug, PartialEq)]
 enum TemplatePart {
@@ -21,7 +21,7 @@ impl JsonPathTemplate {
     ///
     /// # Errors
     /// The message names the error and its position.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         if !text.contains('{') {
             return Ok(Self(vec![TemplatePart::JsonPath(parse::parse_relaxed(text)?)]));
         }
@@ -47,7 +47,7 @@ impl JsonPathTemplate {
     }
 
     /// Applies the template to a value.
-    pub(crate) fn print(&self, value: &Value) -> String {
+    pub fn print(&self, value: &Value) -> String {
         render_parts(&self.0, value)
     }
 }

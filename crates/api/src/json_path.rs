@@ -5,13 +5,20 @@
 mod parse;
 mod template;
 
-pub(crate) use template::JsonPathTemplate;
+pub use template::JsonPathTemplate;
+
+use std::cell::Cell;
 
 use serde_json::Value;
 
+use crate::object::Object;
+
+/// How many values [`JsonPath::first`] visits. Each union or descent multiplies their number.
+const MAX_VISITED_VALUES: usize = 100_000;
+
 /// A parsed path.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct JsonPath(Vec<PathStep>);
+pub struct JsonPath(Vec<PathStep>);
 
 /// A step from a value to some of its descendants.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,25 +61,35 @@ impl JsonPath {
     ///
     /// # Errors
     /// The message names the error and its position.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         parse::parse_relaxed(text)
     }
 
     /// Returns all values that match the path.
-    pub(crate) fn find<'a>(&self, value: &'a Value) -> Vec<&'a Value> {
-        let first = vec![value];
-        self.0.iter().fold(first, |found, step| found.into_iter().flat_map(|it| step.select(it)).collect())
+    pub fn find<'a>(&self, value: &'a Value) -> Vec<&'a Value> {
+        search(&self.0, value, &Cell::new(usize::MAX))
+    }
+
+    /// The first match in an object. The search gives up after a fixed amount of work, so a server can
+    /// run paths that its users wrote.
+    pub fn first(&self, object: &Object) -> Option<Value> {
+        let budget = Cell::new(MAX_VISITED_VALUES);
+        let first = |steps: &[PathStep], root: &Value| search(steps, root, &budget).first().copied().cloned();
+        match self.0.as_slice() {
+            [PathStep::Key(field), rest @ ..] => first(rest, object.as_map().get(field)?),
+            steps => first(steps, &object.clone().into_value()),
+        }
     }
 
     /// Returns the matching values as text, separated by spaces.
-    pub(crate) fn text(&self, value: &Value) -> String {
+    pub fn text(&self, value: &Value) -> String {
         let found: Vec<String> = self.find(value).into_iter().map(scalar).collect();
         found.join(" ")
     }
 }
 
 /// Formats a string without quotes, and other values as JSON.
-pub(crate) fn scalar(value: &Value) -> String {
+pub fn scalar(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Null => String::new(),
@@ -80,17 +97,33 @@ pub(crate) fn scalar(value: &Value) -> String {
     }
 }
 
+/// Follows the steps. Finds nothing more once `budget` values are visited.
+fn search<'a>(steps: &[PathStep], root: &'a Value, budget: &Cell<usize>) -> Vec<&'a Value> {
+    let found = steps.iter().try_fold(vec![root], |found, step| {
+        let next: Vec<_> = found.into_iter().flat_map(|value| step.select(value, budget)).collect();
+        (!next.is_empty()).then_some(next)
+    });
+    found.unwrap_or_default()
+}
+
 impl PathStep {
-    fn select<'a>(&self, value: &'a Value) -> Vec<&'a Value> {
-        match self {
+    fn select<'a>(&self, value: &'a Value, budget: &Cell<usize>) -> Vec<&'a Value> {
+        if budget.get() == 0 {
+            return Vec::new();
+        }
+        let mut selected = match self {
             Self::Key(name) => value.get(name).into_iter().collect(),
             Self::Index(index) => item_at(value, *index).into_iter().collect(),
             Self::Slice(from, to) => slice(value, *from, *to),
-            Self::All => children(value),
+            Self::All | Self::Filter(_) => children(value),
             Self::Descend => descendants(value),
-            Self::Union(steps) => steps.iter().flat_map(|step| step.select(value)).collect(),
-            Self::Filter(filter) => children(value).into_iter().filter(|item| filter.matches(item)).collect(),
+            Self::Union(steps) => steps.iter().flat_map(|step| step.select(value, budget)).collect(),
+        };
+        budget.set(budget.get().saturating_sub(selected.len().max(1)));
+        if let Self::Filter(filter) = self {
+            selected.retain(|item| filter.matches(item, budget));
         }
+        selected
     }
 }
 
@@ -133,8 +166,8 @@ fn slice(value: &Value, from: Option<i64>, to: Option<i64>) -> Vec<&Value> {
 }
 
 impl FilterExpression {
-    fn matches(&self, item: &Value) -> bool {
-        let found = self.path.find(item);
+    fn matches(&self, item: &Value, budget: &Cell<usize>) -> bool {
+        let found = search(&self.path.0, item, budget);
         let Some((comparison, expected)) = &self.test else { return !found.is_empty() };
         found.into_iter().any(|value| comparison.matches(value, expected))
     }
