@@ -16,6 +16,7 @@ pub mod authentication;
 mod authorizer;
 pub mod clock;
 mod compiled;
+mod custom_kinds;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod grpc;

@@ -93,11 +93,11 @@ pub(crate) async fn admit_subresource(
     old: &Object,
 ) -> Result<(), ApiError> {
     node_restriction::run(admission, new, Some(old))?;
-    validation::check_metadata(admission, new, old)
+    validation::check_subresource(admission, new, old)
 }
 
 /// The error for a write that admission refuses, as in Kubernetes.
-fn forbidden(row: &Resource, name: &str, detail: &str) -> ApiError {
+pub(crate) fn forbidden(row: &Resource, name: &str, detail: &str) -> ApiError {
     let dot = if row.group().is_empty() { "" } else { "." };
     let message = format!("{}{dot}{} {name:?} is forbidden: {detail}", row.plural(), row.group());
     let mut error = ApiError::new(Reason::Forbidden, message);

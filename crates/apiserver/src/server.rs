@@ -4,10 +4,12 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
 use tokio::time::Instant;
+use xebec_kinds::registry::KindRegistry;
 use xebec_state::State;
 
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
+use crate::compiled::Compiled;
 use crate::metrics::{NodeUsage, UsageCache};
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::FlowControl;
@@ -18,6 +20,7 @@ use crate::{ApiServerSettings, Store};
 pub struct ApiServer {
     store: Arc<dyn Store>,
     settings: ApiServerSettings,
+    kinds: Compiled<KindRegistry>,
     authorizer: Authorizer,
     flow: FlowControl,
     history: RevisionHistory,
@@ -42,6 +45,7 @@ impl ApiServer {
         Self {
             store,
             settings,
+            kinds: Compiled::default(),
             authorizer,
             flow,
             history,
@@ -94,6 +98,10 @@ impl ApiServer {
 
     pub(crate) fn history(&self) -> &RevisionHistory {
         &self.history
+    }
+
+    pub(crate) fn compiled_kinds(&self) -> &Compiled<KindRegistry> {
+        &self.kinds
     }
 
     pub(crate) fn usage_cache(&self) -> &UsageCache {

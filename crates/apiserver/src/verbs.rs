@@ -23,13 +23,14 @@ use std::sync::Arc;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
-use xebec_state::{Key, Precondition, State, Transaction};
+use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
-use crate::Target;
+use crate::custom_kinds::custom_storage;
 use crate::object_rules::allocation::{self, Allocation};
 use crate::object_rules::managed_fields::{self, FieldWriter};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
+use crate::{ApiServer, Target};
 
 pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
 
@@ -37,6 +38,11 @@ pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
 fn read(state: &State, target: &Target) -> Result<Object, ApiError> {
     let entry = state.get(&target.key()).ok_or_else(|| target.not_found())?;
     codec::decode(entry)
+}
+
+/// Like [`read`], with a custom object converted to the target's version.
+async fn read_converted(server: &ApiServer, state: &State, target: &Target) -> Result<Object, ApiError> {
+    server.convert_one(&target.row, read(state, target)?).await
 }
 
 /// The revision of an object that was read by [`read`].
@@ -75,25 +81,38 @@ fn allocate(
 }
 
 /// A transaction that stores `new`, and its response.
-fn store_object(
+async fn store_object(
+    admission: &AdmissionContext<'_>,
     key: Key,
-    object: Object,
+    mut object: Object,
     condition: Precondition,
     extra: Allocation,
-) -> WriteDecision<Object> {
+) -> Result<WriteDecision<Object>, ApiError> {
+    let is_new = matches!(condition, Precondition::Absent(_));
     let mut preconditions = vec![condition];
     preconditions.extend(extra.preconditions);
-    let mut operations = vec![codec::put(key, &object)];
+    let value = if let Some(custom) = &admission.target.row.custom {
+        let write =
+            Box::pin(custom_storage::prepare_write(admission, &custom.definition, object, is_new)).await?;
+        preconditions.push(write.precondition);
+        object = write.response;
+        codec::encode(&write.stored)
+    } else {
+        codec::encode(&object)
+    };
+    if !is_new && admission.state.get(&key).is_some_and(|entry| entry.value == value) {
+        return Ok(WriteDecision::without_changes(object));
+    }
+    let mut operations = vec![Operation::Put(key, value)];
     operations.extend(extra.operations);
     let transaction = Transaction { preconditions, operations, ..Transaction::default() };
     let finish = move |revisions: &[u64]| {
-        let mut object = object;
         if let Some(revision) = revisions.first() {
             codec::set_revision(&mut object, *revision);
         }
         object
     };
-    WriteDecision { transaction, finish: Box::new(finish) }
+    Ok(WriteDecision { transaction, finish: Box::new(finish) })
 }
 
 /// Checks that the namespace exists and is not terminating. Returns the precondition that it stays unchanged.

@@ -31,6 +31,7 @@ pub(crate) mod condition;
 pub(crate) mod container;
 pub(crate) mod controller_revision;
 pub(crate) mod daemon_set;
+pub(crate) mod definition;
 pub(crate) mod deployment;
 pub(crate) mod endpoint;
 pub(crate) mod endpoint_slice;

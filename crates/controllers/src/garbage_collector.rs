@@ -16,7 +16,6 @@ mod owners;
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, owner_reference};
@@ -48,7 +47,9 @@ impl Controller for GarbageCollector {
             keys.push(ObjectKey::from_object(resource, object));
         }
         if gone || object.is_terminating() {
-            keys.extend(view.owned_by(object.uid()).iter().filter_map(object_key));
+            keys.extend(
+                view.owned_by(object.uid()).iter().filter_map(|dependent| object_key(view, dependent)),
+            );
         }
         if gone || owner_references(object).iter().any(|reference| !blocks_owner_deletion(reference)) {
             keys.extend(waiting_owners(view, object));
@@ -70,7 +71,7 @@ impl Controller for GarbageCollector {
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
-        for resource in resource_table::all().iter().map(|row| row.storage_name()) {
+        for resource in view.kinds().stored().map(|row| row.storage_name()) {
             let mut objects = view.list(&resource, None);
             objects.retain(|object| object.is_terminating() || !owner_references(object).is_empty());
             keys.extend(objects.iter().map(|object| ObjectKey::from_object(&resource, object)));
@@ -79,14 +80,14 @@ impl Controller for GarbageCollector {
     }
 }
 
-fn object_key(object: &Object) -> Option<ObjectKey> {
-    Some(ObjectKey::from_object(&storage_name(object)?, object))
+fn object_key(view: &dyn ClusterView, object: &Object) -> Option<ObjectKey> {
+    Some(ObjectKey::from_object(&storage_name(view, object)?, object))
 }
 
 fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
     let owners = owner_references(object);
     let keys = owners.iter().filter_map(|reference| {
-        let (resource, namespaced) = referenced_resource(reference)?;
+        let (resource, namespaced) = referenced_resource(view, reference)?;
         let namespace = if namespaced { object.namespace() } else { "" };
         let owner = view.get(&resource, namespace, owner_reference::NAME.find(reference)?)?;
         has_finalizer(&owner, FOREGROUND).then(|| ObjectKey::from_object(&resource, &owner))
@@ -98,7 +99,7 @@ fn has_finalizer(object: &Object, finalizer: &str) -> bool {
     object::FINALIZERS.contains(object, finalizer)
 }
 
-fn without_finalizer(object: &Object, finalizer: &str) -> Object {
+pub(crate) fn without_finalizer(object: &Object, finalizer: &str) -> Object {
     let others = object::FINALIZERS.iter(object).filter(|other| *other != finalizer).collect();
     let mut updated = object.clone();
     object::FINALIZERS.set_or_omit(&mut updated, others);

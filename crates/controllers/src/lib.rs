@@ -16,6 +16,8 @@ mod account_secrets;
 mod conditions;
 mod controller;
 mod daemon_set;
+mod definition_cleanup;
+mod definition_names;
 mod deployment;
 mod disruption_budget;
 mod edge_nodes;
@@ -77,5 +79,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(resource_quota::ResourceQuota),
         Box::new(garbage_collector::GarbageCollector),
         Box::new(namespace::Namespace),
+        Box::new(definition_names::DefinitionNames),
+        Box::new(definition_cleanup::DefinitionCleanup),
     ]
 }

@@ -6,7 +6,6 @@ mod remaining_content;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
-use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{namespace, object};
@@ -76,8 +75,9 @@ fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut P
 /// triggers the next reconcile. Events are not waited for, since deletions create new ones.
 fn delete_content(view: &dyn ClusterView, namespace: &Object, plan: &mut Plan) -> RemainingContent {
     let mut remaining = RemainingContent::default();
+    let kinds = view.kinds();
     let (pods, others): (Vec<_>, Vec<_>) =
-        resource_table::all().iter().filter(|row| row.namespaced).partition(|row| row.storage_name() == PODS);
+        kinds.stored().filter(|row| row.namespaced).partition(|row| row.storage_name() == PODS);
     for rows in [pods, others] {
         for row in rows {
             delete_content_of_kind(row, view, namespace, &mut remaining, plan);

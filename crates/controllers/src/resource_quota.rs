@@ -4,7 +4,6 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::admission::quota;
-use xebec_kinds::resource_table;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
@@ -21,7 +20,8 @@ impl Controller for ResourceQuota {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let Some(row) = resource_table::by_storage_name(resource).filter(|row| row.namespaced) else {
+        let kinds = view.kinds();
+        let Some(row) = kinds.by_storage_name(resource).filter(|row| row.namespaced) else {
             return Vec::new();
         };
         let mut quotas = view.list(QUOTAS, Some(object.namespace()));
@@ -33,7 +33,9 @@ impl Controller for ResourceQuota {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         if let Some(old) = view.get(QUOTAS, &key.namespace, &key.name) {
-            let used = quota::count_usage(&old, |resource| view.list(resource, Some(key.namespace.as_str())));
+            let used = quota::count_usage(&view.kinds(), &old, |resource| {
+                view.list(resource, Some(key.namespace.as_str()))
+            });
             let mut updated = old.clone();
             quota::set_used(&mut updated, &used);
             plan.update_status(&old, updated);

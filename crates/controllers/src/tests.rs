@@ -2,6 +2,7 @@
 
 mod all_controllers;
 mod cluster;
+mod custom_kinds;
 
 use serde_json::Value;
 use xebec_api::object::Object;

@@ -1,10 +1,12 @@
 //! The cluster state that controllers read, and the cluster's settings.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_kinds::registry::KindRegistry;
 
 use crate::controller::ObjectKey;
 use crate::resources::PODS;
@@ -17,6 +19,12 @@ pub trait ClusterView {
 
     /// All objects of a resource, in one namespace or in all, in key order.
     fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object>;
+
+    /// The names of all objects of a resource, in key order. Decodes nothing.
+    fn names(&self, resource: &str) -> Vec<String>;
+
+    /// The kinds of the cluster, including the custom ones.
+    fn kinds(&self) -> Arc<KindRegistry>;
 
     /// All objects, of any resource, with an owner reference to this uid.
     fn owned_by(&self, uid: &str) -> Vec<Object>;

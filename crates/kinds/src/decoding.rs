@@ -6,7 +6,11 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_schema::{schema_table, strict_decoding};
 
+use crate::custom::CustomVersion;
 use crate::resource::Resource;
+
+/// How many unknown fields of a custom object are reported.
+const MAX_REPORTED_FIELDS: usize = 100;
 
 /// Prepares a client's object for defaulting and storage: removes nulls, and canonicalizes
 /// quantities and bytes. Returns the unknown fields, which the caller refuses or warns about.
@@ -30,6 +34,9 @@ fn decode_with(
     object: &mut Object,
     prune_unknown: bool,
 ) -> Result<Vec<FieldError>, FieldError> {
+    if let Some(custom) = &row.custom {
+        return decode_custom(custom, object);
+    }
     let mut value = std::mem::take(object).into_value();
     let schema = || schema_table::for_kind(&row.api_version(), row.kind());
     let unknown = strict_decoding::normalize(&mut value, schema, row.inspect, prune_unknown);
@@ -37,6 +44,21 @@ fn decode_with(
         *object = Object::from_map(map);
     }
     unknown.map_err(|error| without_secrets(row, error))
+}
+
+/// Always prunes. Only the metadata has types here: the schema checks those of the rest in validation.
+fn decode_custom(custom: &CustomVersion, object: &mut Object) -> Result<Vec<FieldError>, FieldError> {
+    let below_metadata =
+        |error: FieldError| FieldError { field: format!("metadata.{}", error.field), ..error };
+    let mut unknown = Vec::new();
+    if let Some(metadata) = object.as_map_mut().get_mut("metadata") {
+        let inspect = strict_decoding::inspect::<k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta>;
+        let found = strict_decoding::normalize(metadata, || None, inspect, true).map_err(below_metadata)?;
+        unknown.extend(found.into_iter().map(below_metadata));
+    }
+    let pruned = custom.schema.prune(object).into_iter().take(MAX_REPORTED_FIELDS);
+    unknown.extend(pruned.map(|path| FieldError::invalid(path, "unknown field")));
+    Ok(unknown)
 }
 
 /// Errors quote the wrong value. For a Secret, this removes it from the message.

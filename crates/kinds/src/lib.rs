@@ -2,17 +2,19 @@
 //! admission.
 //!
 //! Start at [`resource_table`]. It has one row per kind, and each row refers to the kind's
-//! [`Strategy`](resource::Strategy).
+//! [`Strategy`](resource::Strategy). The [`registry`] adds the [`custom`] kinds of one cluster.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
 mod address;
 pub mod admission;
+pub mod custom;
 pub mod decoding;
 mod field_ref;
 pub mod field_selector;
 pub mod metadata;
 pub mod openapi;
+pub mod registry;
 pub mod resource;
 pub mod resource_table;
 mod strategy;

@@ -9,6 +9,8 @@ use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_schema::strict_decoding::DecodeFindings;
 
+use crate::custom::CustomVersion;
+
 /// A kind: its names, and how it is stored, validated and printed.
 pub struct Resource {
     /// What the kind is called.
@@ -18,6 +20,8 @@ pub struct Resource {
     /// The subresources, such as `["status", "scale"]`. With `"status"`, writes to the object do not
     /// change the status, and status writes change nothing else.
     pub subresources: &'static [&'static str],
+    /// What the definition of a custom kind says. `None` for a built-in kind.
+    pub custom: Option<CustomVersion>,
     /// The behavior that is specific to this kind.
     pub strategy: Box<dyn Strategy>,
     /// The resource that the objects are stored as, if it is another one.
@@ -114,6 +118,40 @@ impl Resource {
         }
     }
 
+    /// The kind, unless it is a custom one. Those may have the name of a built-in kind.
+    #[must_use]
+    pub fn built_in_kind(&self) -> Option<&str> {
+        self.custom.is_none().then(|| self.kind())
+    }
+
+    /// The kind of lists, such as `PodList`.
+    #[must_use]
+    pub fn list_kind(&self) -> String {
+        self.custom
+            .as_ref()
+            .map_or_else(|| format!("{}List", self.kind()), |custom| custom.definition.list_kind.clone())
+    }
+
+    /// Whether a lower-case word is one of the names, with or without the group.
+    pub(crate) fn is_named(&self, word: &str) -> bool {
+        let (name, group) = word.split_once('.').unwrap_or((word, self.group()));
+        self.group() == group
+            && (self.plural() == name
+                || self.singular() == name
+                || self.kind().eq_ignore_ascii_case(name)
+                || self.short_names().iter().any(|short| short == name))
+    }
+
+    /// Whether an object that was stored at the revision `written_at` needs no conversion, pruning or
+    /// defaults for this version.
+    #[must_use]
+    pub fn serves_stored_bytes(&self, json: &[u8], written_at: u64) -> bool {
+        let Some(custom) = &self.custom else { return self.stored_as.is_none() };
+        let prefix = [r#"{"apiVersion":""#, self.group(), "/", self.version(), "\""];
+        written_at > custom.definition.revision
+            && prefix.iter().try_fold(json, |rest, part| rest.strip_prefix(part.as_bytes())).is_some()
+    }
+
     /// Whether one request can delete all objects. As in Kubernetes, this is not possible for
     /// namespaces, since it would delete everything.
     #[must_use]
@@ -180,6 +218,11 @@ pub trait Strategy: Send + Sync {
 
     /// Additional violations that only apply to updates, such as changes of immutable fields.
     fn validate_update(&self, _new: &Object, _old: &Object) -> Vec<FieldError> {
+        Vec::new()
+    }
+
+    /// The violations of a write to the subresource `status`.
+    fn validate_status(&self, _new: &Object, _old: &Object) -> Vec<FieldError> {
         Vec::new()
     }
 

@@ -45,6 +45,7 @@ macro_rules! row {
             },
             namespaced: $scope,
             subresources: &[$($sub),*],
+            custom: None,
             strategy: Box::new($strategy),
             stored_as: None,
             inspect: strict_decoding::inspect::<$type>,
@@ -257,6 +258,7 @@ fn metrics_row(kind: &str, plural: &str, namespaced: bool) -> Resource {
         names: names("metrics.k8s.io", "v1beta1", kind, plural),
         namespaced,
         subresources: &[],
+        custom: None,
         strategy: Box::new(DefaultStrategy),
         stored_as: None,
         // Clients never send metrics.
@@ -278,7 +280,7 @@ pub fn metrics() -> &'static [Arc<Resource>] {
 /// Whether a kind is one of [`metrics`].
 #[must_use]
 pub fn is_metrics(row: &Resource) -> bool {
-    METRICS.iter().any(|known| known.group() == row.group())
+    row.custom.is_none() && METRICS.iter().any(|known| known.group() == row.group())
 }
 
 /// All review kinds, which are never stored.
@@ -308,6 +310,16 @@ pub fn all() -> &'static [Arc<Resource>] {
 /// All kinds of [`all`], followed by their other versions.
 pub fn all_versions() -> impl Iterator<Item = &'static Arc<Resource>> {
     TABLE.iter().chain(&*OTHER_VERSIONS)
+}
+
+pub(crate) fn other_versions() -> &'static [Arc<Resource>] {
+    &OTHER_VERSIONS
+}
+
+/// Everything built in: stored kinds, then reviews, then metrics. Metrics come last because they share
+/// names with stored kinds.
+pub fn served() -> impl Iterator<Item = &'static Arc<Resource>> {
+    all_versions().chain(reviews()).chain(metrics())
 }
 
 /// A kind by group, version and plural. Without a version, the preferred one.
@@ -344,17 +356,7 @@ pub fn by_storage_name(name: &str) -> Option<&'static Arc<Resource>> {
 #[must_use]
 pub fn resolve(word: &str) -> Option<&'static Arc<Resource>> {
     let word = word.to_ascii_lowercase();
-    let (name, group) = match word.split_once('.') {
-        Some((name, group)) => (name, Some(group)),
-        None => (word.as_str(), None),
-    };
-    TABLE.iter().find(|row| {
-        group.is_none_or(|group| row.group() == group)
-            && (row.plural() == name
-                || row.singular() == name
-                || row.kind().eq_ignore_ascii_case(name)
-                || row.short_names().iter().any(|short| short == name))
-    })
+    TABLE.iter().find(|row| row.is_named(&word))
 }
 
 #[cfg(test)]

@@ -45,6 +45,7 @@ mod service_account;
 mod stateful_set;
 mod storage_class;
 mod volume_source;
+mod webhook_client;
 
 pub(crate) use admission_registration::{
     MutatingWebhookConfiguration, ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding,

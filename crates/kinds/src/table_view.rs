@@ -1,16 +1,23 @@
 //! Prints objects as table rows, as `kubectl get` does.
 
+use xebec_api::json_path::scalar;
 use xebec_api::object::Object;
 use xebec_api::time;
 
+use crate::custom::{CustomVersion, PrinterColumn};
 use crate::resource::{Column, Resource};
 
 /// The column titles. `with_namespace` adds NAMESPACE, for lists of all namespaces.
 #[must_use]
-pub fn headers(row: &Resource, wide: bool, with_namespace: bool) -> Vec<&'static str> {
+pub fn headers(row: &Resource, wide: bool, with_namespace: bool) -> Vec<&str> {
     let mut headers = Vec::new();
     if with_namespace && row.namespaced {
         headers.push("NAMESPACE");
+    }
+    if let Some(custom) = &row.custom {
+        headers.push("NAME");
+        headers.extend(custom_columns(custom, wide).map(|column| column.title.as_str()));
+        return headers;
     }
     let columns = row.strategy.columns();
     if !defines_all_columns(columns) {
@@ -31,6 +38,11 @@ pub fn cells(row: &Resource, object: &Object, wide: bool, with_namespace: bool, 
     if with_namespace && row.namespaced {
         cells.push(object.namespace().to_owned());
     }
+    if let Some(custom) = &row.custom {
+        cells.push(object.name().to_owned());
+        cells.extend(custom_columns(custom, wide).map(|column| scalar(&column.cell(object, now))));
+        return cells;
+    }
     let columns = row.strategy.columns();
     if !defines_all_columns(columns) {
         cells.push(object.name().to_owned());
@@ -45,6 +57,10 @@ pub fn cells(row: &Resource, object: &Object, wide: bool, with_namespace: bool, 
     }
     cells.extend(wide_cells.into_iter().filter(|_| wide).map(|(_, cell)| cell));
     cells
+}
+
+fn custom_columns(custom: &CustomVersion, wide: bool) -> impl Iterator<Item = &PrinterColumn> {
+    custom.columns.iter().filter(move |column| wide || column.priority == 0)
 }
 
 /// The age of an object.

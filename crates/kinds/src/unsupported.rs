@@ -77,7 +77,7 @@ pub fn reason_for_kind(kind: &str) -> Option<&'static str> {
 /// the object as the client sent it.
 #[must_use]
 pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<String> {
-    if let Some(reason) = reason_for_kind(row.kind()) {
+    if let Some(reason) = row.built_in_kind().and_then(reason_for_kind) {
         let is_changed = old.is_none_or(|old| row.has_new_content(new, old));
         return is_changed.then(|| format!("{} has no effect: {reason}", row.kind())).into_iter().collect();
     }

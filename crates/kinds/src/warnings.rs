@@ -30,7 +30,10 @@ struct PodParts<'a> {
 
 /// The warning for a deprecated version of a kind.
 #[must_use]
-pub fn deprecated_version(row: &Resource) -> Option<&'static str> {
+pub fn deprecated_version(row: &Resource) -> Option<&str> {
+    if let Some(custom) = &row.custom {
+        return custom.deprecation_warning.as_deref();
+    }
     let is_endpoints = row.group().is_empty() && row.kind() == "Endpoints";
     is_endpoints
         .then_some("v1 Endpoints is deprecated since Kubernetes 1.33: use discovery.k8s.io/v1 EndpointSlice")
@@ -40,6 +43,9 @@ pub fn deprecated_version(row: &Resource) -> Option<&'static str> {
 #[must_use]
 pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
     let mut warnings = Vec::new();
+    if row.custom.is_some() {
+        return warnings;
+    }
     if is_new {
         check_pod_name(row.kind(), object, &mut warnings);
     }

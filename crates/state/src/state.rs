@@ -106,6 +106,17 @@ impl State {
         self.rings.get(resource).and_then(EventRing::last_revision).unwrap_or(self.floor)
     }
 
+    /// The resources that changed after a revision, including those that have no objects now.
+    ///
+    /// # Errors
+    /// [`Compacted`] if the state was loaded after `revision`.
+    pub fn changed_resources(&self, revision: u64) -> Result<impl Iterator<Item = &Arc<str>>, Compacted> {
+        if revision < self.floor {
+            return Err(Compacted { floor: self.floor });
+        }
+        Ok(self.rings.keys().filter(move |resource| self.changed_at(resource) > revision))
+    }
+
     /// The events of a resource after a revision, oldest first.
     ///
     /// # Errors

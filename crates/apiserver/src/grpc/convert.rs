@@ -10,15 +10,18 @@ use xebec_rpc::object;
 use xebec_rpc::v1;
 
 use crate::{
-    DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, Target, WatchEvent, WatchKind,
-    WatchOptions,
+    ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, Target, WatchEvent,
+    WatchKind, WatchOptions,
 };
 
 /// The target that a request names.
-pub(super) fn target(target: Option<v1::Target>) -> Result<Target, ApiError> {
-    let target = target.unwrap_or_default();
-    let (group, version, resource) = (&target.group, &target.version, &target.resource);
-    Target::new(group, version, resource, &target.namespace, &target.name, &target.subresource)
+pub(super) async fn target(server: &ApiServer, target: Option<v1::Target>) -> Result<Target, ApiError> {
+    let v1::Target { group, version, resource, namespace, name, subresource } = &target.unwrap_or_default();
+    server
+        .find_target(|kinds| {
+            Target::in_registry(kinds, group, version, resource, namespace, name, subresource)
+        })
+        .await
 }
 
 /// The context with the options of a write.

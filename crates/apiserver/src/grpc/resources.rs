@@ -6,7 +6,6 @@ use std::sync::Arc;
 use futures::{Stream, StreamExt};
 use tonic::{Request, Response, Status};
 use xebec_api::error::ApiError;
-use xebec_kinds::resource_table;
 use xebec_rpc::error::to_status;
 use xebec_rpc::object;
 use xebec_rpc::v1;
@@ -39,20 +38,20 @@ impl ResourcesService {
     async fn get_object(&self, request: Request<v1::GetRequest>) -> Result<v1::ObjectResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         let encoding = request.encoding();
-        let object = self.server.get(&ctx, &convert::target(request.target)?).await?;
+        let object = self.server.get(&ctx, &convert::target(&self.server, request.target).await?).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
 
     async fn list_objects(&self, request: Request<v1::ListRequest>) -> Result<v1::ListResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
-        let target = convert::target(request.target.clone())?;
+        let target = convert::target(&self.server, request.target.clone()).await?;
         let page = self.server.list(&ctx, &target, &convert::list_options(&request)).await?;
         Ok(convert::page(&page, &target.row, request.encoding()))
     }
 
     async fn watch_objects(&self, request: Request<v1::WatchRequest>) -> Result<EventStream, ApiError> {
         let (ctx, request) = self.open(request)?;
-        let target = convert::target(request.target.clone())?;
+        let target = convert::target(&self.server, request.target.clone()).await?;
         let events = self.server.watch(&ctx, &target, &convert::watch_options(&request)).await?;
         let encoding = request.encoding();
         Ok(Box::pin(events.map(move |event| match event {
@@ -67,7 +66,7 @@ impl ResourcesService {
     ) -> Result<v1::ObjectResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         let encoding = request.encoding();
-        let target = convert::target(request.target)?;
+        let target = convert::target(&self.server, request.target).await?;
         let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
         let body = async { object::decode(request.object) };
         let object = self.server.create_from(&ctx, &target, body).await?;
@@ -80,7 +79,7 @@ impl ResourcesService {
     ) -> Result<v1::ObjectResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         let encoding = request.encoding();
-        let target = convert::target(request.target)?;
+        let target = convert::target(&self.server, request.target).await?;
         let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
         let body = async { object::decode(request.object) };
         let object = self.server.update_from(&ctx, &target, body).await?;
@@ -90,7 +89,7 @@ impl ResourcesService {
     async fn patch_object(&self, request: Request<v1::PatchRequest>) -> Result<v1::ObjectResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         let (encoding, kind) = (request.encoding(), request.r#type());
-        let target = convert::target(request.target)?;
+        let target = convert::target(&self.server, request.target).await?;
         let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
         let body = async { convert::patch(kind, request.patch) };
         let object = self.server.patch_from(&ctx, &target, body).await?;
@@ -104,7 +103,8 @@ impl ResourcesService {
         let (ctx, request) = self.open(request)?;
         let (encoding, options) = (request.encoding(), convert::delete_options(&request));
         let ctx = convert::with_write_options(ctx, String::new(), request.dry_run);
-        let object = self.server.delete(&ctx, &convert::target(request.target)?, &options).await?;
+        let object =
+            self.server.delete(&ctx, &convert::target(&self.server, request.target).await?, &options).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
 }
@@ -150,7 +150,7 @@ impl Resources for ResourcesService {
     /// Every authenticated user may list the kinds.
     async fn discover(&self, request: Request<v1::DiscoverRequest>) -> GrpcResult<v1::DiscoverResponse> {
         let opened = self.open(request).map(|_| v1::DiscoverResponse {
-            resources: resource_table::all().iter().map(|row| convert::info(row)).collect(),
+            resources: self.server.kinds(&self.server.state()).all().map(|row| convert::info(row)).collect(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         });
         to_grpc_result(opened)

@@ -138,7 +138,9 @@ pub(crate) fn is_ready_for_removal(object: &Object) -> bool {
     object.is_terminating()
         && grace.unwrap_or(0) == 0
         && !is_non_empty(&["metadata", "finalizers"])
-        && !(object.kind() == "Namespace" && is_non_empty(&["spec", "finalizers"]))
+        && !(object.api_version() == "v1"
+            && object.kind() == "Namespace"
+            && is_non_empty(&["spec", "finalizers"]))
 }
 
 /// Rejects a write that is based on another version of the object.

@@ -35,17 +35,20 @@ pub(crate) fn check_manager(ctx: &RequestContext) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Validates only the metadata, for an update that changes no other field.
-pub(crate) fn check_metadata(
+/// Validates the metadata and the status, for an update through a subresource.
+pub(crate) fn check_subresource(
     admission: &AdmissionContext<'_>,
     new: &Object,
     old: &Object,
 ) -> Result<(), ApiError> {
-    let causes = metadata::validate_update(new, old);
+    let row = &admission.target.row;
+    let mut causes = metadata::validate_update(new, old);
+    if admission.target.subresource == "status" {
+        causes.extend(row.strategy.validate_status(new, old));
+    }
     if causes.is_empty() {
         return Ok(());
     }
-    let row = &admission.target.row;
     Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes))
 }
 

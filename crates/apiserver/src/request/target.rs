@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_state::Key;
@@ -60,7 +61,7 @@ impl Target {
         Ok(Self::object(row, object.namespace(), object.name()))
     }
 
-    /// The target that a request names. An empty version means the preferred one.
+    /// The target that a request names among the built-in kinds. An empty version means the preferred one.
     ///
     /// # Errors
     /// `NotFound` for an unknown resource, version or subresource; `BadRequest` for a namespace with a
@@ -73,7 +74,20 @@ impl Target {
         name: &str,
         subresource: &str,
     ) -> Result<Self, ApiError> {
-        let row = resource_table::find_version(group, version, plural).or_else(|| {
+        Self::in_registry(&KindRegistry::default(), group, version, plural, namespace, name, subresource)
+    }
+
+    /// Like [`Target::new`], among the kinds of a cluster.
+    pub(crate) fn in_registry(
+        kinds: &KindRegistry,
+        group: &str,
+        version: &str,
+        plural: &str,
+        namespace: &str,
+        name: &str,
+        subresource: &str,
+    ) -> Result<Self, ApiError> {
+        let row = kinds.find_version(group, version, plural).or_else(|| {
             let review = resource_table::find_review(group, plural);
             review.filter(|row| version.is_empty() || row.version() == version)
         });

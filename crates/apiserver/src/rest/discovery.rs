@@ -1,22 +1,27 @@
-//! Discovery: the groups, versions and resources of the API, read from the resource table.
+//! Discovery: the groups, versions and resources of the API, read from the kind registry.
 //!
 //! `aggregated.rs` has the aggregated form, which newer clients request.
 
 mod aggregated;
+pub(crate) mod catalog;
 mod verbs;
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Path, Request};
+use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use axum::routing::get;
 use http::StatusCode;
 use serde_json::{Value, json};
+use xebec_kinds::custom::CustomKind;
+use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
+use self::catalog::{Catalog, CatalogGroup};
 use super::{Reply, RestApi, negotiate, no_such_resource};
+use crate::ApiServer;
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new()
@@ -37,41 +42,68 @@ async fn core(request: Request) -> Response {
         json!({"kind": "APIVersions", "versions": ["v1"],
             "serverAddressByClientCIDRs": [{"clientCIDR": "0.0.0.0/0", "serverAddress": ""}]})
     };
-    negotiate_form(&request, |name| name.is_empty(), plain)
+    let catalog = Catalog::new(&KindRegistry::default(), Vec::new());
+    negotiate_form(&request, catalog.group("").map(|group| ("", group)).as_slice(), plain)
 }
 
-async fn groups(request: Request) -> Response {
+async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
+    let catalog = catalog(&api.server, &api.server.kinds(&api.server.state()));
+    let groups = catalog.named_groups();
     let plain = || {
-        let groups: Vec<Value> = group_names().into_iter().filter_map(describe).collect();
+        let groups: Vec<Value> = groups.iter().map(|(name, group)| describe(name, group)).collect();
         json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
     };
-    negotiate_form(&request, |name| !name.is_empty(), plain)
+    negotiate_form(&request, &groups, plain)
 }
 
-async fn group(Path(name): Path<String>, request: Request) -> Response {
-    let reply = Reply::for_request(&request);
-    match describe(&name).filter(|_| !name.is_empty()) {
-        Some(mut group) => {
-            group["kind"] = "APIGroup".into();
-            group["apiVersion"] = "v1".into();
-            reply.send(StatusCode::OK, &group)
-        }
-        None => reply.fail(&no_such_resource()),
+async fn group(State(api): State<Arc<RestApi>>, Path(name): Path<String>, request: Request) -> Response {
+    serve_found(&api.server, Reply::for_request(&request), &|kinds| {
+        let mut group =
+            describe(&name, catalog(&api.server, kinds).group(&name).filter(|_| !name.is_empty())?);
+        group["kind"] = "APIGroup".into();
+        group["apiVersion"] = "v1".into();
+        Some(group)
+    })
+    .await
+}
+
+async fn core_resources(
+    state: State<Arc<RestApi>>,
+    Path(version): Path<String>,
+    request: Request,
+) -> Response {
+    resources(state, Path((String::new(), version)), request).await
+}
+
+async fn resources(
+    State(api): State<Arc<RestApi>>,
+    Path((group, version)): Path<(String, String)>,
+    request: Request,
+) -> Response {
+    serve_found(&api.server, Reply::for_request(&request), &|kinds| resource_list(kinds, &group, &version))
+        .await
+}
+
+fn catalog(_server: &ApiServer, kinds: &KindRegistry) -> Catalog {
+    Catalog::new(kinds, Vec::new())
+}
+
+/// Answers with a document that exists only if the cluster has its group.
+async fn serve_found(
+    server: &ApiServer,
+    reply: Reply,
+    document: &(dyn Fn(&KindRegistry) -> Option<Value> + Sync),
+) -> Response {
+    match server.find_in_kinds(|kinds| document(kinds).ok_or_else(no_such_resource)).await {
+        Ok(document) => reply.send(StatusCode::OK, &document),
+        Err(error) => reply.fail(&error),
     }
-}
-
-async fn core_resources(Path(version): Path<String>, request: Request) -> Response {
-    list("", &version, &request)
-}
-
-async fn resources(Path((group, version)): Path<(String, String)>, request: Request) -> Response {
-    list(&group, &version, &request)
 }
 
 /// Returns the aggregated form if the client requests it, otherwise the plain one.
 fn negotiate_form(
     request: &Request,
-    is_selected: impl Fn(&str) -> bool,
+    groups: &[(&str, &CatalogGroup)],
     plain: impl Fn() -> Value,
 ) -> Response {
     let reply = Reply::for_request(request);
@@ -79,7 +111,6 @@ fn negotiate_form(
         match (range.kind.as_str(), aggregated::content_type(&range)) {
             ("", _) => return reply.with_media_type(range.media).send(StatusCode::OK, &plain()),
             ("APIGroupDiscoveryList", Some((content_type, api_version))) => {
-                let groups = group_names().into_iter().filter(|name| is_selected(name));
                 return reply.send_as(content_type, &aggregated::document(api_version, groups));
             }
             _ => {}
@@ -88,64 +119,26 @@ fn negotiate_form(
     reply.fail(&negotiate::not_acceptable())
 }
 
-/// All kinds: stored kinds, then reviews, then metrics. Metrics come last because they share names with
-/// stored kinds.
-fn served() -> impl Iterator<Item = &'static Resource> {
-    resource_table::all_versions()
-        .chain(resource_table::reviews())
-        .chain(resource_table::metrics())
-        .map(AsRef::as_ref)
+fn describe(name: &str, group: &CatalogGroup) -> Value {
+    let entry = |version: &str| json!({"groupVersion": format!("{name}/{version}"), "version": version});
+    let versions: Vec<Value> = group.versions().into_iter().map(|(version, _)| entry(version)).collect();
+    json!({"name": name, "versions": versions, "preferredVersion": versions.first()})
 }
 
-/// The resources of a group and version.
-fn rows(group: &str, version: &str) -> impl Iterator<Item = &'static Resource> {
-    served().filter(move |row| row.group() == group && row.version() == version)
-}
-
-/// All groups in the order of the table. The core group has an empty name.
-fn group_names() -> Vec<&'static str> {
-    let mut names = Vec::new();
-    for row in served() {
-        if !names.contains(&row.group()) {
-            names.push(row.group());
-        }
-    }
-    names
-}
-
-/// The versions of a group, the preferred one first.
-fn versions(group: &str) -> Vec<&'static str> {
-    let mut versions = Vec::new();
-    for row in served().filter(|row| row.group() == group) {
-        if !versions.contains(&row.version()) {
-            versions.push(row.version());
-        }
-    }
-    versions
-}
-
-fn describe(group: &str) -> Option<Value> {
-    let version = |version: &&str| json!({"groupVersion": format!("{group}/{version}"), "version": version});
-    let versions = versions(group);
-    let preferred = version(versions.first()?);
-    let all: Vec<Value> = versions.iter().map(version).collect();
-    (!group.is_empty()).then(|| json!({"name": group, "versions": all, "preferredVersion": preferred}))
-}
-
-fn list(group: &str, version: &str, request: &Request) -> Response {
-    let reply = Reply::for_request(request);
-    let resources: Vec<Value> = rows(group, version).flat_map(|row| api_resources(row, version)).collect();
-    if resources.is_empty() {
-        return reply.fail(&no_such_resource());
-    }
-    let group_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };
-    let document = json!({"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version,
-        "resources": resources});
-    reply.send(StatusCode::OK, &document)
+fn resource_list(kinds: &KindRegistry, group: &str, version: &str) -> Option<Value> {
+    let mut rows: Vec<&Arc<Resource>> =
+        resource_table::served().filter(|row| row.group() == group).collect::<Vec<_>>();
+    rows.extend(kinds.custom_group(group).flat_map(CustomKind::served));
+    rows.retain(|row| row.version() == version);
+    let group_version = rows.first()?.api_version();
+    let resources: Vec<Value> = rows.iter().flat_map(|row| api_resources(row, version)).collect();
+    Some(
+        json!({"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": resources}),
+    )
 }
 
 /// The `APIResource` entries of a resource and its subresources.
-fn api_resources(row: &'static Resource, version: &str) -> Vec<Value> {
+fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
     let mut whole = json!({"name": row.plural(), "singularName": row.singular(), "namespaced": row.namespaced,
         "kind": row.kind(), "verbs": verbs::for_resource(row)});
     if !row.short_names().is_empty() {

@@ -4,6 +4,7 @@
 
 use percent_encoding::percent_decode_str;
 use xebec_api::error::ApiError;
+use xebec_kinds::registry::KindRegistry;
 
 use super::no_such_resource;
 use crate::Target;
@@ -17,7 +18,7 @@ pub(super) struct ResourcePath {
 }
 
 /// Parses a complete path, such as `/apis/apps/v1/namespaces/default/deployments/web/scale`.
-pub(super) fn parse(path: &str) -> Result<ResourcePath, ApiError> {
+pub(super) fn parse(kinds: &KindRegistry, path: &str) -> Result<ResourcePath, ApiError> {
     let segments = path.split('/').filter(|segment| !segment.is_empty());
     let segments: Vec<String> = segments.map(decoded).collect::<Result<_, _>>()?;
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
@@ -30,11 +31,11 @@ pub(super) fn parse(path: &str) -> Result<ResourcePath, ApiError> {
         ["watch", rest @ ..] => (true, rest),
         rest => (false, rest),
     };
-    let target = target(group, version, rest).ok_or_else(no_such_resource)?;
+    let target = target(kinds, group, version, rest).ok_or_else(no_such_resource)?;
     Ok(ResourcePath { target, watch })
 }
 
-fn target(group: &str, version: &str, rest: &[&str]) -> Option<Target> {
+fn target(kinds: &KindRegistry, group: &str, version: &str, rest: &[&str]) -> Option<Target> {
     let (namespace, rest) = match rest {
         ["namespaces", namespace, resource, ..] if !matches!(*resource, "status" | "finalize") => {
             (*namespace, &rest[2..])
@@ -47,7 +48,7 @@ fn target(group: &str, version: &str, rest: &[&str]) -> Option<Target> {
         [plural, name, subresource] => (*plural, *name, *subresource),
         _ => return None,
     };
-    let target = Target::new(group, version, plural, namespace, name, subresource).ok()?;
+    let target = Target::in_registry(kinds, group, version, plural, namespace, name, subresource).ok()?;
     let complete = name.is_empty() || target.check_scope(true).is_ok();
     complete.then_some(target)
 }
@@ -67,7 +68,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn describe(path: &str) -> String {
-        match parse(path) {
+        match parse(&KindRegistry::default(), path) {
             Ok(ResourcePath { target, watch }) => {
                 let how = if watch { "watch " } else { "" };
                 format!("{how}{} in {:?} named {:?}", target.qualified(), target.namespace, target.name)
@@ -111,7 +112,7 @@ mod tests {
     proptest! {
         #[test]
         fn parsing_paths_never_panics(path in "[/a-z%0-9.]{0,60}") {
-            let _ = parse(&format!("/api/v1/{path}"));
+            let _ = parse(&KindRegistry::default(), &format!("/api/v1/{path}"));
         }
     }
 }

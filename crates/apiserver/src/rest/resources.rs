@@ -61,7 +61,8 @@ async fn dispatch(
     reply: Reply,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let ResourcePath { target, watch } = path::parse(request.uri().path())?;
+    let path = request.uri().path();
+    let ResourcePath { target, watch } = api.server.find_target(|kinds| path::parse(kinds, path)).await?;
     let query = Query::from_uri(request.uri());
     if target.row.storage_name() == "pods" && streams::SUBRESOURCES.contains(&target.subresource.as_str()) {
         let stream = StreamRequest { context: ctx, target, query, reply, request };
@@ -166,8 +167,8 @@ impl ResourceRequest {
     async fn delete(self, request: Request) -> Result<Response, ApiError> {
         let requested = self.delete_options(request);
         let object = self.server.delete_from(&self.ctx, &self.target, requested).await?;
-        let returns_object =
-            object.is_terminating() || DELETE_RETURNS_OBJECT.contains(&self.target.row.plural());
+        let returns_object = object.is_terminating()
+            || DELETE_RETURNS_OBJECT.contains(&self.target.row.storage_name().as_str());
         if returns_object {
             return Ok(self.send(StatusCode::OK, object));
         }
@@ -248,7 +249,7 @@ mod tests {
             ("PUT", "/api/v1/namespaces/a/pods", "MethodNotAllowed"),
             ("OPTIONS", "/api/v1/namespaces/a/pods", "MethodNotAllowed"),
         ] {
-            let ResourcePath { target, watch } = path::parse(path).expect(path);
+            let ResourcePath { target, watch } = path::parse(&Default::default(), path).expect(path);
             let method = method.parse().expect("a method");
             let found = verb(&method, &target, watch);
             let found = found.map_or_else(|error| error.reason.as_str(), Verb::as_str);

@@ -104,7 +104,7 @@ async fn decide(
     let mut extra = allocate(admission, None, Some(&mut object))?;
     extra.preconditions.extend(namespace);
     record_fields(admission, &mut object, None);
-    Ok(store_object(target.key(), object, Precondition::Absent(target.key()), extra))
+    store_object(admission, target.key(), object, Precondition::Absent(target.key()), extra).await
 }
 
 fn check_name_is_free(state: &Arc<State>, target: &Target) -> Result<(), ApiError> {

@@ -11,9 +11,11 @@ use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_kinds::custom::DEFINITIONS;
 use xebec_state::{Operation, Precondition, Transaction};
 
-use super::{allocate, method_not_allowed, read, revision, store_object, stored_form};
+use super::{allocate, method_not_allowed, read_converted, revision, store_object, stored_form};
+use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
 use crate::pipeline::{AdmissionContext, Selectors, WriteDecision};
 use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb};
@@ -69,7 +71,7 @@ impl ApiServer {
         let deleted = self.commit(ctx, |state| async move {
             let state = &state;
             let admission = AdmissionContext::new(self, ctx, stored, state);
-            let old = read(state, stored)?;
+            let old = read_converted(self, state, stored).await?;
             decide(&admission, &old, options).await
         });
         deleted.await.map(|deleted| stored_form::decode(target, deleted))
@@ -100,7 +102,7 @@ pub(super) async fn decide(
     if new == *old {
         return Ok(WriteDecision::without_changes(new));
     }
-    Ok(store_object(admission.target.key(), new, condition, Default::default()))
+    store_object(admission, admission.target.key(), new, condition, Default::default()).await
 }
 
 fn refuse_protected_namespace(admission: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {
@@ -157,6 +159,9 @@ fn set_deletion_time(
     new.set(&["metadata", "generation"], old.generation() + 1);
     if admission.target.row.storage_name() == "namespaces" {
         new.set(&["status", "phase"], json!("Terminating"));
+    }
+    if admission.target.row.storage_name() == DEFINITIONS {
+        custom_storage::hold_for_cleanup(admission.state, new);
     }
 }
 

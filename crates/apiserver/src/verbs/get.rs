@@ -3,7 +3,7 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
-use super::{method_not_allowed, read, scale, stored_form};
+use super::{method_not_allowed, read_converted, scale, stored_form};
 use crate::pipeline::Selectors;
 use crate::{ApiServer, RequestContext, Target, Verb};
 
@@ -17,10 +17,10 @@ impl ApiServer {
             target.check_scope(true)?;
             target.check_name()?;
             self.barrier().await?;
-            let object = read(&self.state(), &target.stored())?;
+            let object = read_converted(self, &self.state(), &target.stored()).await?;
             match target.subresource.as_str() {
                 "" | "status" | "approval" => Ok(stored_form::decode(target, object)),
-                "scale" => Ok(scale::from_object(&object)),
+                "scale" => Ok(scale::from_object(&target.row, &object)),
                 _ => Err(method_not_allowed(target, "get")),
             }
         };

@@ -13,7 +13,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_schema::{schema_table, strategic_merge};
 
-use super::{read, scale, stored_form, update};
+use super::{read_converted, scale, stored_form, update};
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{AdmissionContext, Selectors};
 use crate::{ApiServer, Patch, RequestContext, Target, Verb};
@@ -49,9 +49,9 @@ impl ApiServer {
             let patched = self.commit(ctx, |state| async move {
                 let state = &state;
                 let admission = AdmissionContext::new(self, ctx, stored, state);
-                let old = read(state, stored)?;
+                let old = read_converted(self, state, stored).await?;
                 let base = match target.subresource.as_str() {
-                    "scale" => scale::from_object(&old),
+                    "scale" => scale::from_object(&target.row, &old),
                     _ => stored_form::decode(target, old.clone()),
                 };
                 let mut request = apply(base, patch, old.resource_version())?;

@@ -1,14 +1,17 @@
-//! The subresource `scale`: an `autoscaling/v1` Scale for every kind with `spec.replicas`.
+//! The subresource `scale`: an `autoscaling/v1` Scale for every kind with `spec.replicas`, and for
+//! custom kinds whose definition names the fields.
 
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_kinds::custom::ScalePaths;
+use xebec_kinds::resource::Resource;
 
 use crate::Target;
 
 /// The Scale of an object.
-pub(super) fn from_object(object: &Object) -> Object {
+pub(super) fn from_object(row: &Resource, object: &Object) -> Object {
     let mut scale = Object::default();
     scale.set(&["apiVersion"], "autoscaling/v1");
     scale.set(&["kind"], "Scale");
@@ -18,10 +21,25 @@ pub(super) fn from_object(object: &Object) -> Object {
         }
     }
     let number = |path: &[&str], default: i64| object.get(path).and_then(Value::as_i64).unwrap_or(default);
-    scale.set(&["spec", "replicas"], number(&["spec", "replicas"], 1));
-    scale.set(&["status", "replicas"], number(&["status", "replicas"], 0));
-    scale.set(&["status", "selector"], selector(object).to_string());
+    let (desired, observed, selector) = match custom_paths(row) {
+        Some(paths) => (
+            number(&paths.spec_replicas(), 0),
+            number(&paths.status_replicas(), 0),
+            paths.selector(object).to_owned(),
+        ),
+        None => (
+            number(&["spec", "replicas"], 1),
+            number(&["status", "replicas"], 0),
+            selector(object).to_string(),
+        ),
+    };
+    scale.set(&["spec", "replicas"], desired);
+    scale.set(&["status"], json!({"replicas": observed, "selector": selector}));
     scale
+}
+
+fn custom_paths(row: &Resource) -> Option<&ScalePaths> {
+    row.custom.as_ref()?.scale.as_ref()
 }
 
 /// The pod selector. A ReplicationController's selector is a plain map.
@@ -59,9 +77,9 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
 }
 
 /// The stored object with the replicas of the Scale.
-pub(super) fn apply(old: &Object, scale: &Object) -> Object {
+pub(super) fn apply(row: &Resource, old: &Object, scale: &Object) -> Object {
     let mut new = old.clone();
     let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or(json!(0));
-    new.set(&["spec", "replicas"], replicas);
+    new.set(&custom_paths(row).map_or_else(|| vec!["spec", "replicas"], ScalePaths::spec_replicas), replicas);
     new
 }

@@ -46,7 +46,7 @@ fn writable_metadata(row: &Resource) -> &'static [&'static str] {
     match row.storage_name().as_str() {
         "apps/deployments" => &["annotations", "finalizers", "ownerReferences"],
         "pods" => &["labels", "annotations", "finalizers"],
-        name if KINDS_WITH_FIXED_METADATA.contains(&name) => &[],
+        name if row.custom.is_some() || KINDS_WITH_FIXED_METADATA.contains(&name) => &[],
         _ => ALL,
     }
 }

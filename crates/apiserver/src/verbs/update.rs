@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{
-    allocate, method_not_allowed, read, record_fields, revision, scale, store_object, stored_form,
+    allocate, method_not_allowed, read_converted, record_fields, revision, scale, store_object, stored_form,
     subresource,
 };
 use crate::object_rules::metadata;
@@ -49,7 +49,7 @@ impl ApiServer {
             let updated = self.commit(ctx, |state| async move {
                 let state = &state;
                 let admission = AdmissionContext::new(self, ctx, stored, state);
-                let old = read(state, stored)?;
+                let old = read_converted(self, state, stored).await?;
                 decide(&admission, stored_form::encode(target, object.clone(), Some(&old))?, &old).await
             });
             updated.await.map(|updated| stored_form::decode(target, updated))
@@ -84,7 +84,7 @@ pub(super) async fn decide(
         "status" => part(&["status"]),
         "finalize" => part(&["spec", "finalizers"]),
         "approval" => part(&["status", "conditions"]),
-        "scale" => scale::apply(old, &request),
+        "scale" => scale::apply(&admission.target.row, old, &request),
         _ => {
             let mut new = request;
             metadata::on_update(admission, &mut new, old);
@@ -100,7 +100,8 @@ pub(super) async fn decide(
     }
     let extra = if whole { allocate(admission, Some(old), Some(&mut new))? } else { Default::default() };
     new.set(&["metadata", "resourceVersion"], old.resource_version());
-    if new == *old {
+    // An unchanged custom object may still move to the present storage version.
+    if new == *old && admission.target.row.custom.is_none() {
         return Ok(WriteDecision::without_changes(response(admission, new)));
     }
     if whole {
@@ -111,16 +112,20 @@ pub(super) async fn decide(
     if metadata::is_ready_for_removal(&new) {
         return remove(admission, new, condition, old);
     }
-    let mut decision = store_object(admission.target.key(), new, condition, extra);
+    let mut decision = store_object(admission, admission.target.key(), new, condition, extra).await?;
     if admission.target.subresource == "scale" {
-        let inner = decision.finish;
-        decision.finish = Box::new(move |revisions| scale::from_object(&inner(revisions)));
+        let (inner, row) = (decision.finish, admission.target.row.clone());
+        decision.finish = Box::new(move |revisions| scale::from_object(&row, &inner(revisions)));
     }
     Ok(decision)
 }
 
 fn response(admission: &AdmissionContext<'_>, object: Object) -> Object {
-    if admission.target.subresource == "scale" { scale::from_object(&object) } else { object }
+    if admission.target.subresource == "scale" {
+        scale::from_object(&admission.target.row, &object)
+    } else {
+        object
+    }
 }
 
 /// Removes an object whose last finalizer was removed.

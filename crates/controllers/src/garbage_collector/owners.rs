@@ -2,7 +2,6 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_kinds::resource_table;
 
 use super::waits_for_dependents;
 use crate::fields::owner_reference;
@@ -31,7 +30,9 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
     if name.is_empty() || uid.is_empty() {
         return OwnerState::Incomplete;
     }
-    let Some((resource, namespaced)) = referenced_resource(reference) else { return OwnerState::Exists };
+    let Some((resource, namespaced)) = referenced_resource(view, reference) else {
+        return OwnerState::Exists;
+    };
     if namespaced && dependent.namespace().is_empty() {
         return OwnerState::InvalidNamespace;
     }
@@ -45,16 +46,17 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
 }
 
 /// The storage name of the referenced kind, and whether it is namespaced.
-pub(super) fn referenced_resource(reference: &Value) -> Option<(String, bool)> {
-    resource_for_kind(owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
+pub(super) fn referenced_resource(view: &dyn ClusterView, reference: &Value) -> Option<(String, bool)> {
+    resource_for_kind(view, owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
 }
 
 /// The storage name of an object's kind.
-pub(super) fn storage_name(object: &Object) -> Option<String> {
-    resource_for_kind(object.api_version(), object.kind()).map(|(resource, _)| resource)
+pub(super) fn storage_name(view: &dyn ClusterView, object: &Object) -> Option<String> {
+    resource_for_kind(view, object.api_version(), object.kind()).map(|(resource, _)| resource)
 }
 
-fn resource_for_kind(api_version: &str, kind: &str) -> Option<(String, bool)> {
-    let row = resource_table::by_kind(api_version, kind)?;
+fn resource_for_kind(view: &dyn ClusterView, api_version: &str, kind: &str) -> Option<(String, bool)> {
+    let kinds = view.kinds();
+    let row = kinds.stored_by_kind(api_version, kind)?;
     Some((row.storage_name(), row.namespaced))
 }

@@ -6,6 +6,7 @@ mod kubelet;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -14,7 +15,9 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_api::time::rfc3339;
 use xebec_api::well_known::SERVICE_NAME;
-use xebec_kinds::resource_table;
+use xebec_kinds::custom::{CustomKind, DEFINITIONS};
+use xebec_kinds::registry::KindRegistry;
+use xebec_kinds::resource::Resource;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
@@ -191,6 +194,11 @@ impl TestCluster {
         panic!("the controllers did not converge: {:#?}", self.log);
     }
 
+    /// The row of an object's kind.
+    fn row(&self, object: &Object) -> Arc<Resource> {
+        self.kinds().stored_by_kind(object.api_version(), object.kind()).expect("the kind is known").clone()
+    }
+
     pub(crate) fn take_log(&mut self) -> String {
         std::mem::take(&mut self.log).into_iter().map(|line| line + "\n").collect()
     }
@@ -229,11 +237,6 @@ fn generate_name_or_name(object: &Object) -> &str {
     if generated.is_empty() { object.name() } else { generated }
 }
 
-/// The storage name of an object's kind.
-fn storage_name(object: &Object) -> String {
-    resource_table::by_kind(object.api_version(), object.kind()).expect("the kind is known").storage_name()
-}
-
 impl ClusterView for TestCluster {
     fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
         self.objects.get(&(resource.to_owned(), namespace.to_owned(), name.to_owned())).cloned()
@@ -244,6 +247,16 @@ impl ClusterView for TestCluster {
         let matches =
             |key: &ObjectId| key.0 == resource && namespace.is_none_or(|namespace| key.1 == namespace);
         self.objects.iter().filter(|(key, _)| matches(key)).map(|(_, object)| object.clone()).collect()
+    }
+
+    fn names(&self, resource: &str) -> Vec<String> {
+        self.objects.keys().filter(|key| key.0 == resource).map(|key| key.2.clone()).collect()
+    }
+
+    fn kinds(&self) -> Arc<KindRegistry> {
+        let from = self.objects.range((DEFINITIONS.to_owned(), String::new(), String::new())..);
+        let definitions = from.take_while(|(key, _)| key.0 == DEFINITIONS);
+        Arc::new(definitions.filter_map(|(_, object)| CustomKind::from_definition(object, None)).collect())
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {

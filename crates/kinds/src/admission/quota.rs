@@ -10,8 +10,8 @@ use xebec_api::pod::{is_terminal, qos_class};
 use xebec_api::quantity::Quantity;
 
 use crate::admission::limit_range::{add, amounts, total};
+use crate::registry::KindRegistry;
 use crate::resource::Resource;
-use crate::resource_table;
 
 /// Resource names and quantities.
 pub type ResourceList = BTreeMap<String, Quantity>;
@@ -35,10 +35,10 @@ pub fn hard(quota: &Object) -> ResourceList {
 /// The usage of the limited resources. `list` returns the objects of the quota's namespace by storage
 /// name.
 #[must_use]
-pub fn count_usage(quota: &Object, list: impl Fn(&str) -> Vec<Object>) -> ResourceList {
+pub fn count_usage(kinds: &KindRegistry, quota: &Object, list: impl Fn(&str) -> Vec<Object>) -> ResourceList {
     let hard = hard(quota);
     let mut used: ResourceList = hard.keys().map(|name| (name.clone(), Quantity::from_value(0))).collect();
-    for row in resource_table::all().iter().filter(|row| limits_kind(&hard, row)) {
+    for row in kinds.stored().filter(|row| limits_kind(&hard, row)) {
         let objects = list(&row.storage_name());
         for (name, amount) in
             objects.iter().filter(|item| covers(quota, row, item)).flat_map(|item| usage(row, item))

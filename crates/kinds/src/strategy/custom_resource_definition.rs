@@ -1,12 +1,17 @@
-//! CustomResourceDefinitions. They are stored and validated; the custom resources are not served
-//! yet.
+//! CustomResourceDefinitions. The API server checks the content of their schemas with `xebec-crd`, and
+//! [`crate::custom`] makes rows of them.
 
-use serde_json::Value;
+mod defined_names;
+mod defined_versions;
+mod stored_versions;
+
+use serde_json::{Value, json};
 use xebec_api::error::FieldError;
-use xebec_api::name;
 use xebec_api::object::Object;
 
 use super::defaults::{ensure_map, map_mut, set_default, spec};
+use super::webhook_client;
+use crate::custom::is_established;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -14,7 +19,13 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct CustomResourceDefinition;
 
 impl Strategy for CustomResourceDefinition {
+    /// Generated clients require these fields.
+    fn prepare_create(&self, object: &mut Object) {
+        object.set(&["status", "acceptedNames"], json!({"kind": "", "plural": ""}));
+    }
+
     fn default_fields(&self, object: &mut Object) {
+        stored_versions::record(object);
         let Some(spec) = spec(object) else { return };
         if let Some(conversion) = ensure_map(spec, "conversion") {
             set_default(conversion, "strategy", "None");
@@ -34,26 +45,34 @@ impl Strategy for CustomResourceDefinition {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("group").require(name::dns_subdomain, &mut errors);
         spec.key("scope").require_one_of(&["Cluster", "Namespaced"], &mut errors);
-        let names = spec.key("names");
-        names.key("plural").require(name::dns1035_label, &mut errors);
-        if names.key("kind").is_empty() {
-            errors.push(names.key("kind").required(""));
+        defined_names::validate(object, &mut errors);
+        defined_versions::validate(&spec.key("versions"), &mut errors);
+        stored_versions::validate(object, &mut errors);
+        validate_conversion(&spec.key("conversion"), &mut errors);
+        let preserve = spec.key("preserveUnknownFields");
+        if preserve.is_true() {
+            errors.push(preserve.invalid(
+                "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead",
+            ));
         }
-        let expected_name = format!("{}.{}", names.text_of("plural"), spec.text_of("group"));
-        if object.name() != expected_name {
-            let name_field = FieldRef::field(object, "metadata").key("name");
-            errors.push(
-                name_field.invalid(&format!("must be spec.names.plural+\".\"+spec.group: {expected_name}")),
-            );
+        errors
+    }
+
+    /// The name fixes the group and the plural. Stored objects also depend on the scope and the kind.
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        let (spec, before) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
+        let mut errors = Vec::new();
+        if is_established(old) {
+            spec.key("scope").validate_immutable(&before.key("scope"), &mut errors);
+            spec.key("names").key("kind").validate_immutable(&before.key("names").key("kind"), &mut errors);
         }
-        let stored = spec.items("versions").iter().filter(|v| v.key("storage").is_true()).count();
-        if stored != 1 {
-            errors.push(
-                spec.key("versions").invalid("must have exactly one version marked as storage version"),
-            );
-        }
+        errors
+    }
+
+    fn validate_status(&self, new: &Object, _old: &Object) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        defined_names::validate_spelling(&FieldRef::field(new, "status").key("acceptedNames"), &mut errors);
         errors
     }
 
@@ -63,5 +82,24 @@ impl Strategy for CustomResourceDefinition {
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
         vec![object.name().to_owned(), object.text(&["metadata", "creationTimestamp"]).to_owned()]
+    }
+}
+
+fn validate_conversion(conversion: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    conversion.key("strategy").validate_one_of(&["None", "Webhook"], errors);
+    let webhook = conversion.key("webhook");
+    if conversion.text_of("strategy") == "Webhook" {
+        webhook_client::validate_config(&webhook.key("clientConfig"), errors);
+        webhook_client::validate_review_versions(&webhook.key("conversionReviewVersions"), errors);
+    } else if !webhook.is_empty() {
+        errors.push(webhook.forbidden("should not be set when strategy is not set to Webhook"));
+    }
+}
+
+fn validate_count(list: &FieldRef<'_>, max: usize, errors: &mut Vec<FieldError>) {
+    let count = list.value.as_array().map_or(0, Vec::len);
+    if count > max {
+        let message = format!("Too many: {count}: must have at most {max} items");
+        errors.push(FieldError::new("FieldValueTooMany", list.path.clone(), message));
     }
 }

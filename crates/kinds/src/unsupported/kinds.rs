@@ -4,7 +4,7 @@
 /// Kinds with full support. PodTemplates, Leases and Events only need to be stored.
 pub(super) const SUPPORTED: &str = "\
     ConfigMap Endpoints Event LimitRange Namespace ResourceQuota Secret \
-    ControllerRevision \
+    ControllerRevision CustomResourceDefinition \
     Ingress IngressClass EndpointSlice PodDisruptionBudget \
     ClusterRole ClusterRoleBinding Role RoleBinding \
     Lease RuntimeClass \
@@ -18,7 +18,6 @@ pub(super) const IGNORED: &[(&str, &str)] = &[
     ("StatefulSet Job", "no pods are created from it"),
     ("CronJob", "no Jobs are created from it"),
     ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
-    ("CustomResourceDefinition", "its kind is not served"),
     ("APIService", "its API is not served"),
     ("MutatingWebhookConfiguration ValidatingWebhookConfiguration", "its webhooks are not called"),
     ("ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding", "requests are not validated against it"),

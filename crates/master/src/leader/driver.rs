@@ -48,6 +48,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         controller_index: 0,
         refusals: BTreeMap::new(),
         index: ObjectIndex::from_state(&state),
+        kinds: term.context.api.kinds(&state),
         state,
         term,
     };
@@ -103,6 +104,7 @@ impl ControllerDriver {
         if state.revision() == last_revision {
             return;
         }
+        self.view.kinds = self.view.term.context.api.kinds(&state);
         match state_changes::changes_since(&state, last_revision) {
             StateChanges::Changes(changes) => {
                 for change in &changes {

@@ -5,7 +5,6 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::{ApiServer, DeleteOptions, Propagation, RequestContext, Target};
 use xebec_controllers::Action;
-use xebec_kinds::resource_table;
 
 use crate::leader::{LeaderTerm, events};
 
@@ -48,7 +47,7 @@ async fn create_all(
 }
 
 async fn create(api: &ApiServer, context: &RequestContext, object: Object) -> Result<(), ApiError> {
-    let target = target(&object)?;
+    let (target, object) = resolve(api, object).await?;
     api.create(context, &target, object).await.map(drop)
 }
 
@@ -57,16 +56,17 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
     match action {
         Action::Create(object) => create(api, context, object).await,
         Action::Update(object) => {
-            let target = target(&object)?;
+            let (target, object) = resolve(api, object).await?;
             api.update(context, &target, object).await.map(drop)
         }
         Action::UpdateSubresource(subresource, object) => {
-            let target = target(&object)?.subresource(subresource);
+            let (target, object) = resolve(api, object).await?;
+            let target = target.subresource(subresource);
             api.update(context, &target, object).await.map(drop)
         }
         Action::Delete { resource, namespace, name, uid, grace_seconds, foreground } => {
-            let row =
-                resource_table::by_storage_name(&resource).ok_or_else(|| unknown_kind_error(&resource))?;
+            let kinds = api.kinds(&api.state());
+            let row = kinds.by_storage_name(&resource).ok_or_else(|| unknown_kind_error(&resource))?;
             let options = DeleteOptions {
                 grace_seconds: grace_seconds.map(u64::from),
                 uid: Some(uid),
@@ -85,10 +85,14 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
     }
 }
 
-fn target(object: &Object) -> Result<Target, ApiError> {
-    let row = resource_table::by_kind(object.api_version(), object.kind());
+/// The target of an object, and the object in the target's version. Controllers see a custom object as
+/// it is stored, perhaps in an earlier version.
+async fn resolve(api: &ApiServer, object: Object) -> Result<(Target, Object), ApiError> {
+    let kinds = api.kinds(&api.state());
+    let row = kinds.stored_by_kind(object.api_version(), object.kind());
     let row = row.ok_or_else(|| unknown_kind_error(object.kind()))?;
-    Ok(Target::object(row, object.namespace(), object.name()))
+    let object = if row.custom.is_some() { api.convert_one(row, object).await? } else { object };
+    Ok((Target::object(row, object.namespace(), object.name()), object))
 }
 
 fn unknown_kind_error(kind: &str) -> ApiError {

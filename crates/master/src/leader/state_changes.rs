@@ -28,10 +28,9 @@ pub(crate) enum StateChanges {
 
 /// The changes in `state` after `revision`. Skips values that are not API objects.
 pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
-    let resources: Vec<_> =
-        storage_names().filter(|resource| state.changed_at(resource) > revision).collect();
+    let Ok(resources) = state.changed_resources(revision) else { return StateChanges::Resync };
     let mut events: Vec<Event> = Vec::new();
-    for resource in resources {
+    for resource in resources.filter(|resource| !resource.starts_with(INTERNAL_PREFIX)) {
         match state.events_after(resource, revision) {
             Ok(more) => events.extend(more),
             Err(_) => return StateChanges::Resync,
@@ -39,15 +38,6 @@ pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
     }
     events.sort_by_key(|event| event.revision);
     StateChanges::Changes(events.into_iter().filter_map(object_change).collect())
-}
-
-/// The storage names of all kinds. The state itself lists only resources with objects, but a
-/// resource without objects may still have events.
-fn storage_names() -> impl Iterator<Item = &'static str> {
-    static NAMES: std::sync::OnceLock<Vec<String>> = std::sync::OnceLock::new();
-    let names = NAMES
-        .get_or_init(|| xebec_kinds::resource_table::all().iter().map(|row| row.storage_name()).collect());
-    names.iter().map(String::as_str)
 }
 
 fn object_change(event: Event) -> Option<ObjectChange> {

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_controllers::{ClusterSettings, ClusterView, ObjectKey};
+use xebec_kinds::registry::KindRegistry;
 use xebec_state::{Key, State};
 
 use crate::leader::object_index::ObjectIndex;
@@ -22,6 +23,8 @@ pub(crate) struct StateView {
     pub(crate) refusals: BTreeMap<(usize, ObjectKey), String>,
     pub(crate) term: LeaderTerm,
     pub(crate) state: Arc<State>,
+    /// The kinds of `state`.
+    pub(crate) kinds: Arc<KindRegistry>,
     pub(crate) index: ObjectIndex,
 }
 
@@ -41,6 +44,14 @@ impl ClusterView for StateView {
             .list(resource, namespace)
             .filter_map(|(_, _, entry)| state_changes::object_from_entry(entry))
             .collect()
+    }
+
+    fn names(&self, resource: &str) -> Vec<String> {
+        self.state.list(resource, None).map(|(_, name, _)| name.to_string()).collect()
+    }
+
+    fn kinds(&self) -> Arc<KindRegistry> {
+        self.kinds.clone()
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {

@@ -15,7 +15,7 @@ pub(crate) fn set_default(
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let is_new = old.is_none() && admission.target.row.kind() == "Ingress";
+    let is_new = old.is_none() && admission.target.row.built_in_kind() == Some("Ingress");
     let named = new.get(&["spec", "ingressClassName"]).is_some() || new.annotation(INGRESS_CLASS).is_some();
     if !is_new || named {
         return Ok(());

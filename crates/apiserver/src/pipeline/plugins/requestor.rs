@@ -11,7 +11,7 @@ const USER_FIELDS: [&str; 4] = ["username", "uid", "groups", "extra"];
 
 /// Sets the user of a new request, and restores the spec of a stored one.
 pub(crate) fn record(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
-    if admission.target.row.kind() != "CertificateSigningRequest" {
+    if admission.target.row.built_in_kind() != Some("CertificateSigningRequest") {
         return;
     }
     if let Some(spec) = old.and_then(|old| old.get(&["spec"])) {

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 use xebec_kinds::resource::Resource;
 
 use super::super::negotiate::MediaRange;
-use super::{rows, verbs, versions};
+use super::catalog::{CatalogGroup, CatalogVersion};
+use super::verbs;
 
 const V2: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const V2_BETA1: &str = "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
@@ -19,22 +20,27 @@ pub(super) fn content_type(range: &MediaRange) -> Option<(&'static str, &'static
 }
 
 /// The discovery document of these groups.
-pub(super) fn document(api_version: &str, groups: impl Iterator<Item = &'static str>) -> Value {
-    let items: Vec<Value> = groups.map(group).collect();
+pub(super) fn document(api_version: &str, groups: &[(&str, &CatalogGroup)]) -> Value {
+    let items: Vec<Value> = groups.iter().map(|(name, entry)| group(name, entry)).collect();
     json!({"kind": "APIGroupDiscoveryList", "apiVersion": api_version, "metadata": {}, "items": items})
 }
 
-fn group(name: &'static str) -> Value {
-    let version = |version: &'static str| {
-        let resources: Vec<Value> = rows(name, version).map(|row| resource(row, version)).collect();
-        json!({"version": version, "freshness": "Current", "resources": resources})
-    };
-    let versions: Vec<Value> = versions(name).into_iter().map(version).collect();
+fn group(name: &str, entry: &CatalogGroup) -> Value {
+    let versions: Vec<Value> =
+        entry.versions().into_iter().map(|(name, entry)| version(name, entry)).collect();
     let metadata = if name.is_empty() { json!({}) } else { json!({"name": name}) };
     json!({"metadata": metadata, "versions": versions})
 }
 
-fn resource(row: &'static Resource, version: &str) -> Value {
+fn version(name: &str, entry: &CatalogVersion) -> Value {
+    let (resources, is_stale) = match &entry.external {
+        Some(external) => (external.resources.clone(), external.stale),
+        None => (entry.rows.iter().map(|row| resource(row, name)).collect(), false),
+    };
+    json!({"version": name, "freshness": if is_stale { "Stale" } else { "Current" }, "resources": resources})
+}
+
+fn resource(row: &Resource, version: &str) -> Value {
     let kind =
         |group: &str, version: &str, kind: &str| json!({"group": group, "version": version, "kind": kind});
     let mut value = json!({

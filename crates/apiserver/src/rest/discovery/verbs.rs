@@ -36,11 +36,11 @@ const EXTENSIONS: [&str; 6] = [
 ];
 
 /// A subresource, with the kind of its requests and responses.
-pub(super) struct SubresourceVerbs {
+pub(super) struct SubresourceVerbs<'a> {
     pub(super) name: &'static str,
-    pub(super) group: &'static str,
-    pub(super) version: &'static str,
-    pub(super) kind: &'static str,
+    pub(super) group: &'a str,
+    pub(super) version: &'a str,
+    pub(super) kind: &'a str,
     pub(super) verbs: &'static [&'static str],
 }
 
@@ -55,16 +55,20 @@ pub(super) fn for_resource(row: &Resource) -> &'static [&'static str] {
 }
 
 /// The categories of a resource.
-pub(super) fn categories(row: &Resource) -> Option<[&'static str; 1]> {
+pub(super) fn categories(row: &Resource) -> Option<Vec<&str>> {
+    if let Some(custom) = &row.custom {
+        let categories = &custom.definition.categories;
+        return (!categories.is_empty()).then(|| categories.iter().map(String::as_str).collect());
+    }
     let name = row.storage_name();
     if ALL.contains(&name.as_str()) {
-        return Some(["all"]);
+        return Some(vec!["all"]);
     }
-    EXTENSIONS.contains(&name.as_str()).then_some(["api-extensions"])
+    EXTENSIONS.contains(&name.as_str()).then(|| vec!["api-extensions"])
 }
 
 /// The subresources that this server serves.
-pub(super) fn subresources(row: &'static Resource) -> impl Iterator<Item = SubresourceVerbs> {
+pub(super) fn subresources(row: &Resource) -> impl Iterator<Item = SubresourceVerbs<'_>> {
     row.subresources.iter().filter_map(|name| {
         let own = (row.group(), row.version(), row.kind());
         let ((group, version, kind), verbs) = match *name {

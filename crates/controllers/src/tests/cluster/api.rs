@@ -3,9 +3,8 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
-use xebec_kinds::resource_table;
 
-use super::{ObjectId, TestCluster, generate_name_or_name, storage_name};
+use super::{ObjectId, TestCluster, generate_name_or_name};
 use crate::plan::{Action, Plan};
 use crate::pods;
 use crate::view::ClusterView;
@@ -25,7 +24,7 @@ impl TestCluster {
                 Action::Update(object) => {
                     self.log_write("update", object, "");
                     self.check_version(object);
-                    self.replace(&storage_name(object), object);
+                    self.replace(&self.row(object).storage_name(), object);
                 }
                 Action::UpdateSubresource(subresource, object) => {
                     self.log_write(subresource, object, "");
@@ -63,16 +62,17 @@ impl TestCluster {
     }
 
     fn check_version(&self, object: &Object) {
-        let stored =
-            self.get(&storage_name(object), object.namespace(), object.name()).expect("the object exists");
+        let stored = self
+            .get(&self.row(object).storage_name(), object.namespace(), object.name())
+            .expect("the object exists");
         assert_eq!(stored.resource_version(), object.resource_version(), "conflict on {}", object.name());
     }
 
     pub(super) fn create(&mut self, object: &Object) -> ObjectId {
-        let key = (storage_name(object), object.namespace().to_owned(), object.name().to_owned());
+        let key = (self.row(object).storage_name(), object.namespace().to_owned(), object.name().to_owned());
         assert!(!self.objects.contains_key(&key), "{key:?} already exists");
         let mut object = object.clone();
-        let row = resource_table::by_kind(object.api_version(), object.kind()).expect("the kind is known");
+        let row = self.row(&object);
         row.strategy.prepare_create(&mut object);
         row.strategy.default_fields(&mut object);
         self.revision += 1;
@@ -89,7 +89,7 @@ impl TestCluster {
         let key = (resource.to_owned(), object.namespace().to_owned(), object.name().to_owned());
         let old = &self.objects[&key];
         let mut new = object.clone();
-        let row = resource_table::by_storage_name(resource).expect("the kind is known");
+        let row = self.row(object);
         row.strategy.prepare_update(&mut new, old);
         row.strategy.default_fields(&mut new);
         let _ = new.remove(&["status"]);
@@ -103,7 +103,7 @@ impl TestCluster {
     }
 
     fn replace_subresource(&mut self, subresource: &str, object: &Object) {
-        let key = (storage_name(object), object.namespace().to_owned(), object.name().to_owned());
+        let key = (self.row(object).storage_name(), object.namespace().to_owned(), object.name().to_owned());
         let mut new = self.objects[&key].clone();
         let path: &[&str] = if subresource == "finalize" { &["spec", "finalizers"] } else { &["status"] };
         new.set(path, object.get(path).cloned().unwrap_or_default());

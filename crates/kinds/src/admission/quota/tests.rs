@@ -1,6 +1,7 @@
 //! Usage by resource name and scope, and the errors for exceeded quotas.
 
 use super::*;
+use crate::resource_table;
 
 fn object(value: &Value) -> Object {
     Object::from_json(value.to_string().as_bytes()).expect("an object")
@@ -36,7 +37,7 @@ fn list_objects(resource: &str) -> Vec<Object> {
 }
 
 fn format_usage(quota: &Object) -> String {
-    let used = count_usage(quota, list_objects);
+    let used = count_usage(&KindRegistry::default(), quota, list_objects);
     used.iter().map(|(name, amount)| format!("{name}={amount}")).collect::<Vec<_>>().join(" ")
 }
 
@@ -157,7 +158,7 @@ fn scopes_select_pods_with_cross_namespace_affinity() {
 #[test]
 fn exceeded_quotas_report_usage_and_limits() {
     let quota = quota(json!({"hard": {"pods": "2", "requests.cpu": "1", "limits.memory": "1Gi"}}));
-    let used = count_usage(&quota, list_objects);
+    let used = count_usage(&KindRegistry::default(), &quota, list_objects);
     let row = resource_table::find("", "pods").expect("a row");
     let usage = |cpu: &str| usage(row, &pod(json!({"cpu": cpu}), json!({}), "Pending"));
     let error = charge(&quota, used.clone(), &ResourceList::new(), &usage("950m"))
@@ -176,7 +177,7 @@ fn exceeded_quotas_report_usage_and_limits() {
 #[test]
 fn status_has_limits_and_usage() {
     let mut output = quota(json!({"hard": {"pods": "5"}}));
-    let used = count_usage(&output, list_objects);
+    let used = count_usage(&KindRegistry::default(), &output, list_objects);
     set_used(&mut output, &used);
     assert_eq!(output.get(&["status"]), Some(&json!({"hard": {"pods": "5"}, "used": {"pods": "2"}})));
 }

@@ -1,0 +1,75 @@
+//! Serves the kinds of CustomResourceDefinitions. Each master compiles its own [`KindRegistry`] from the
+//! state that it has applied.
+//!
+//! ```text
+//!  stored ─► prune, default ─► convert ─► the request's version ─► admission, validation
+//!     ▲                                                                   │
+//!     └──────────── prune, default ◄─ convert to the storage version ◄────┘
+//! ```
+
+mod conversion;
+pub(crate) mod custom_storage;
+
+use std::sync::Arc;
+
+use xebec_api::error::{ApiError, Reason};
+use xebec_kinds::custom::{CustomKind, DEFINITIONS};
+use xebec_kinds::registry::KindRegistry;
+use xebec_kinds::resource::Resource;
+use xebec_state::State;
+
+use crate::ApiServer;
+use crate::store::codec;
+
+impl ApiServer {
+    /// The kinds of a state. The result is the same `Arc` until a definition changes.
+    #[must_use]
+    pub fn kinds(&self, state: &State) -> Arc<KindRegistry> {
+        self.compiled_kinds().get(state, &[DEFINITIONS], |previous| compile(state, previous))
+    }
+
+    /// Looks up the target of a request. Requests for built-in kinds never wait for the registry.
+    pub(crate) async fn find_target<T>(
+        &self,
+        find: impl Fn(&KindRegistry) -> Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
+        match find(&KindRegistry::default()) {
+            Err(error) if error.reason == Reason::NotFound => self.find_in_kinds(find).await,
+            found => found,
+        }
+    }
+
+    /// Looks something up in the registry. A miss counts only after a barrier, since this master may
+    /// not have applied a new definition yet.
+    pub(crate) async fn find_in_kinds<T>(
+        &self,
+        find: impl Fn(&KindRegistry) -> Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
+        match find(&self.kinds(&self.state())) {
+            Err(error) if error.reason == Reason::NotFound => {}
+            found => return found,
+        }
+        self.barrier().await?;
+        find(&self.kinds(&self.state()))
+    }
+
+    /// Whether the definition of `row` is gone in `state`, or serves its objects differently.
+    pub fn is_outdated(&self, state: &State, row: &Resource) -> bool {
+        row.custom.as_ref().is_some_and(|custom| {
+            let kinds = self.kinds(state);
+            let current = kinds.custom_kind(row.group(), row.plural());
+            current.is_none_or(|current| current.definition().fingerprint != custom.definition.fingerprint)
+        })
+    }
+}
+
+/// Compiles the changed definitions, and takes the others from the `previous` registry.
+fn compile(state: &State, previous: Option<&KindRegistry>) -> KindRegistry {
+    let kinds = state.list(DEFINITIONS, None).filter_map(|(_, name, entry)| {
+        match previous.and_then(|previous| previous.by_definition(name)) {
+            Some(kind) if kind.definition().revision == entry.revision => Some(kind.clone()),
+            _ => CustomKind::from_definition(&codec::decode(entry).ok()?, None),
+        }
+    });
+    kinds.collect()
+}

@@ -1,0 +1,168 @@
+//! Custom kinds: the rows that a CustomResourceDefinition adds to the resource table, one for each
+//! of its versions.
+//!
+//! Earlier releases stored definitions almost unvalidated, so nothing here relies on their validity.
+
+pub mod conversion_review;
+mod custom_strategy;
+mod definition;
+mod derived_values;
+mod printer_column;
+mod scale_paths;
+#[cfg(test)]
+mod tests;
+mod version_priority;
+mod version_schema;
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use xebec_api::object::{Object, list};
+
+use self::custom_strategy::CustomStrategy;
+pub use self::definition::{KindDefinition, is_established, storage_name};
+pub use self::derived_values::DerivedValues;
+pub use self::printer_column::PrinterColumn;
+pub use self::scale_paths::ScalePaths;
+pub(crate) use self::scale_paths::{MAX_PATH_FIELDS, split_path};
+pub use self::version_priority::VersionPriority;
+pub use self::version_schema::{SchemaCompiler, SchemaRules, VersionSchema};
+use crate::resource::{Resource, ResourceNames};
+
+/// The storage name of CustomResourceDefinitions.
+pub const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions";
+
+/// Holds a deleted definition until its objects are gone.
+pub const CLEANUP_FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
+
+/// The rows of one definition. Clones share them.
+#[derive(Clone)]
+pub struct CustomKind {
+    definition: Arc<KindDefinition>,
+    served: Vec<Arc<Resource>>,
+    storage: Arc<Resource>,
+}
+
+/// What only the row of a custom kind has.
+pub struct CustomVersion {
+    /// What all versions share.
+    pub definition: Arc<KindDefinition>,
+    /// The printer columns after the name.
+    pub columns: Vec<PrinterColumn>,
+    /// The fields that selectors may use, such as `spec.color`.
+    pub selectable_fields: Vec<String>,
+    /// The fields behind the subresource `scale`.
+    pub scale: Option<ScalePaths>,
+    /// The warning for every request, if the version is deprecated.
+    pub deprecation_warning: Option<String>,
+    /// The schema of the objects.
+    pub schema: Arc<VersionSchema>,
+}
+
+impl CustomKind {
+    /// The kind of an established definition. Without a `compiler`, its rows have names and columns,
+    /// but accept any content.
+    #[must_use]
+    pub fn from_definition(object: &Object, compiler: Option<SchemaCompiler>) -> Option<Self> {
+        let definition = Arc::new(KindDefinition::from_object(object, compiler)?);
+        let mut versions: Vec<&Value> = list(object, &["spec", "versions"]).collect();
+        versions.sort_by_key(|&version| VersionPriority::from_name(text(version, "name")));
+        let is_current = |version: &&Value| version["served"] == true && version["deprecated"] != true;
+        let successor = versions.iter().copied().find(is_current).map(|version| text(version, "name"));
+        let (mut served, mut storage) = (Vec::new(), None);
+        for version in versions {
+            let row = Arc::new(version_row(object, &definition, version, successor)?);
+            if row.version() == definition.storage_version {
+                storage = Some(row.clone());
+            }
+            if version["served"] == true {
+                served.push(row);
+            }
+        }
+        Some(Self { definition, served, storage: storage? })
+    }
+
+    /// What all versions share.
+    #[must_use]
+    pub fn definition(&self) -> &KindDefinition {
+        &self.definition
+    }
+
+    /// The versions that clients can use, the preferred one first.
+    pub fn served(&self) -> impl Iterator<Item = &Arc<Resource>> {
+        self.served.iter()
+    }
+
+    /// The version that objects are written in. It need not be served.
+    #[must_use]
+    pub fn storage(&self) -> &Arc<Resource> {
+        &self.storage
+    }
+}
+
+fn version_row(
+    object: &Object,
+    definition: &Arc<KindDefinition>,
+    version: &Value,
+    successor: Option<&str>,
+) -> Option<Resource> {
+    let accepted = &definition.accepted_names;
+    let names = ResourceNames {
+        group: object.text(&["spec", "group"]).to_owned(),
+        version: text(version, "name").to_owned(),
+        kind: text(accepted, "kind").to_owned(),
+        // The plural decides where objects are stored, so a write to the status must not change it.
+        plural: object.text(&["spec", "names", "plural"]).to_owned(),
+        singular: text(accepted, "singular").to_owned(),
+        short_names: texts(accepted, "shortNames"),
+    };
+    let selectable =
+        items(version, "selectableFields").filter_map(|field| text(field, "jsonPath").strip_prefix('.'));
+    let custom = CustomVersion {
+        definition: definition.clone(),
+        columns: PrinterColumn::from_version(version),
+        selectable_fields: selectable.map(str::to_owned).collect(),
+        scale: ScalePaths::from_subresource(&version["subresources"]["scale"]),
+        deprecation_warning: (version["deprecated"] == true)
+            .then(|| deprecation_warning(&names, version, successor)),
+        schema: definition.schema(&names.version)?.clone(),
+    };
+    let has_status = version["subresources"]["status"].is_object();
+    Some(Resource {
+        names,
+        namespaced: object.text(&["spec", "scope"]) == "Namespaced",
+        subresources: match (has_status, custom.scale.is_some()) {
+            (true, true) => &["status", "scale"],
+            (true, false) => &["status"],
+            (false, true) => &["scale"],
+            (false, false) => &[],
+        },
+        strategy: Box::new(CustomStrategy::new(&custom, has_status)),
+        stored_as: None,
+        custom: Some(custom),
+        inspect: |_| Ok(Default::default()),
+    })
+}
+
+fn deprecation_warning(names: &ResourceNames, version: &Value, successor: Option<&str>) -> String {
+    if let Some(warning) = version["deprecationWarning"].as_str() {
+        return warning.to_owned();
+    }
+    let ResourceNames { group, version, kind, .. } = names;
+    let newer =
+        successor.filter(|name| VersionPriority::from_name(name) < VersionPriority::from_name(version));
+    let advice = newer.map(|name| format!("; use {group}/{name} {kind}")).unwrap_or_default();
+    format!("{group}/{version} {kind} is deprecated{advice}")
+}
+
+fn text<'a>(parent: &'a Value, field: &str) -> &'a str {
+    parent[field].as_str().unwrap_or_default()
+}
+
+fn items<'a>(parent: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+    parent[field].as_array().into_iter().flatten()
+}
+
+fn texts(parent: &Value, field: &str) -> Vec<String> {
+    items(parent, field).filter_map(Value::as_str).map(str::to_owned).collect()
+}

@@ -1,0 +1,88 @@
+//! [`VersionSchema`]: the OpenAPI schema of one version of a custom kind.
+//!
+//! Charts define many kinds that a cluster never uses. So a schema is kept as text, and compiled
+//! when the first object needs it.
+
+use std::any::Any;
+use std::sync::{Arc, OnceLock};
+
+use serde_json::Value;
+use xebec_api::error::FieldError;
+use xebec_api::object::Object;
+
+use super::DerivedValues;
+
+/// A compiled schema. The API server implements it, so that this crate needs no CEL.
+pub trait SchemaRules: Send + Sync {
+    /// Removes the unknown fields outside `metadata`, and returns their paths.
+    fn prune(&self, object: &mut Value) -> Vec<String>;
+
+    /// Sets the defaults.
+    fn apply_defaults(&self, object: &mut Value);
+
+    /// All violations, except in values that `old` has too.
+    fn validate(&self, object: &Value, old: Option<&Value>) -> Vec<FieldError>;
+}
+
+/// Compiles an `openAPIV3Schema`.
+pub type SchemaCompiler = fn(&Value) -> Box<dyn SchemaRules>;
+
+/// The `openAPIV3Schema` of a version.
+pub struct VersionSchema {
+    json: Box<str>,
+    compiler: Option<SchemaCompiler>,
+    rules: OnceLock<Box<dyn SchemaRules>>,
+    derived: DerivedValues,
+}
+
+impl VersionSchema {
+    pub(super) fn new(schema: &Value, compiler: Option<SchemaCompiler>) -> Self {
+        Self {
+            json: schema.to_string().into(),
+            compiler,
+            rules: OnceLock::new(),
+            derived: DerivedValues::default(),
+        }
+    }
+
+    /// Parses the schema. `Null` if the version has none.
+    #[must_use]
+    pub fn to_value(&self) -> Value {
+        serde_json::from_str(&self.json).unwrap_or_default()
+    }
+
+    /// The `T` of this schema. Only the first call runs `derive`.
+    pub fn derived<T: Any + Send + Sync>(&self, derive: impl FnOnce(&Value) -> T) -> Arc<T> {
+        self.derived.get(|| derive(&self.to_value()))
+    }
+
+    /// See [`SchemaRules::prune`].
+    pub fn prune(&self, object: &mut Object) -> Vec<String> {
+        self.rules().map(|rules| edit_as_value(object, |value| rules.prune(value))).unwrap_or_default()
+    }
+
+    pub(super) fn apply_defaults(&self, object: &mut Object) {
+        if let Some(rules) = self.rules() {
+            edit_as_value(object, |value| rules.apply_defaults(value));
+        }
+    }
+
+    pub(super) fn validate(&self, object: &Object, old: Option<&Object>) -> Vec<FieldError> {
+        let Some(rules) = self.rules() else { return Vec::new() };
+        rules.validate(&object.clone().into_value(), old.cloned().map(Object::into_value).as_ref())
+    }
+
+    fn rules(&self) -> Option<&dyn SchemaRules> {
+        let compile = self.compiler?;
+        Some(self.rules.get_or_init(|| compile(&self.to_value())).as_ref())
+    }
+}
+
+fn edit_as_value<T>(object: &mut Object, edit: impl FnOnce(&mut Value) -> T) -> T {
+    let mut value = std::mem::take(object).into_value();
+    let result = edit(&mut value);
+    if let Value::Object(map) = value {
+        *object = Object::from_map(map);
+    }
+    result
+}
