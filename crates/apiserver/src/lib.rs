@@ -27,11 +27,13 @@ mod pipeline;
 pub mod pod_streams;
 mod request;
 pub mod rest;
+mod selection;
 mod server;
 mod settings;
 pub mod store;
 pub mod system_objects;
 mod verbs;
+mod watch_hub;
 
 pub use authentication::request_identity::IdentityObserver;
 pub use authentication::{node_key, service_account};
@@ -45,6 +47,7 @@ pub use request::{
     Binding, DeleteOptions, ListOptions, Page, Patch, Propagation, Verb, WatchEvent, WatchKind, WatchOptions,
     WatchStream,
 };
+pub(crate) use request::{EventBatches, StoredEvent};
 pub use server::ApiServer;
 pub use settings::pod_security_defaults::PodSecurityDefaults;
 pub use settings::{AddressRange, AddressRangeError, ApiServerSettings, ServiceRange, ServiceRangeError};

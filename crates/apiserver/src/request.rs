@@ -9,6 +9,9 @@ use std::time::Duration;
 use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_state::ObjectEntry;
+
+use crate::store::codec;
 
 /// The verbs, as in RBAC rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -109,15 +112,34 @@ pub struct ListOptions {
 
 /// A page of a list.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Page {
+pub struct Page<T = Object> {
     /// The objects, sorted by namespace and name.
-    pub items: Vec<Object>,
+    pub items: Vec<T>,
     /// The revision of all pages.
     pub revision: u64,
     /// The `continue` token of the next page, `""` at the end.
     pub continue_token: String,
     /// The number of objects after this page, 0 if unknown.
     pub remaining: u64,
+}
+
+impl<T> Page<T> {
+    /// The same page with other items.
+    pub(crate) fn with_items<U>(self, items: Vec<U>) -> Page<U> {
+        Page {
+            items,
+            revision: self.revision,
+            continue_token: self.continue_token,
+            remaining: self.remaining,
+        }
+    }
+}
+
+impl Page<ObjectEntry> {
+    pub(crate) fn decode(self) -> Result<Page, ApiError> {
+        let items = self.items.iter().map(codec::decode).collect::<Result<_, _>>()?;
+        Ok(self.with_items(items))
+    }
 }
 
 /// The options of a watch.
@@ -140,7 +162,7 @@ pub struct WatchOptions {
 }
 
 /// The types of watch events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WatchKind {
     /// The object was created, or matches the selectors now.
     Added,
@@ -150,6 +172,18 @@ pub enum WatchKind {
     Deleted,
     /// Only a revision to resume from.
     Bookmark,
+}
+
+impl WatchKind {
+    /// The type as the REST API spells it.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Added => "ADDED",
+            Self::Modified => "MODIFIED",
+            Self::Deleted => "DELETED",
+            Self::Bookmark => "BOOKMARK",
+        }
+    }
 }
 
 /// An event of a watch.
@@ -165,6 +199,21 @@ pub struct WatchEvent {
 
 /// The events of a watch. An error ends the stream.
 pub type WatchStream = futures::stream::BoxStream<'static, Result<WatchEvent, ApiError>>;
+
+/// An event whose object is still bytes, in the requested version. The entry has the event's revision.
+pub(crate) struct StoredEvent {
+    pub(crate) kind: WatchKind,
+    pub(crate) entry: ObjectEntry,
+}
+
+impl StoredEvent {
+    pub(crate) fn decode(self) -> Result<WatchEvent, ApiError> {
+        Ok(WatchEvent { kind: self.kind, object: codec::decode(&self.entry)?, revision: self.entry.revision })
+    }
+}
+
+/// The events of a watch, as many at a time as are ready. An error ends the stream.
+pub(crate) type EventBatches = futures::stream::BoxStream<'static, Result<Vec<StoredEvent>, ApiError>>;
 
 /// The scheduler's decision for a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]

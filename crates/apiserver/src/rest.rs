@@ -13,9 +13,11 @@
 
 mod body;
 mod caller;
+mod cell_type;
 mod compression;
 mod discovery;
 mod health;
+mod list_body;
 mod metrics;
 mod negotiate;
 mod openapi;

@@ -14,6 +14,7 @@ use crate::metrics::{NodeUsage, UsageCache};
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::FlowControl;
 use crate::pod_streams::NodeDialer;
+use crate::watch_hub::WatchHub;
 use crate::{ApiServerSettings, Store};
 
 /// Serves requests from a [`Store`].
@@ -24,6 +25,7 @@ pub struct ApiServer {
     authorizer: Authorizer,
     flow: FlowControl,
     history: RevisionHistory,
+    watch_hub: WatchHub,
     usage_cache: UsageCache,
     token_keys: ArcSwapOption<TokenKeys>,
     dialer: OnceLock<Arc<dyn NodeDialer>>,
@@ -34,6 +36,9 @@ pub struct ApiServer {
 impl ApiServer {
     /// Creates a server on a store. ServiceAccount tokens need keys, either in the settings or set
     /// later by [`ApiServer::set_token_keys`].
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime.
     #[must_use]
     pub fn new(store: Arc<dyn Store>, mut settings: ApiServerSettings) -> Self {
         let flow = FlowControl::new(settings.max_in_flight);
@@ -43,6 +48,7 @@ impl ApiServer {
         let (dialer, usage) = (OnceLock::new(), OnceLock::new());
         let started_at = Instant::now();
         Self {
+            watch_hub: WatchHub::start(store.clone()),
             store,
             settings,
             kinds: Compiled::default(),
@@ -102,6 +108,10 @@ impl ApiServer {
 
     pub(crate) fn compiled_kinds(&self) -> &Compiled<KindRegistry> {
         &self.kinds
+    }
+
+    pub(crate) fn watch_hub(&self) -> &WatchHub {
+        &self.watch_hub
     }
 
     pub(crate) fn usage_cache(&self) -> &UsageCache {

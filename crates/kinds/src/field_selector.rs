@@ -58,6 +58,19 @@ impl FieldSelector {
         Ok(true)
     }
 
+    /// Whether an object matches, by the values that `known` has. `None` if that depends on other fields.
+    pub fn matches_known<'a>(&self, known: impl Fn(&str) -> Option<&'a str>) -> Option<bool> {
+        let mut matches = Some(true);
+        for requirement in &self.requirements {
+            match known(&requirement.field) {
+                Some(found) if (found == requirement.value) != requirement.equal => return Some(false),
+                Some(_) => {}
+                None => matches = None,
+            }
+        }
+        matches
+    }
+
     /// Whether there are no requirements.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -79,8 +79,8 @@ impl State {
     pub fn event_records(&self, resource: &str, after: u64) -> impl Iterator<Item = (u64, Bytes)> {
         // If the ring has dropped events after this revision, begin with the oldest one left.
         let ring = self.rings.get(resource);
-        let events = ring.and_then(|ring| ring.events_after(after.max(ring.floor)).ok()).unwrap_or_default();
-        events.into_iter().map(|event| (event.revision, encode_event(event)))
+        let events = ring.and_then(|ring| ring.events_after(after.max(ring.floor)).ok());
+        events.into_iter().flatten().map(|event| (event.revision, encode_event(event.clone())))
     }
 
     /// Adds the stored events to a state that was read from disk.

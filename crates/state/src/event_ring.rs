@@ -1,6 +1,5 @@
-//! The latest events of one resource, bounded by bytes. A watcher holds only a revision and reads from
-//! here. A slow watcher costs no memory. It gets 410 Gone once the ring has dropped events that it has
-//! not read.
+//! The latest events of one resource, bounded by bytes. A reader holds only a revision, and must list
+//! again once the ring has dropped events that it has not read.
 
 use bytes::Bytes;
 use imbl::Vector;
@@ -73,7 +72,7 @@ impl EventRing {
         self.events.last().map(|event| event.revision)
     }
 
-    pub(crate) fn events_after(&self, revision: u64) -> Result<Vec<Event>, Compacted> {
+    pub(crate) fn events_after(&self, revision: u64) -> Result<impl Iterator<Item = &Event>, Compacted> {
         if revision < self.floor {
             return Err(Compacted { floor: self.floor });
         }
@@ -81,7 +80,8 @@ impl EventRing {
             Ok(found) => found + 1,
             Err(insertion) => insertion,
         };
-        Ok(self.events.skip(start).into_iter().collect())
+        // Splitting the vector would copy whole chunks of events.
+        Ok((start..self.events.len()).map(|index| &self.events[index]))
     }
 }
 

@@ -121,24 +121,32 @@ impl State {
     ///
     /// # Errors
     /// [`Compacted`] if events after `revision` were dropped. The caller must list again.
-    pub fn events_after(&self, resource: &str, revision: u64) -> Result<Vec<Event>, Compacted> {
+    pub fn events<'a>(
+        &'a self,
+        resource: &str,
+        revision: u64,
+    ) -> Result<impl Iterator<Item = &'a Event> + use<'a>, Compacted> {
         if revision < self.floor {
             return Err(Compacted { floor: self.floor });
         }
-        match self.rings.get(resource) {
-            Some(ring) => ring.events_after(revision),
-            None => Ok(Vec::new()),
-        }
+        let events = self.rings.get(resource).map(|ring| ring.events_after(revision)).transpose()?;
+        Ok(events.into_iter().flatten())
     }
 
-    /// Restores the objects of one resource as of an earlier revision, by reverting its events.
-    /// Other resources, the events and the hash keep their present values.
+    /// A copy of [`State::events`].
     ///
     /// # Errors
     /// [`Compacted`] if events after `revision` were dropped.
-    pub fn at_revision(&self, resource: &str, revision: u64) -> Result<Self, Compacted> {
+    pub fn events_after(&self, resource: &str, revision: u64) -> Result<Vec<Event>, Compacted> {
+        Ok(self.events(resource, revision)?.cloned().collect())
+    }
+
+    /// Restores the objects of one resource as of an earlier revision. `events` are all of its events
+    /// since then, oldest first. Other resources, the rings and the hash keep their present values.
+    #[must_use]
+    pub fn reverted<'a>(&self, events: impl DoubleEndedIterator<Item = &'a Event>, revision: u64) -> Self {
         let mut past = self.clone();
-        for event in self.events_after(resource, revision)?.into_iter().rev() {
+        for event in events.rev().cloned() {
             let name = (event.key.namespace, event.key.name);
             let objects = past.objects.entry(event.key.resource).or_default();
             match event.kind {
@@ -148,6 +156,6 @@ impl State {
             };
         }
         past.revision = revision.min(self.revision);
-        Ok(past)
+        past
     }
 }

@@ -181,7 +181,8 @@ proptest! {
             state.apply(transaction, *term).expect("no hash is compared");
         }
         for resource in ["pods", "apps/deployments", "nodes"] {
-            let rewound = state.at_revision(resource, past.revision()).expect("small histories stay in the ring");
+            let events = state.events_after(resource, past.revision()).expect("small histories stay in the ring");
+            let rewound = state.reverted(events.iter(), past.revision());
             prop_assert_eq!(rewound.revision(), past.revision());
             prop_assert!(rewound.list(resource, None).eq(past.list(resource, None)));
         }

@@ -1,17 +1,22 @@
 //! Converts between the messages of `xebec.v1.Resources` and the types of this crate.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_rpc::object;
 use xebec_rpc::v1;
+use xebec_state::ObjectEntry;
 
+use crate::store::{codec, stored_json};
+use crate::watch_hub::shared_results::SharedResults;
 use crate::{
-    ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, Target, WatchEvent,
-    WatchKind, WatchOptions,
+    ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, StoredEvent, Target,
+    WatchEvent, WatchKind, WatchOptions,
 };
 
 /// The target that a request names.
@@ -85,29 +90,46 @@ pub(super) fn response(ctx: &RequestContext, object: &Object, encoding: v1::Enco
     v1::ObjectResponse { object: Some(object::encode(object, encoding)), warnings: ctx.warnings.take() }
 }
 
-pub(super) fn page(page: &Page, row: &Resource, encoding: v1::Encoding) -> v1::ListResponse {
-    v1::ListResponse {
-        items: page.items.iter().map(|item| object::encode(item, encoding)).collect(),
+pub(super) fn page(
+    page: Page<ObjectEntry>,
+    row: &Resource,
+    encoding: v1::Encoding,
+) -> Result<v1::ListResponse, ApiError> {
+    let item = |entry| match encoding {
+        v1::Encoding::Json => Ok(json_object(stored_json::to_bytes(entry))),
+        _ => codec::decode(entry).map(|item| object::encode(&item, encoding)),
+    };
+    Ok(v1::ListResponse {
+        items: page.items.iter().map(item).collect::<Result<_, _>>()?,
         resource_version: page.revision.to_string(),
-        r#continue: page.continue_token.clone(),
+        r#continue: page.continue_token,
         remaining_item_count: page.remaining,
         kind: row.kind().to_owned(),
         api_version: row.api_version(),
-    }
+    })
 }
 
-pub(super) fn event(event: &WatchEvent, encoding: v1::Encoding) -> v1::WatchEvent {
-    let kind = match event.kind {
+pub(super) fn struct_event(event: WatchEvent) -> v1::WatchEvent {
+    event_message(event.kind, object::encode(&event.object, v1::Encoding::Struct), event.revision)
+}
+
+pub(super) fn json_event(event: &StoredEvent, shared: &SharedResults) -> v1::WatchEvent {
+    let Ok(json) = shared.event(event, || Ok::<_, Infallible>(stored_json::to_bytes(&event.entry)));
+    event_message(event.kind, json_object(json), event.entry.revision)
+}
+
+fn json_object(json: Bytes) -> v1::Object {
+    v1::Object { body: Some(v1::object::Body::Json(json)) }
+}
+
+fn event_message(kind: WatchKind, object: v1::Object, revision: u64) -> v1::WatchEvent {
+    let kind = match kind {
         WatchKind::Added => v1::watch_event::Type::Added,
         WatchKind::Modified => v1::watch_event::Type::Modified,
         WatchKind::Deleted => v1::watch_event::Type::Deleted,
         WatchKind::Bookmark => v1::watch_event::Type::Bookmark,
     };
-    v1::WatchEvent {
-        r#type: kind.into(),
-        object: Some(object::encode(&event.object, encoding)),
-        resource_version: event.revision.to_string(),
-    }
+    v1::WatchEvent { r#type: kind.into(), object: Some(object), resource_version: revision.to_string() }
 }
 
 pub(super) fn info(row: &Resource) -> v1::ResourceInfo {

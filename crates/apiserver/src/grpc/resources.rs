@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use tonic::{Request, Response, Status};
 use xebec_api::error::ApiError;
 use xebec_rpc::error::to_status;
@@ -45,19 +45,23 @@ impl ResourcesService {
     async fn list_objects(&self, request: Request<v1::ListRequest>) -> Result<v1::ListResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         let target = convert::target(&self.server, request.target.clone()).await?;
-        let page = self.server.list(&ctx, &target, &convert::list_options(&request)).await?;
-        Ok(convert::page(&page, &target.row, request.encoding()))
+        let page = self.server.list_stored(&ctx, &target, &convert::list_options(&request)).await?;
+        convert::page(page, &target.row, request.encoding())
     }
 
     async fn watch_objects(&self, request: Request<v1::WatchRequest>) -> Result<EventStream, ApiError> {
         let (ctx, request) = self.open(request)?;
         let target = convert::target(&self.server, request.target.clone()).await?;
-        let events = self.server.watch(&ctx, &target, &convert::watch_options(&request)).await?;
-        let encoding = request.encoding();
-        Ok(Box::pin(events.map(move |event| match event {
-            Ok(event) => Ok(convert::event(&event, encoding)),
-            Err(error) => Err(to_status(&error)),
-        })))
+        let options = convert::watch_options(&request);
+        let events = if request.encoding() == v1::Encoding::Json {
+            let batches = self.server.watch_stored(&ctx, &target, &options).await?;
+            let shared = self.server.watch_hub().results.join(&target.row, "gRPC");
+            let events = batches.map_ok(|batch| stream::iter(batch).map(Ok::<_, ApiError>)).try_flatten();
+            events.map_ok(move |event| convert::json_event(&event, &shared)).boxed()
+        } else {
+            self.server.watch(&ctx, &target, &options).await?.map_ok(convert::struct_event).boxed()
+        };
+        Ok(Box::pin(events.map_err(|error| to_status(&error))))
     }
 
     async fn create_object(

@@ -3,34 +3,50 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 
-/// A position in a list.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// How long the tokens of a list are valid after its first page.
+pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(5);
+
+/// A position in a list. Masters of version 0.1.0 write only the revision, namespace and name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ContinueToken {
     /// `None` to continue at the current revision, after the original one expired.
+    #[serde(rename = "rv")]
     pub(crate) revision: Option<u64>,
+    #[serde(rename = "ns")]
     pub(crate) namespace: String,
     pub(crate) name: String,
+    /// The time of the first page, in Unix seconds.
+    #[serde(rename = "at")]
+    pub(crate) started_at: Option<i64>,
+    /// The number of objects after this position, so that only the first page counts them.
+    #[serde(rename = "left")]
+    pub(crate) remaining: Option<u64>,
 }
 
 impl ContinueToken {
     pub(crate) fn encode(&self) -> String {
-        let value = json!({"v": 1, "rv": self.revision, "ns": self.namespace, "name": self.name});
+        let mut value = json!(self);
+        value["v"] = 1.into();
         URL_SAFE_NO_PAD.encode(value.to_string())
     }
 
     pub(crate) fn decode(text: &str) -> Result<Self, ApiError> {
         let parse = || {
             let value: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
-            let part = |key: &str| Some(value.get(key)?.as_str()?.to_owned());
             (value.get("v")? == 1).then_some(())?;
-            let revision = value.get("rv").and_then(Value::as_u64);
-            Some(Self { revision, namespace: part("ns")?, name: part("name")? })
+            serde_json::from_value(value).ok()
         };
         let message = "continue: invalid token";
         parse().ok_or_else(|| ApiError::new(Reason::BadRequest, message))
+    }
+
+    pub(crate) fn is_too_old(&self, now: Timestamp) -> bool {
+        self.started_at.is_some_and(|at| now.as_second().saturating_sub(at) >= LIFETIME.as_secs())
     }
 
     /// The error 410, with a token that continues at the current revision.
@@ -39,7 +55,7 @@ impl ContinueToken {
                        can start a new list without the continue parameter, or use the continue token in \
                        this response to retrieve the remainder of the results at the current revision.";
         let mut error = ApiError::new(Reason::Expired, message);
-        let next = Self { revision: None, ..self }.encode();
+        let next = Self { revision: None, started_at: None, remaining: None, ..self }.encode();
         error.details.insert("continue".into(), next.into());
         error
     }
@@ -50,10 +66,17 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
+    #[test]
+    fn tokens_of_released_masters_are_valid() {
+        let text = URL_SAFE_NO_PAD.encode(r#"{"name":"b","ns":"a","rv":7,"v":1}"#);
+        let token = ContinueToken::decode(&text).expect("a token");
+        assert_eq!((token.revision, token.is_too_old(Timestamp::MAX)), (Some(7), false));
+    }
+
     proptest! {
         #[test]
         fn continue_tokens_round_trip(revision in any::<Option<u64>>(), namespace in "[a-z]{0,5}", name in ".{0,9}") {
-            let token = ContinueToken { revision, namespace, name };
+            let token = ContinueToken { revision, namespace, name, started_at: Some(1), remaining: Some(2) };
             prop_assert_eq!(ContinueToken::decode(&token.encode()), Ok(token));
         }
 

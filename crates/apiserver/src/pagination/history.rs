@@ -6,11 +6,11 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use xebec_state::State;
 
-/// How long a `continue` token is valid.
-const LIFETIME: SignedDuration = SignedDuration::from_mins(5);
+use super::continue_token::LIFETIME;
+
 /// The maximum number of revisions that are kept.
 const MAX_REVISIONS: usize = 64;
 

@@ -1,8 +1,9 @@
 //! Compresses large responses with gzip if the client accepts it. Small responses are sent as they
 //! are, as in Kubernetes.
 
-use std::io::Write as _;
+use std::io::{self, Write as _};
 
+use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use http::HeaderMap;
@@ -29,6 +30,19 @@ pub(super) fn compressed(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::with_capacity(bytes.len() / 4), Compression::fast());
     encoder.write_all(bytes).ok()?;
     encoder.finish().ok()
+}
+
+/// Compresses a response chunk by chunk.
+pub(super) fn compressed_chunks(
+    mut chunks: impl Iterator<Item = io::Result<Bytes>>,
+) -> impl Iterator<Item = io::Result<Bytes>> {
+    let mut encoder = Some(GzEncoder::new(Vec::new(), Compression::fast()));
+    std::iter::from_fn(move || {
+        let Some(chunk) = chunks.next() else { return Some(encoder.take()?.finish().map(Bytes::from)) };
+        let encoder = encoder.as_mut()?;
+        let written = chunk.and_then(|chunk| encoder.write_all(&chunk));
+        Some(written.map(|()| std::mem::take(encoder.get_mut()).into()))
+    })
 }
 
 #[cfg(test)]

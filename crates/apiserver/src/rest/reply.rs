@@ -1,9 +1,13 @@
 //! Encodes responses as JSON or YAML, and errors as a Kubernetes `Status` with its HTTP code. JSON
 //! is indented for interactive clients.
 
+use std::io;
+
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use bytes::Bytes;
+use futures::{FutureExt, StreamExt, stream};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, USER_AGENT, VARY};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
@@ -12,6 +16,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_schema::text_format::yaml;
 
 use super::compression;
+use super::list_body::ListBody;
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use crate::Warnings;
@@ -79,15 +84,25 @@ impl Reply {
     fn bytes_response(&self, code: StatusCode, content_type: &'static str, bytes: Vec<u8>) -> Response {
         let compressed_bytes = if self.gzip { compression::compressed(&bytes) } else { None };
         let is_compressed = compressed_bytes.is_some();
-        let mut response = Response::new(Body::from(compressed_bytes.unwrap_or(bytes)));
-        *response.status_mut() = code;
-        let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-        if is_compressed {
-            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-            headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
+        build_response(code, content_type, Body::from(compressed_bytes.unwrap_or(bytes)), is_compressed)
+    }
+
+    /// The response with a list. Only compact JSON is sent while it is written.
+    pub(super) fn send_list(&self, mut list: ListBody) -> Result<Response, ApiError> {
+        if self.pretty || self.media != MediaType::Json {
+            return Ok(self.send(StatusCode::OK, &list.into_value()?));
         }
-        response
+        let first = list.next().transpose()?.unwrap_or_default();
+        if list.is_finished() {
+            return Ok(self.bytes_response(StatusCode::OK, "application/json", first.into()));
+        }
+        let chunks = std::iter::once(Ok(first)).chain(list.map(|chunk| chunk.map_err(io::Error::other)));
+        let body = if self.gzip {
+            chunked_body(compression::compressed_chunks(chunks))
+        } else {
+            chunked_body(chunks)
+        };
+        Ok(build_response(StatusCode::OK, "application/json", body, self.gzip))
     }
 
     fn json<T: Serialize>(&self, value: &T) -> Vec<u8> {
@@ -96,6 +111,23 @@ impl Reply {
         bytes.push(b'\n');
         bytes
     }
+}
+
+fn build_response(code: StatusCode, content_type: &'static str, body: Body, is_compressed: bool) -> Response {
+    let mut response = Response::new(body);
+    *response.status_mut() = code;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    if is_compressed {
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
+    }
+    response
+}
+
+/// Other requests run between the chunks.
+fn chunked_body(chunks: impl Iterator<Item = io::Result<Bytes>> + Send + 'static) -> Body {
+    Body::from_stream(stream::iter(chunks).then(|chunk| tokio::task::yield_now().map(|()| chunk)))
 }
 
 /// The `Status` of an error. The metadata contains the `continue` token of an expired list.

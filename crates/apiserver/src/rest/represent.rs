@@ -3,11 +3,15 @@
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_state::ObjectEntry;
 
 use super::negotiate::ObjectForm;
-use super::table_response::{IncludeObject, Table};
-use crate::{Page, Target};
+use super::table_response::{self, IncludeObject, Table};
+use crate::store::codec;
+use crate::store::stored_json::{self, TypeFields};
+use crate::{Page, StoredEvent, Target, WatchKind};
 
 /// The representation of objects in a response.
 #[derive(Clone, Copy, Debug)]
@@ -37,74 +41,85 @@ impl Representation {
         }
     }
 
-    /// Encodes the object of a watch event. Only the `first` Table of a watch has column definitions.
-    pub(super) fn event(&self, target: &Target, object: Object, first: bool, bookmark: bool) -> Value {
-        let ObjectForm::Table(version) = self.form else { return self.object(target, object) };
-        let mut table = Table::new(&target.row, version, first);
-        table.set_version(object.resource_version());
-        if !bookmark {
-            table.push(&target.row, object, self.include, self.now);
-        }
-        json!(table)
-    }
-
-    /// Encodes a page of a list.
-    pub(super) fn page(&self, target: &Target, page: Page) -> PageView {
-        let row = &target.row;
-        let metadata = list_metadata(&page);
+    /// Appends the object of a watch event. Only the first Table of a watch has column definitions.
+    pub(super) fn write_event(
+        &self,
+        out: &mut Vec<u8>,
+        target: &Target,
+        event: &StoredEvent,
+        is_first: bool,
+    ) -> Result<(), ApiError> {
         match self.form {
+            ObjectForm::Whole => stored_json::write_object(out, &event.entry, TypeFields::Keep),
+            ObjectForm::Metadata(version) => stored_json::write_partial_object(out, &event.entry, version),
             ObjectForm::Table(version) => {
-                let mut table = Table::new(row, version, true);
-                table.metadata = metadata;
-                page.items.into_iter().for_each(|item| table.push(row, item, self.include, self.now));
-                PageView::Table(table)
-            }
-            ObjectForm::Metadata(version) => {
-                let items = page.items.iter().map(|item| metadata_only(item, version)).collect();
-                PageView::ObjectList(ObjectList::new(
-                    "PartialObjectMetadataList".into(),
-                    version.into(),
-                    metadata,
-                    items,
-                ))
-            }
-            ObjectForm::Whole => {
-                let items = page.items.into_iter().map(without_type).collect();
-                PageView::ObjectList(ObjectList::new(
-                    format!("{}List", row.kind()),
-                    row.api_version(),
-                    metadata,
-                    items,
-                ))
+                let object = codec::decode(&event.entry)?;
+                let mut table = Table::new(&target.row, version, is_first);
+                table.set_version(object.resource_version());
+                if event.kind != WatchKind::Bookmark {
+                    table.push(&target.row, object, self.include, self.now);
+                } else if object.annotations().next().is_some() {
+                    // Only a row can carry the annotation that ends the initial events.
+                    table.push(&target.row, object, IncludeObject::Metadata, self.now);
+                }
+                write_json(out, &table);
             }
         }
+        Ok(())
+    }
+
+    /// The fields of a list apart from its items, and the key of the items.
+    pub(super) fn list_head(
+        &self,
+        target: &Target,
+        page: &Page<ObjectEntry>,
+    ) -> (Map<String, Value>, &'static str) {
+        let mut head = Map::new();
+        let (kind, version, items_key) = match self.form {
+            ObjectForm::Whole => (target.row.list_kind(), target.row.api_version(), "items"),
+            ObjectForm::Metadata(version) => ("PartialObjectMetadataList".into(), version.into(), "items"),
+            ObjectForm::Table(version) => {
+                head.insert("columnDefinitions".into(), table_response::columns(&target.row).into());
+                ("Table".into(), version.into(), "rows")
+            }
+        };
+        head.insert("kind".into(), kind.into());
+        head.insert("apiVersion".into(), version.into());
+        head.insert("metadata".into(), list_metadata(page).into());
+        (head, items_key)
+    }
+
+    /// Appends an item of a list.
+    pub(super) fn write_item(
+        &self,
+        out: &mut Vec<u8>,
+        target: &Target,
+        entry: &ObjectEntry,
+    ) -> Result<(), ApiError> {
+        match self.form {
+            ObjectForm::Whole => {
+                let type_fields =
+                    if target.row.custom.is_some() { TypeFields::Keep } else { TypeFields::Omit };
+                stored_json::write_object(out, entry, type_fields);
+            }
+            ObjectForm::Metadata(version) => stored_json::write_partial_object(out, entry, version),
+            ObjectForm::Table(version) => {
+                let object = codec::decode(entry)?;
+                write_json(
+                    out,
+                    &table_response::table_row(&target.row, object, version, self.include, self.now),
+                );
+            }
+        }
+        Ok(())
     }
 }
 
-/// A list as it is serialized.
-#[derive(Serialize)]
-#[serde(untagged)]
-pub(super) enum PageView {
-    Table(Table),
-    ObjectList(ObjectList),
+fn write_json(out: &mut Vec<u8>, value: &impl Serialize) {
+    serde_json::to_writer(out, value).expect("responses have only string keys");
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct ObjectList {
-    kind: String,
-    api_version: String,
-    metadata: Map<String, Value>,
-    items: Vec<Value>,
-}
-
-impl ObjectList {
-    fn new(kind: String, api_version: String, metadata: Map<String, Value>, items: Vec<Value>) -> Self {
-        Self { kind, api_version, metadata, items }
-    }
-}
-
-fn list_metadata(page: &Page) -> Map<String, Value> {
+fn list_metadata(page: &Page<ObjectEntry>) -> Map<String, Value> {
     let mut metadata = Map::new();
     metadata.insert("resourceVersion".into(), page.revision.to_string().into());
     if !page.continue_token.is_empty() {
@@ -119,12 +134,4 @@ fn list_metadata(page: &Page) -> Map<String, Value> {
 pub(super) fn metadata_only(object: &Object, version: &str) -> Value {
     let metadata = object.as_map().get("metadata").cloned().unwrap_or_default();
     json!({"kind": "PartialObjectMetadata", "apiVersion": version, "metadata": metadata})
-}
-
-/// The items of a list do not repeat `apiVersion` and `kind`.
-fn without_type(mut object: Object) -> Value {
-    let map = object.as_map_mut();
-    map.remove("kind");
-    map.remove("apiVersion");
-    object.into_value()
 }

@@ -13,11 +13,13 @@ use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
 use super::body::{self, RawBody, unsupported};
+use super::list_body::ListBody;
 use super::path::{self, ResourcePath};
 use super::represent::Representation;
 use super::streams::{self, StreamRequest};
 use super::table_response::IncludeObject;
-use super::{Query, Reply, RestApi, negotiate, options, reply, watch};
+use super::watch::EventEncoder;
+use super::{Query, Reply, RestApi, negotiate, options, reply};
 use crate::pipeline::decode::{self, BodyKind};
 use crate::{ApiServer, DeleteOptions, Patch, RequestContext, Target, Verb};
 
@@ -119,17 +121,14 @@ impl ResourceRequest {
     }
 
     async fn list(self) -> Result<Response, ApiError> {
-        let page = self.server.list(&self.ctx, &self.target, &options::list(&self.query)?).await?;
-        Ok(self.reply.send(StatusCode::OK, &self.representation.page(&self.target, page)))
+        let page = self.server.list_stored(&self.ctx, &self.target, &options::list(&self.query)?).await?;
+        self.reply.send_list(ListBody::new(self.target, self.representation, page))
     }
 
     async fn watch(self) -> Result<Response, ApiError> {
         let options = options::watch(&self.query)?;
-        let opened = self.server.watch(&self.ctx, &self.target, &options).await;
-        let (server, representation) = (self.server, self.representation);
-        let representation =
-            move || Representation { now: server.settings().clock.now().as_second(), ..representation };
-        watch::respond(opened, self.target, representation)
+        let opened = self.server.watch_stored(&self.ctx, &self.target, &options).await;
+        EventEncoder::new(self.server, self.target, self.representation).respond(opened)
     }
 
     async fn create(self, request: Request) -> Result<Response, ApiError> {
@@ -178,7 +177,7 @@ impl ResourceRequest {
     async fn delete_collection(self, request: Request) -> Result<Response, ApiError> {
         let (selection, requested) = (options::list(&self.query)?, self.delete_options(request));
         let page = self.server.delete_collection(&self.ctx, &self.target, &selection, requested).await?;
-        Ok(self.reply.send(StatusCode::OK, &self.representation.page(&self.target, page)))
+        self.reply.send_list(ListBody::new(self.target, self.representation, page))
     }
 
     async fn receive(&self, request: Request) -> Result<RawBody, ApiError> {

@@ -1,12 +1,16 @@
 //! `meta.k8s.io` Tables: the printer columns of a kind, as `kubectl get` shows them.
 
+use std::iter::once;
+
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_kinds::custom::PrinterColumn;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;
 
+use super::cell_type::CellType;
 use super::query::Query;
 use super::represent::metadata_only;
 use crate::request::option_parsing::invalid;
@@ -44,7 +48,7 @@ impl IncludeObject {
 pub(super) struct Table {
     kind: &'static str,
     api_version: &'static str,
-    pub(super) metadata: Map<String, Value>,
+    metadata: Map<String, Value>,
     column_definitions: Vec<Value>,
     rows: Vec<Value>,
 }
@@ -63,26 +67,58 @@ impl Table {
     }
 
     pub(super) fn push(&mut self, row: &Resource, object: Object, include: IncludeObject, now: i64) {
-        let cells = table_view::cells(row, &object, true, false, now);
-        let object = match include {
-            IncludeObject::None => Value::Null,
-            IncludeObject::Metadata => metadata_only(&object, self.api_version),
-            IncludeObject::Object => object.into_value(),
-        };
-        self.rows.push(json!({"cells": cells, "object": object}));
+        self.rows.push(table_row(row, object, self.api_version, include, now));
     }
 }
 
+/// The row of an object in a Table of this `apiVersion`.
+pub(super) fn table_row(
+    row: &Resource,
+    object: Object,
+    api_version: &str,
+    include: IncludeObject,
+    now: i64,
+) -> Value {
+    let cells = cells(row, &object, now);
+    let object = match include {
+        IncludeObject::None => Value::Null,
+        IncludeObject::Metadata => metadata_only(&object, api_version),
+        IncludeObject::Object => object.into_value(),
+    };
+    Value::from_iter([("cells", cells), ("object", object)])
+}
+
+fn cells(row: &Resource, object: &Object, now: i64) -> Value {
+    if let Some(custom) = &row.custom {
+        let cells = custom.columns.iter().map(|column| column.cell(object, now));
+        return once(object.name().into()).chain(cells).collect();
+    }
+    let texts = table_view::cells(row, object, true, false, now);
+    let columns = table_view::headers(row, true, false).into_iter().zip(texts);
+    columns.map(|(header, text)| CellType::for_column(row.kind(), header).cell(text)).collect()
+}
+
 /// The columns of a kind. The columns of `-o wide` have priority 1.
-fn columns(row: &Resource) -> Vec<Value> {
+pub(super) fn columns(row: &Resource) -> Vec<Value> {
+    if let Some(custom) = &row.custom {
+        let name =
+            json!({"name": "Name", "type": "string", "format": "name", "description": "", "priority": 0});
+        return once(name).chain(custom.columns.iter().map(custom_column)).collect();
+    }
     let narrow = table_view::headers(row, false, false).len();
     let headers = table_view::headers(row, true, false);
     let columns = headers.iter().enumerate().map(|(index, header)| {
         let format = if *header == "NAME" { "name" } else { "" };
         let priority = i32::from(index >= narrow);
-        json!({"name": title(header), "type": "string", "format": format, "description": "", "priority": priority})
+        let cell_type = CellType::for_column(row.kind(), header).as_str();
+        json!({"name": title(header), "type": cell_type, "format": format, "description": "", "priority": priority})
     });
     columns.collect()
+}
+
+fn custom_column(column: &PrinterColumn) -> Value {
+    let PrinterColumn { name, cell_type, format, description, priority, .. } = column;
+    json!({"name": name, "type": cell_type, "format": format, "description": description, "priority": priority})
 }
 
 /// Converts `UP-TO-DATE` to `Up-to-date` and `CLUSTER-IP` to `Cluster-IP`. Clients convert them back to

@@ -2,66 +2,92 @@
 //! started is sent as the last event.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use futures::{Stream, StreamExt};
-use http::StatusCode;
+use futures::{StreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 
+use super::negotiate::ObjectForm;
 use super::reply;
 use super::represent::Representation;
-use crate::{Target, WatchEvent, WatchKind, WatchStream};
+use crate::store::stored_json::MAX_ADDED_BYTES;
+use crate::watch_hub::shared_results::SharedResults;
+use crate::{ApiServer, EventBatches, StoredEvent, Target};
 
-/// The response to a watch. An expired revision is reported as an event in the stream, where clients
-/// expect it.
-pub(super) fn respond(
-    opened: Result<WatchStream, ApiError>,
+/// Encodes the events of one watch.
+pub(super) struct EventEncoder {
+    server: Arc<ApiServer>,
     target: Target,
-    representation: impl Fn() -> Representation + Send + 'static,
-) -> Result<Response, ApiError> {
-    let body = match opened {
-        Ok(events) => Body::from_stream(lines(events, target, representation)),
-        Err(error) if error.reason == Reason::Expired => Body::from(line("ERROR", &reply::status(&error))),
-        Err(error) => return Err(error),
-    };
-    let mut response = Response::new(body);
-    *response.status_mut() = StatusCode::OK;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    Ok(response)
+    representation: Representation,
+    shared: SharedResults,
+    is_first: bool,
 }
 
-fn lines(
-    events: WatchStream,
-    target: Target,
-    representation: impl Fn() -> Representation + Send + 'static,
-) -> impl Stream<Item = Result<Bytes, Infallible>> + Send {
-    let mut first = true;
-    events.map(move |event| {
-        let line = match event {
-            Ok(event) => event_line(event, &target, &representation(), std::mem::take(&mut first)),
-            Err(error) => line("ERROR", &reply::status(&error)),
+impl EventEncoder {
+    pub(super) fn new(server: Arc<ApiServer>, target: Target, representation: Representation) -> Self {
+        let shared = server.watch_hub().results.join(&target.row, &format!("{:?}", representation.form));
+        Self { server, target, representation, shared, is_first: true }
+    }
+
+    /// The response to a watch. An expired revision is reported as an event in the stream, where clients
+    /// expect it.
+    pub(super) fn respond(self, opened: Result<EventBatches, ApiError>) -> Result<Response, ApiError> {
+        let body = match opened {
+            Ok(batches) => self.into_body(batches),
+            Err(error) if error.reason == Reason::Expired => Body::from(self.error_frame(&error)),
+            Err(error) => return Err(error),
         };
-        Ok(line)
-    })
-}
+        let mut response = Response::new(body);
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        Ok(response)
+    }
 
-fn event_line(event: WatchEvent, target: &Target, representation: &Representation, first: bool) -> Bytes {
-    let bookmark = event.kind == WatchKind::Bookmark;
-    let kind = match event.kind {
-        WatchKind::Added => "ADDED",
-        WatchKind::Modified => "MODIFIED",
-        WatchKind::Deleted => "DELETED",
-        WatchKind::Bookmark => "BOOKMARK",
-    };
-    line(kind, &representation.event(target, event.object, first, bookmark))
-}
+    fn into_body(self, batches: EventBatches) -> Body {
+        let chunks = stream::unfold(Some((self, batches)), |open| async move {
+            let (mut encoder, mut batches) = open?;
+            Some(match batches.next().await?.and_then(|batch| encoder.chunk(&batch)) {
+                Ok(chunk) => (chunk, Some((encoder, batches))),
+                Err(error) => (encoder.error_frame(&error), None),
+            })
+        });
+        Body::from_stream(chunks.map(Ok::<_, Infallible>))
+    }
 
-fn line(kind: &str, object: &Value) -> Bytes {
-    let mut text = json!({"type": kind, "object": object}).to_string();
-    text.push('\n');
-    text.into()
+    /// A batch is one chunk, so that it takes one write to the socket.
+    fn chunk(&mut self, batch: &[StoredEvent]) -> Result<Bytes, ApiError> {
+        if let [event] = batch {
+            return self.next_frame(event);
+        }
+        let frames = batch.iter().map(|event| self.next_frame(event)).collect::<Result<Vec<_>, _>>()?;
+        Ok(frames.concat().into())
+    }
+
+    fn next_frame(&mut self, event: &StoredEvent) -> Result<Bytes, ApiError> {
+        let is_first = std::mem::take(&mut self.is_first);
+        // A Table has ages, and columns only in the first event, so no other watcher can use it.
+        if matches!(self.representation.form, ObjectForm::Table(_)) {
+            self.representation.now = self.server.settings().clock.now().as_second();
+            return self.frame(event, is_first);
+        }
+        self.shared.event(event, || self.frame(event, is_first))
+    }
+
+    fn frame(&self, event: &StoredEvent, is_first: bool) -> Result<Bytes, ApiError> {
+        let mut line = format!(r#"{{"type":"{}","object":"#, event.kind.as_str()).into_bytes();
+        if self.representation.form == ObjectForm::Whole {
+            line.reserve(event.entry.value.len() + MAX_ADDED_BYTES);
+        }
+        self.representation.write_event(&mut line, &self.target, event, is_first)?;
+        line.extend_from_slice(b"}\n");
+        Ok(line.into())
+    }
+
+    fn error_frame(&self, error: &ApiError) -> Bytes {
+        format!("{}\n", json!({"type": "ERROR", "object": reply::status(error)})).into()
+    }
 }

@@ -60,6 +60,31 @@ async fn selectors_do_not_shorten_pages() {
     assert_eq!(error.reason, Reason::BadRequest);
 }
 
+fn same_clock(fixture: &FakeApiServer) -> ApiServerSettings {
+    ApiServerSettings { clock: fixture.clock.clone(), ..ApiServerSettings::default() }
+}
+
+#[tokio::test]
+async fn a_token_in_use_expires_after_five_minutes_even_in_an_idle_cluster() {
+    let (FakeApiServer { server, clock, .. }, collection) =
+        (FakeApiServer::new().await, target("configmaps", ""));
+    for name in ["a", "b", "c"] {
+        server.create(&admin(), &collection, config_map(name, "1")).await.expect("created");
+    }
+    let page = async |token: &str| {
+        let options = ListOptions { limit: 1, continue_token: token.into(), ..ListOptions::default() };
+        server.list(&admin(), &collection, &options).await
+    };
+    let first = page("").await.expect("a page");
+    clock.advance(299);
+    page(&first.continue_token).await.expect("still valid");
+    clock.advance(1);
+    let error = page(&first.continue_token).await.expect_err("expired");
+    let second = page(error.details["continue"].as_str().expect("a token")).await.expect("a page");
+    assert_eq!((second.items[0].name(), second.remaining, second.revision), ("b", 1, first.revision + 1));
+    assert_eq!(page(&second.continue_token).await.expect("a page").revision, second.revision);
+}
+
 /// Lists the first two of three objects, then creates a fourth and changes one.
 async fn list_first_page(fixture: &FakeApiServer) -> ListOptions {
     let (server, collection) = (&fixture.server, target("configmaps", ""));
@@ -77,7 +102,7 @@ async fn list_first_page(fixture: &FakeApiServer) -> ListOptions {
 async fn other_masters_continue_at_the_same_revision() {
     let fixture = FakeApiServer::new().await;
     let options = list_first_page(&fixture).await;
-    let other = ApiServer::new(fixture.store.clone(), ApiServerSettings::default());
+    let other = ApiServer::new(fixture.store.clone(), same_clock(&fixture));
     let rest = other.list(&admin(), &target("configmaps", ""), &options).await.expect("a page");
     let seen: Vec<_> = rest.items.iter().map(|item| (item.name(), item.text(&["data", "key"]))).collect();
     assert_eq!((seen, rest.continue_token.as_str()), (vec![("c", "1")], ""));
@@ -88,13 +113,13 @@ async fn expired_continue_tokens_return_a_new_one() {
     let fixture = FakeApiServer::new().await;
     let (server, collection) = (&fixture.server, target("configmaps", ""));
     let options = list_first_page(&fixture).await;
-    // The state is no longer kept, and too many events have happened to undo them.
-    fixture.clock.advance(301);
+    // A master that starts later has neither the state nor the events to undo.
     for number in 0..6 {
         let mut large = config_map(&format!("z{number}"), "1");
         large.set(&["data", "large"], "x".repeat(900_000));
         server.create(&admin(), &collection, large).await.expect("created");
     }
+    let server = ApiServer::new(fixture.store.clone(), same_clock(&fixture));
     let error = server.list(&admin(), &collection, &options).await.expect_err("it is too old");
     assert_eq!(error.reason, Reason::Expired);
     let next = error.details["continue"].as_str().expect("a continue token").to_owned();
@@ -195,6 +220,8 @@ async fn unavailable_revisions_have_distinct_errors() {
         large.set(&["data", "key"], "x".repeat(900_000));
         api.create("configmaps", large).await;
     }
+    assert_eq!(events(&api, &collection, "", start).await.len(), 10);
+    tokio::time::sleep(Duration::from_secs(331)).await;
     let old = WatchOptions { resource_version: start.to_string(), ..WatchOptions::default() };
     let error = api.0.watch(&admin(), &collection, &old).await.err().expect("too old");
     assert_eq!(error.reason, Reason::Expired);

@@ -3,6 +3,7 @@
 mod access;
 mod bodies;
 mod discovery;
+mod large_lists;
 mod matrix;
 mod metadata;
 mod metrics;

@@ -3,11 +3,12 @@
 
 use futures::future::try_join_all;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_state::ObjectEntry;
 
-use super::list::{self, ObjectFilter};
 use super::method_not_allowed;
 use crate::pipeline::Selectors;
+use crate::selection::object_filter::ObjectFilter;
+use crate::store::codec;
 use crate::{ApiServer, DeleteOptions, ListOptions, Page, RequestContext, Target, Verb};
 
 /// The number of concurrent deletes. They can share entries of the Raft log.
@@ -25,7 +26,7 @@ impl ApiServer {
         target: &Target,
         selection: &ListOptions,
         requested: impl Future<Output = Result<(DeleteOptions, bool), ApiError>>,
-    ) -> Result<Page, ApiError> {
+    ) -> Result<Page<ObjectEntry>, ApiError> {
         let selectors = Selectors { field: &selection.field_selector };
         let requested = async {
             target.check_scope(true)?;
@@ -39,7 +40,7 @@ impl ApiServer {
         let handler = move |(matcher, (options, dry_run)): (ObjectFilter, (DeleteOptions, bool))| async move {
             let ctx = &RequestContext { dry_run, ..ctx.clone() };
             self.barrier().await?;
-            let page = list::page(&self.state(), target, &matcher, None, selection.limit)?;
+            let page = self.read_page(&self.state(), &matcher, None, selection.limit).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for batch in page.items.chunks(MAX_CONCURRENT_DELETES) {
                 let deletes: Vec<_> =
@@ -55,13 +56,17 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        item: &Object,
+        entry: &ObjectEntry,
         options: &DeleteOptions,
-    ) -> Result<Option<Object>, ApiError> {
+    ) -> Result<Option<ObjectEntry>, ApiError> {
+        let item = codec::decode(entry)?;
         let target = Target::object(&target.row, item.namespace(), item.name());
         let options = DeleteOptions { uid: Some(item.uid().to_owned()), ..options.clone() };
         match self.delete_object(ctx, &target, &options).await {
-            Ok(object) => Ok(Some(object)),
+            Ok(object) => {
+                let revision = object.resource_version().parse().unwrap_or(entry.revision);
+                Ok(Some(ObjectEntry { value: codec::encode(&object), revision }))
+            }
             Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(None),
             Err(error) => Err(error),
         }

@@ -3,18 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::sync::watch::error::RecvError;
 use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
-use xebec_kinds::field_selector::FieldSelector;
-use xebec_state::State;
+use xebec_state::{ObjectEntry, State};
 
-use super::{method_not_allowed, stored_form};
+use super::method_not_allowed;
 use crate::pagination::continue_token::ContinueToken;
+use crate::pagination::expiry_marker;
 use crate::pipeline::Selectors;
-use crate::store::codec;
+use crate::selection::object_filter::ObjectFilter;
+use crate::selection::object_scan::ObjectScan;
 use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb};
 
 /// How long a read waits for a revision that this master has not applied yet.
@@ -31,21 +29,84 @@ impl ApiServer {
         target: &Target,
         options: &ListOptions,
     ) -> Result<Page, ApiError> {
+        self.list_stored(ctx, target, options).await?.decode()
+    }
+
+    /// Like [`ApiServer::list`], but the objects stay bytes, which they share with the state.
+    pub(crate) async fn list_stored(
+        &self,
+        ctx: &RequestContext,
+        target: &Target,
+        options: &ListOptions,
+    ) -> Result<Page<ObjectEntry>, ApiError> {
         let selectors = Selectors { field: &options.field_selector };
         let handler = async {
             target.check_scope(false)?;
             if !target.subresource.is_empty() {
                 return Err(method_not_allowed(target, "list"));
             }
-            let matcher = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
+            let filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
             let (state, after) = self.start_position(target, options).await?;
-            let page = page(&state, target, &matcher, after.as_ref(), options.limit)?;
+            let page = self.read_page(&state, &filter, after.as_ref(), options.limit).await?;
             if !page.continue_token.is_empty() {
                 self.history().keep(self.settings().clock.now(), &state);
             }
             Ok(page)
         };
         self.run(ctx, Verb::List, target, selectors, handler).await
+    }
+
+    /// Up to `limit` matching objects after a position, or all for 0.
+    pub(super) async fn read_page(
+        &self,
+        state: &Arc<State>,
+        filter: &ObjectFilter,
+        after: Option<&ContinueToken>,
+        limit: usize,
+    ) -> Result<Page<ObjectEntry>, ApiError> {
+        let position = after.map(|token| (token.namespace.clone(), token.name.clone()));
+        let mut scan = ObjectScan::new(state.clone(), position);
+        let mut page = Page {
+            items: Vec::new(),
+            revision: state.revision(),
+            continue_token: String::new(),
+            remaining: 0,
+        };
+        let mut last = None;
+        while let Some(batch) = scan.next_batch(self, filter).await? {
+            for object in batch {
+                // Only a further match shows that there is a next page.
+                if let Some(last) = last {
+                    let token = self.next_token(state, filter, after, limit, last);
+                    return Ok(Page {
+                        continue_token: token.encode(),
+                        remaining: token.remaining.unwrap_or(0),
+                        ..page
+                    });
+                }
+                page.items.push(object.entry);
+                last = (page.items.len() == limit)
+                    .then(|| (object.namespace.to_owned(), object.name.to_owned()));
+            }
+        }
+        Ok(page)
+    }
+
+    /// The token after a full page that ends with this namespace and name.
+    fn next_token(
+        &self,
+        state: &State,
+        filter: &ObjectFilter,
+        previous: Option<&ContinueToken>,
+        limit: usize,
+        (namespace, name): (String, String),
+    ) -> ContinueToken {
+        let counted = previous.and_then(|token| token.remaining?.checked_sub(limit as u64));
+        let count = || counted.unwrap_or_else(|| count_after(state, filter, (&namespace, &name)));
+        let remaining = (!filter.has_selectors()).then(count);
+        let now = self.settings().clock.now().as_second();
+        let started_at = previous.and_then(|token| token.started_at).or(Some(now));
+        ContinueToken { revision: Some(state.revision()), namespace, name, started_at, remaining }
     }
 
     /// The state to read and the position to continue from.
@@ -63,14 +124,15 @@ impl ApiServer {
             return Ok((self.state_for(&options.resource_version).await?, None));
         }
         let token = ContinueToken::decode(&options.continue_token)?;
-        let state = match token.revision {
-            None => self.state_for("").await?,
-            Some(revision) => match self.state_at(target, revision).await? {
-                Some(state) => state,
-                None => return Err(token.expired()),
-            },
-        };
-        Ok((state, Some(token)))
+        let Some(revision) = token.revision else { return Ok((self.state_for("").await?, Some(token))) };
+        if token.is_too_old(self.settings().clock.now()) {
+            expiry_marker::advance_past(self, revision).await?;
+            return Err(token.expired());
+        }
+        match self.state_at(target, revision).await? {
+            Some(state) => Ok((state, Some(token))),
+            None => Err(token.expired()),
+        }
     }
 
     /// The target's objects at a revision: from a state kept for an earlier page, or by undoing the
@@ -84,12 +146,12 @@ impl ApiServer {
         if let Some(kept) = self.history().at(self.settings().clock.now(), revision) {
             return Ok(Some(kept));
         }
-        Ok(state.at_revision(&target.stored().row.storage_name(), revision).ok().map(Arc::new))
+        Ok(self.watch_hub().state_at(state, &target.stored().row.storage_name(), revision).map(Arc::new))
     }
 
     /// The state for a `resourceVersion`: `""` is linearizable, `"0"` is this master's own state, any
     /// other value is a minimum revision.
-    async fn state_for(&self, version: &str) -> Result<Arc<State>, ApiError> {
+    pub(super) async fn state_for(&self, version: &str) -> Result<Arc<State>, ApiError> {
         match version {
             "" => self.barrier().await?,
             "0" => {}
@@ -99,7 +161,7 @@ impl ApiServer {
     }
 
     /// Waits until this master has applied a revision.
-    pub(super) async fn wait_for(&self, revision: u64) -> Result<(), ApiError> {
+    async fn wait_for(&self, revision: u64) -> Result<(), ApiError> {
         let mut revisions = self.store().revisions();
         let reached = async {
             // The state is read without the channel's lock, which the store may need.
@@ -138,70 +200,7 @@ fn too_old(revision: u64) -> ApiError {
     ApiError::new(Reason::Expired, message)
 }
 
-pub(super) fn page(
-    state: &State,
-    target: &Target,
-    matcher: &ObjectFilter,
-    after: Option<&ContinueToken>,
-    limit: usize,
-) -> Result<Page, ApiError> {
-    let storage_name = target.stored().row.storage_name();
-    let namespace = (!target.namespace.is_empty()).then_some(target.namespace.as_str());
-    let after = after.map(|token| (token.namespace.as_str(), token.name.as_str()));
-    let mut page = Page { revision: state.revision(), ..Page::default() };
-    let limit = if limit == 0 { usize::MAX } else { limit };
-    let mut entries = state.list_after(&storage_name, namespace, after);
-    let mut last = None;
-    for (namespace, name, entry) in entries.by_ref() {
-        let object = matcher.read(&entry.value, entry.revision)?;
-        if !matcher.matches(&object)? {
-            continue;
-        }
-        if page.items.len() == limit {
-            let (namespace, name) = last.unwrap_or_default();
-            let revision = Some(state.revision());
-            page.continue_token = ContinueToken { revision, namespace, name }.encode();
-            if matcher.is_empty() {
-                page.remaining = 1 + entries.count() as u64;
-            }
-            break;
-        }
-        last = Some((namespace.to_string(), name.to_string()));
-        page.items.push(object);
-    }
-    Ok(page)
-}
-
-/// The target and selectors of a list or watch.
-#[derive(Clone)]
-pub(super) struct ObjectFilter {
-    target: Target,
-    labels: LabelSelector,
-    fields: FieldSelector,
-}
-
-impl ObjectFilter {
-    pub(super) fn parse(target: &Target, labels: &str, fields: &str) -> Result<Self, ApiError> {
-        let labels = LabelSelector::parse(labels)
-            .map_err(|error| ApiError::new(Reason::BadRequest, error.to_string()))?;
-        let fields = FieldSelector::parse(fields)?;
-        fields.check(&target.row)?;
-        Ok(Self { target: target.clone(), labels, fields })
-    }
-
-    /// Decodes a stored value as of a revision, in the requested version.
-    pub(super) fn read(&self, value: &Bytes, revision: u64) -> Result<Object, ApiError> {
-        codec::decode_at(value, revision).map(|object| stored_form::decode(&self.target, object))
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.labels.is_empty() && self.fields.is_empty() && self.target.name.is_empty()
-    }
-
-    pub(super) fn matches(&self, object: &Object) -> Result<bool, ApiError> {
-        // A watch on a single object specifies its name.
-        Ok((self.target.name.is_empty() || self.target.name == object.name())
-            && self.labels.matches(object)
-            && self.fields.matches(&self.target.row, object)?)
-    }
+/// The number of objects after a position.
+fn count_after(state: &State, filter: &ObjectFilter, position: (&str, &str)) -> u64 {
+    state.list_after(&filter.resource, filter.namespace(), Some(position)).count() as u64
 }

@@ -26,7 +26,7 @@ async fn events_are_lines_until_the_timeout() {
     let table = rest.lines(TestRequest::new("GET", &path).header("accept", TABLE), 9).await;
     let columns = |line: &Value| line["object"]["columnDefinitions"].as_array().map(Vec::len);
     assert_eq!((columns(&table[0]), columns(&table[1])), (Some(3), Some(0)), "the columns once");
-    assert_eq!(table[1]["object"]["rows"][0]["cells"], json!(["a", "1", "0s"]));
+    assert_eq!(table[1]["object"]["rows"][0]["cells"], json!(["a", 1, "0s"]));
 
     let old = rest
         .lines(TestRequest::new("GET", "/api/v1/watch/namespaces/default/configmaps?timeoutSeconds=1"), 9);
@@ -65,6 +65,7 @@ async fn expired_revisions_are_reported_in_the_stream() {
         rest.send("POST", MAPS, &json!({"metadata": {"name": format!("n{number}")}, "data": {"a": large}}))
             .await;
     }
+    tokio::time::sleep(std::time::Duration::from_secs(331)).await;
     let seen = rest.lines(TestRequest::new("GET", &format!("{MAPS}?watch=true&resourceVersion=1")), 9).await;
     assert_eq!(seen.len(), 1);
     let status = &seen[0]["object"];
@@ -76,4 +77,17 @@ async fn expired_revisions_are_reported_in_the_stream() {
     let future = rest.get(&format!("{MAPS}?watch=true&resourceVersion=99999999")).await;
     assert_eq!(future.code, 504, "{}", future.text());
     assert_eq!(rest.get(&format!("{MAPS}?watch=true&resourceVersion=x")).await.code, 400);
+}
+
+#[tokio::test(start_paused = true)]
+async fn tables_of_every_kind_mark_the_end_of_the_initial_events() {
+    let rest = RestFixture::new().await;
+    for row in xebec_kinds::resource_table::all() {
+        let root = if row.group().is_empty() { "api" } else { "apis" };
+        let query = "watch=1&allowWatchBookmarks=true&labelSelector=none";
+        let path = format!("/{root}/{}/{}?{query}", row.api_version(), row.plural());
+        let seen = rest.lines(TestRequest::new("GET", &path).header("accept", TABLE), 1).await;
+        let annotations = &seen[0]["object"]["rows"][0]["object"]["metadata"]["annotations"];
+        assert_eq!(annotations, &json!({"k8s.io/initial-events-end": "true"}), "{path}");
+    }
 }

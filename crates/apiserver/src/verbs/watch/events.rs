@@ -8,68 +8,64 @@
 //! | yes | no  | DELETED, with the object as it last matched |
 //! | no  | no  | none |
 
-use std::collections::VecDeque;
-
 use serde_json::json;
 use xebec_api::error::ApiError;
-use xebec_api::object::Object;
-use xebec_state::{Event, EventKind, State};
+use xebec_state::{Event, EventKind, ObjectEntry};
 
-use crate::store::codec;
-use crate::verbs::list::ObjectFilter;
-use crate::{Target, WatchEvent, WatchKind};
+use crate::selection::object_filter::ObjectFilter;
+use crate::{StoredEvent, Target, WatchKind};
 
-/// The existing objects as ADDED events.
-pub(super) fn initial(
-    state: &State,
-    resource: &str,
-    namespace: &str,
-    matcher: &ObjectFilter,
-) -> Result<VecDeque<WatchEvent>, ApiError> {
-    let mut events = VecDeque::new();
-    for (_, _, entry) in state.list(resource, (!namespace.is_empty()).then_some(namespace)) {
-        let object = matcher.read(&entry.value, entry.revision)?;
-        if matcher.matches(&object)? {
-            events.push_back(WatchEvent { kind: WatchKind::Added, object, revision: entry.revision });
-        }
-    }
-    Ok(events)
+/// The versions of an object that decide a watcher's event, each with the revision that wrote it.
+pub(super) struct ObjectChange {
+    revision: u64,
+    /// Without selectors, a modified object has matched, and there is no need to look at it.
+    has_matched: bool,
+    before: Option<ObjectEntry>,
+    after: Option<ObjectEntry>,
 }
 
-/// The event that a watcher receives for a stored event.
-pub(super) fn transition(event: &Event, matcher: &ObjectFilter) -> Result<Option<WatchEvent>, ApiError> {
-    let new = || matcher.read(&event.value, event.revision);
-    let emit = |kind, object| Ok(Some(WatchEvent { kind, object, revision: event.revision }));
-    match event.kind {
-        EventKind::Added => {
-            let object = new()?;
-            if matcher.matches(&object)? { emit(WatchKind::Added, object) } else { Ok(None) }
-        }
-        EventKind::Deleted => {
-            let object = new()?;
-            if matcher.matches(&object)? { emit(WatchKind::Deleted, object) } else { Ok(None) }
-        }
-        EventKind::Modified if matcher.is_empty() => emit(WatchKind::Modified, new()?),
-        EventKind::Modified => {
-            let (object, previous) = (new()?, matcher.read(&event.previous, event.revision)?);
-            match (matcher.matches(&previous)?, matcher.matches(&object)?) {
-                (true, true) => emit(WatchKind::Modified, object),
-                (false, true) => emit(WatchKind::Added, object),
-                (true, false) => emit(WatchKind::Deleted, previous),
-                (false, false) => Ok(None),
-            }
-        }
+impl ObjectChange {
+    /// `None` if the watcher asks for another namespace or name.
+    pub(super) fn new(event: &Event, filter: &ObjectFilter) -> Option<Self> {
+        let has_matched = event.kind == EventKind::Modified && !filter.has_selectors();
+        let before = || ObjectEntry { value: event.previous.clone(), revision: event.previous_revision };
+        let after = || ObjectEntry { value: event.value.clone(), revision: event.revision };
+        filter.matches_key(&event.key.namespace, &event.key.name).then(|| Self {
+            revision: event.revision,
+            has_matched,
+            before: (event.kind != EventKind::Added && !has_matched).then(before),
+            after: (event.kind != EventKind::Deleted).then(after),
+        })
+    }
+
+    /// The versions, which the caller converts before the selectors apply.
+    pub(super) fn entries(&mut self) -> impl Iterator<Item = &mut ObjectEntry> {
+        self.before.iter_mut().chain(&mut self.after)
+    }
+
+    pub(super) fn into_event(self, filter: &ObjectFilter) -> Result<Option<StoredEvent>, ApiError> {
+        let if_matching = |entry: Option<ObjectEntry>| match entry {
+            Some(entry) => filter.matches(&entry).map(|matches| matches.then_some(entry.value)),
+            None => Ok(None),
+        };
+        let (kind, value) = match (if_matching(self.before)?, if_matching(self.after)?) {
+            (None, Some(after)) if !self.has_matched => (WatchKind::Added, after),
+            (_, Some(after)) => (WatchKind::Modified, after),
+            (Some(before), None) => (WatchKind::Deleted, before),
+            (None, None) => return Ok(None),
+        };
+        Ok(Some(StoredEvent { kind, entry: ObjectEntry { value, revision: self.revision } }))
     }
 }
 
 /// A revision to resume from. `first` marks the end of the initial objects.
-pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> WatchEvent {
-    let mut object = Object::default();
-    object.set(&["apiVersion"], target.row.api_version());
-    object.set(&["kind"], target.row.kind());
-    codec::set_revision(&mut object, revision);
+pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> StoredEvent {
+    let mut object = json!({"apiVersion": target.row.api_version(), "kind": target.row.kind()});
     if first {
-        object.set(&["metadata", "annotations"], json!({"k8s.io/initial-events-end": "true"}));
+        object["metadata"] = json!({"annotations": {"k8s.io/initial-events-end": "true"}});
     }
-    WatchEvent { kind: WatchKind::Bookmark, object, revision }
+    StoredEvent {
+        kind: WatchKind::Bookmark,
+        entry: ObjectEntry { value: object.to_string().into(), revision },
+    }
 }

@@ -1,0 +1,77 @@
+//! The target and selectors of a list or watch, evaluated on stored JSON.
+
+use xebec_api::error::{ApiError, Reason};
+use xebec_api::selector::LabelSelector;
+use xebec_kinds::field_selector::FieldSelector;
+use xebec_state::ObjectEntry;
+
+use crate::Target;
+use crate::store::{codec, stored_json};
+
+/// The objects that a list or watch asks for.
+pub(crate) struct ObjectFilter {
+    pub(crate) target: Target,
+    /// The storage name of the objects.
+    pub(crate) resource: String,
+    labels: LabelSelector,
+    fields: FieldSelector,
+}
+
+impl ObjectFilter {
+    pub(crate) fn parse(target: &Target, labels: &str, fields: &str) -> Result<Self, ApiError> {
+        let labels = LabelSelector::parse(labels)
+            .map_err(|error| ApiError::new(Reason::BadRequest, error.to_string()))?;
+        let fields = FieldSelector::parse(fields)?;
+        fields.check(&target.row)?;
+        Ok(Self { target: target.clone(), resource: target.stored().row.storage_name(), labels, fields })
+    }
+
+    pub(crate) fn has_selectors(&self) -> bool {
+        !self.labels.is_empty() || !self.fields.is_empty()
+    }
+
+    /// The only namespace that can match.
+    pub(crate) fn namespace(&self) -> Option<&str> {
+        non_empty(&self.target.namespace).or_else(|| self.fields.required("metadata.namespace"))
+    }
+
+    /// The only name that can match.
+    pub(crate) fn name(&self) -> Option<&str> {
+        non_empty(&self.target.name).or_else(|| self.fields.required("metadata.name"))
+    }
+
+    /// The only node whose pods can match.
+    pub(crate) fn node(&self) -> Option<&str> {
+        self.fields.required("spec.nodeName").filter(|_| self.resource == "pods").and_then(non_empty)
+    }
+
+    /// Whether an object with this key can match.
+    pub(crate) fn matches_key(&self, namespace: &str, name: &str) -> bool {
+        self.namespace().is_none_or(|only| only == namespace) && self.name().is_none_or(|only| only == name)
+    }
+
+    /// Whether the selectors match an object that is in the requested version.
+    pub(crate) fn matches(&self, entry: &ObjectEntry) -> Result<bool, ApiError> {
+        match self.matches_json(&entry.value) {
+            Some(matches) => Ok(matches),
+            None => self.fields.matches(&self.target.row, &codec::decode(entry)?),
+        }
+    }
+
+    /// Whether the selectors may match a stored object. It neither decodes nor converts the object.
+    pub(crate) fn may_match(&self, value: &[u8], written_at: u64) -> bool {
+        !self.target.row.serves_stored_bytes(value, written_at) || self.matches_json(value).unwrap_or(true)
+    }
+
+    /// `None` if it depends on a field that only the kind's strategy can compute.
+    fn matches_json(&self, json: &[u8]) -> Option<bool> {
+        if !self.labels.is_empty() && !self.labels.matches_labels(stored_json::labels(json)) {
+            return Some(false);
+        }
+        self.fields.matches_known(|field| stored_json::plain_text(json, field.split('.')).and_then(non_empty))
+    }
+}
+
+fn non_empty(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
+}

@@ -1,0 +1,197 @@
+//! Reads and copies stored JSON without building a tree.
+//!
+//! The input is canonical, as the codec writes it: sorted keys and no whitespace. So a lookup skips
+//! values without decoding them, and a copy scans only up to `metadata`. Other input gives
+//! meaningless results, but no panic.
+
+use std::io::Write as _;
+
+use bytes::Bytes;
+use xebec_state::ObjectEntry;
+
+/// Whether a copy has `apiVersion` and `kind`. The items in a list of a built-in kind have neither.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TypeFields {
+    Keep,
+    Omit,
+}
+
+/// The most bytes that [`write_object`] adds to a stored value.
+pub(crate) const MAX_ADDED_BYTES: usize = 64;
+
+/// A stored object with its `resourceVersion`.
+pub(crate) fn to_bytes(entry: &ObjectEntry) -> Bytes {
+    let mut json = Vec::with_capacity(entry.value.len() + MAX_ADDED_BYTES);
+    write_object(&mut json, entry, TypeFields::Keep);
+    json.into()
+}
+
+/// Appends a stored object with its `resourceVersion`.
+pub(crate) fn write_object(out: &mut Vec<u8>, entry: &ObjectEntry, type_fields: TypeFields) {
+    out.push(b'{');
+    let mut rest = &entry.value[..];
+    while let Some((key, value)) = split_key(rest) {
+        if key == b"metadata" {
+            return write_metadata(out, value, entry.revision);
+        }
+        let (member, after) = rest.split_at(rest.len() - skip_value(value).len());
+        if type_fields == TypeFields::Keep || !matches!(key, b"apiVersion" | b"kind") {
+            out.extend_from_slice(&member[1..]);
+            out.push(b',');
+        }
+        rest = after;
+    }
+    write_metadata(out, b"{}}", entry.revision);
+}
+
+/// Appends a stored object as a `PartialObjectMetadata` of this `apiVersion`.
+pub(crate) fn write_partial_object(out: &mut Vec<u8>, entry: &ObjectEntry, api_version: &str) {
+    for part in [r#"{"apiVersion":""#, api_version, r#"","kind":"PartialObjectMetadata","#] {
+        out.extend_from_slice(part.as_bytes());
+    }
+    let metadata = find(&entry.value, ["metadata"]).unwrap_or(b"{}");
+    write_metadata(out, &metadata[..metadata.len() - skip_value(metadata).len()], entry.revision);
+    out.push(b'}');
+}
+
+/// The string at a path. `None` if there is none, or if it has escapes.
+pub(crate) fn plain_text<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<&str> {
+    let (text, _) = split_string(find(json, path)?)?;
+    str::from_utf8(text).ok().filter(|text| !text.contains('\\'))
+}
+
+/// The labels of an object. Valid labels need no escapes.
+pub(crate) fn labels(json: &[u8]) -> impl Iterator<Item = (&str, &str)> {
+    let mut rest = find(json, ["metadata", "labels"]).unwrap_or_default();
+    std::iter::from_fn(move || {
+        let (key, value) = split_key(rest)?;
+        rest = skip_value(value);
+        Some((key, value))
+    })
+    .filter_map(|(key, value)| Some((str::from_utf8(key).ok()?, plain_text(value, [])?)))
+}
+
+/// Appends the key `metadata` and then `json`, which starts with its value.
+fn write_metadata(out: &mut Vec<u8>, json: &[u8], revision: u64) {
+    write!(out, r#""metadata":{{"resourceVersion":"{revision}""#).expect("a vector takes all bytes");
+    let members = json.get(1..).unwrap_or_default();
+    if !members.starts_with(b"}") {
+        out.push(b',');
+    }
+    out.extend_from_slice(members);
+}
+
+/// The input from the value at a path to the end.
+fn find<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<&[u8]> {
+    path.into_iter().try_fold(json, |mut rest, wanted| {
+        loop {
+            let (key, value) = split_key(rest)?;
+            if key == wanted.as_bytes() {
+                return Some(value);
+            }
+            rest = skip_value(value);
+        }
+    })
+}
+
+/// Splits `{"key":…` or `,"key":…` into the key and what follows the colon.
+fn split_key(json: &[u8]) -> Option<(&[u8], &[u8])> {
+    let [b'{' | b',', member @ ..] = json else { return None };
+    let (key, rest) = split_string(member)?;
+    Some((key, rest.strip_prefix(b":")?))
+}
+
+/// Splits `"text"…` into the text, with its escapes, and what follows.
+fn split_string(json: &[u8]) -> Option<(&[u8], &[u8])> {
+    let text = json.strip_prefix(b"\"")?;
+    let mut end = 0;
+    loop {
+        end += memchr::memchr2(b'"', b'\\', text.get(end..)?)?;
+        if text[end] == b'"' {
+            return Some((&text[..end], &text[end + 1..]));
+        }
+        end += 2;
+    }
+}
+
+/// What follows the value that the input starts with.
+fn skip_value(mut json: &[u8]) -> &[u8] {
+    let mut depth = 0_usize;
+    while let [byte, rest @ ..] = json {
+        match byte {
+            b',' | b'}' | b']' if depth == 0 => break,
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth -= 1,
+            _ => {}
+        }
+        json = if *byte == b'"' { split_string(json).unwrap_or_default().1 } else { rest };
+    }
+    json
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::{btree_map, vec};
+    use proptest::prelude::*;
+    use serde_json::{Value, json};
+    use xebec_api::object::Object;
+
+    use super::*;
+    use crate::store::codec;
+
+    const KEY: &str = r#"kind|apiVersion|metadata|labels|spec|[Aaz"\\]{0,2}"#;
+    const SYNTAX: &str = r#"([{}\[\]",:\\aé]|\{"metadata":){0,12}"#;
+
+    fn value() -> impl Strategy<Value = Value> {
+        let leaf = prop_oneof![any::<Option<i8>>().prop_map(Value::from), SYNTAX.prop_map(Value::from)];
+        leaf.prop_recursive(3, 12, 3, |inner| {
+            prop_oneof![
+                vec(inner.clone(), 0..3).prop_map(Value::from),
+                btree_map(KEY, inner, 0..3).prop_map(Value::from_iter)
+            ]
+        })
+    }
+
+    fn written(write: impl FnOnce(&mut Vec<u8>)) -> Object {
+        let mut out = Vec::new();
+        write(&mut out);
+        Object::from_json(&out).expect("valid JSON")
+    }
+
+    proptest! {
+        #[test]
+        fn scanning_agrees_with_the_tree(
+            fields in btree_map(KEY, value(), 0..5),
+            pairs in btree_map("[a-c]", "[a-c]?", 0..3),
+            revision in any::<u64>(),
+        ) {
+            let mut object = Object::from_map(fields.into_iter().collect());
+            object.as_map_mut().retain(|key, value| key != "metadata" || value.is_object());
+            object.remove(&["metadata", "labels"]);
+            for (key, value) in pairs {
+                object.set(&["metadata", "labels", &key], value);
+            }
+            let entry = ObjectEntry { value: codec::encode(&object), revision };
+            codec::set_revision(&mut object, revision);
+
+            prop_assert!(labels(&entry.value).eq(object.labels()));
+            let kind = object.get(&["kind"]).and_then(Value::as_str);
+            prop_assert_eq!(plain_text(&entry.value, ["kind"]), kind.filter(|kind| !kind.contains(['"', '\\'])));
+            prop_assert_eq!(
+                written(|out| write_partial_object(out, &entry, "v")).into_value(),
+                json!({"apiVersion": "v", "kind": "PartialObjectMetadata", "metadata": object.get(&["metadata"])})
+            );
+            prop_assert_eq!(&written(|out| write_object(out, &entry, TypeFields::Keep)), &object);
+            object.as_map_mut().retain(|key, _| key != "kind" && key != "apiVersion");
+            prop_assert_eq!(written(|out| write_object(out, &entry, TypeFields::Omit)), object);
+        }
+
+        #[test]
+        fn malformed_input_gives_bounded_output(text in SYNTAX) {
+            let (entry, mut out) = (ObjectEntry { value: text.into(), revision: u64::MAX }, Vec::new());
+            write_object(&mut out, &entry, TypeFields::Keep);
+            prop_assert!(out.len() <= entry.value.len() + MAX_ADDED_BYTES);
+            prop_assert_eq!(labels(&entry.value).count(), 0);
+        }
+    }
+}

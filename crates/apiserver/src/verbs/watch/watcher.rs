@@ -1,0 +1,160 @@
+//! One open watch: the existing objects if they were requested, then the changes, in batches.
+//!
+//! A master that lost the quorum receives no events. A quiet watch therefore requests a read point
+//! from time to time and ends if there is none, so that the client reconnects to another master.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, Sleep};
+use xebec_api::error::{ApiError, Reason};
+use xebec_state::Event;
+
+use super::events::{ObjectChange, bookmark};
+use super::permission::WatchPermission;
+use super::too_old;
+use crate::selection::object_filter::ObjectFilter;
+use crate::selection::object_scan::{ObjectScan, convert_entries, needing_conversion};
+use crate::watch_hub::shared_results::SharedResults;
+use crate::watch_hub::{FeedItem, Subscription};
+use crate::{ApiServer, StoredEvent, WatchKind};
+
+/// The maximum time without an event. The master then checks that it is up to date and sends a bookmark
+/// if the client accepts them. Clients treat a much longer silence as a dead connection.
+const CONFIRM_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Events to send, or `None` at the end of the watch.
+type WatchStep = Result<Option<Vec<StoredEvent>>, ApiError>;
+
+pub(super) struct Watcher {
+    pub(super) server: Arc<ApiServer>,
+    pub(super) filter: Arc<ObjectFilter>,
+    pub(super) subscription: Subscription,
+    pub(super) conversions: SharedResults,
+    pub(super) permission: WatchPermission,
+    /// The existing objects that are still to send.
+    pub(super) initial: Option<ObjectScan>,
+    pub(super) bookmarks: bool,
+    pub(super) is_bookmark_due: bool,
+    pub(super) end: Instant,
+    /// Expires at the next confirmation or at the end.
+    pub(super) timer: Pin<Box<Sleep>>,
+}
+
+impl Watcher {
+    /// Waits for at least one event.
+    pub(super) async fn next_batch(&mut self) -> WatchStep {
+        while !self.should_end() {
+            match self.step().await? {
+                Some(events) if events.is_empty() => tokio::task::coop::consume_budget().await,
+                step => return Ok(step),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Checked before every batch, because a busy watch never waits.
+    fn should_end(&mut self) -> bool {
+        let now = Instant::now();
+        self.server.settings().shutdown.is_cancelled()
+            || self.end <= now
+            || self.permission.is_lost(self.server.store().as_ref(), now)
+    }
+
+    async fn step(&mut self) -> WatchStep {
+        if let Some(scan) = self.initial.take() {
+            return self.initial_events(scan).await.map(Some);
+        }
+        match self.subscription.read() {
+            FeedItem::Events(events) => return self.visible_events(&events).await.map(Some),
+            FeedItem::Expired { position, floor } => return Err(too_old(position, floor)),
+            FeedItem::CaughtUp(state) => {
+                if self.server.is_outdated(&state, &self.filter.target.row) {
+                    return Ok(None);
+                }
+                if std::mem::take(&mut self.is_bookmark_due) {
+                    return Ok(Some(vec![bookmark(&self.filter.target, state.revision(), false)]));
+                }
+            }
+        }
+        self.wait().await?;
+        Ok(Some(Vec::new()))
+    }
+
+    async fn initial_events(&mut self, mut scan: ObjectScan) -> Result<Vec<StoredEvent>, ApiError> {
+        let revision = scan.revision();
+        let Some(objects) = scan.next_batch(&self.server, &self.filter).await? else {
+            return Ok(Vec::from_iter(self.bookmarks.then(|| bookmark(&self.filter.target, revision, true))));
+        };
+        let kind = WatchKind::Added;
+        let events = objects.into_iter().map(|object| StoredEvent { kind, entry: object.entry }).collect();
+        self.initial = Some(scan);
+        Ok(events)
+    }
+
+    async fn visible_events(&self, events: &[Arc<Event>]) -> Result<Vec<StoredEvent>, ApiError> {
+        let (filter, row) = (&self.filter, &self.filter.target.row);
+        let mut changes: Vec<_> =
+            events.iter().filter_map(|event| ObjectChange::new(event, filter)).collect();
+        let mut entries = needing_conversion(row, changes.iter_mut().flat_map(ObjectChange::entries));
+        entries.retain_mut(|entry| {
+            let Some(converted) = self.conversions.object(entry.revision) else { return true };
+            entry.value = converted;
+            false
+        });
+        convert_entries(&self.server, row, &mut entries).await?;
+        entries.iter().for_each(|entry| self.conversions.offer_object(entry.revision, &entry.value));
+        changes.into_iter().filter_map(|change| change.into_event(filter).transpose()).collect()
+    }
+
+    async fn wait(&mut self) -> Result<(), ApiError> {
+        tokio::select! {
+            biased;
+            () = &mut self.timer => {}
+            () = self.subscription.changed() => return Ok(()),
+            () = self.server.settings().shutdown.cancelled() => return Ok(()),
+        }
+        if Instant::now() < self.end { self.confirm_current().await } else { Ok(()) }
+    }
+
+    /// Requests a read point. Events that it reveals are sent first, then the bookmark.
+    async fn confirm_current(&mut self) -> Result<(), ApiError> {
+        let server = &self.server;
+        let confirmed = tokio::select! {
+            biased;
+            () = server.settings().shutdown.cancelled() => return Ok(()),
+            confirmed = server.store().barrier() => confirmed,
+        };
+        confirmed.map_err(|error| {
+            let message = format!("this master cannot confirm that the watch is up to date: {error}");
+            ApiError::new(Reason::ServiceUnavailable, message)
+        })?;
+        self.subscription.include(server.state());
+        self.is_bookmark_due = self.bookmarks;
+        self.timer.as_mut().reset(next_confirmation(server.started_at(), Instant::now()).min(self.end));
+        Ok(())
+    }
+}
+
+/// All watches check at the same moments and so share one read point.
+pub(super) fn next_confirmation(started_at: Instant, now: Instant) -> Instant {
+    let rounds = now.saturating_duration_since(started_at).as_secs() / CONFIRM_INTERVAL.as_secs();
+    started_at + CONFIRM_INTERVAL * u32::try_from(rounds + 1).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn watches_confirm_at_the_same_moments() {
+        let started_at = Instant::now();
+        let due = [0, 1, 9_999, 10_000, 25_000].map(|millis| {
+            next_confirmation(started_at, started_at + Duration::from_millis(millis))
+                .duration_since(started_at)
+                .as_secs()
+        });
+        assert_eq!(due, [10, 10, 10, 20, 30]);
+    }
+}

@@ -1,0 +1,93 @@
+//! The events of the last minutes, in this master's memory.
+//!
+//! The rings of the state are short, because they go to the disk and into snapshots. This history
+//! extends them during a burst. It shares the bytes of objects with the state.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use xebec_state::{Compacted, Event, State};
+
+/// How long an event is kept.
+const MAX_AGE: Duration = Duration::from_secs(300);
+/// The limit for all resources together. The resource that holds the most loses its oldest events.
+const MAX_BYTES: usize = 64 << 20;
+/// About the memory of an event and its key.
+const EVENT_OVERHEAD_BYTES: usize = 256;
+
+/// The recent events of all resources.
+#[derive(Default)]
+pub(super) struct EventHistory {
+    logs: HashMap<Arc<str>, EventLog>,
+    bytes: usize,
+}
+
+/// All events of a resource after `floor`, oldest first.
+#[derive(Default)]
+struct EventLog {
+    events: VecDeque<(Instant, Arc<Event>)>,
+    floor: u64,
+    bytes: usize,
+}
+
+impl EventHistory {
+    /// Adds an event. If it is the first of its resource, `floor` is the revision of the one before it.
+    pub(super) fn push(&mut self, event: Event, floor: u64, now: Instant) {
+        let log = self.logs.entry(event.key.resource.clone());
+        let log = log.or_insert_with(|| EventLog { floor, ..EventLog::default() });
+        log.bytes += retained_bytes(&event);
+        self.bytes += retained_bytes(&event);
+        log.events.push_back((now, Arc::new(event)));
+        while self.bytes > MAX_BYTES {
+            let largest = self.logs.values_mut().max_by_key(|log| log.bytes);
+            self.bytes -= largest.expect("the bytes are those of the logs").drop_oldest();
+        }
+    }
+
+    /// Drops the events that are too old.
+    pub(super) fn expire(&mut self, now: Instant) {
+        self.logs.retain(|_, log| {
+            while log.events.front().is_some_and(|(at, _)| now.duration_since(*at) > MAX_AGE) {
+                self.bytes -= log.drop_oldest();
+            }
+            log.events.shrink_to(2 * log.events.len());
+            !log.events.is_empty()
+        });
+    }
+
+    /// Drops the events of a resource, because later ones were missed.
+    pub(super) fn forget(&mut self, resource: &str) {
+        self.bytes -= self.logs.remove(resource).map_or(0, |log| log.bytes);
+    }
+
+    /// The events after a revision. For a quiet resource, the ring of `state` reaches further back.
+    pub(super) fn events_after<'a>(
+        &'a self,
+        state: &'a State,
+        resource: &str,
+        revision: u64,
+    ) -> Result<Box<dyn Iterator<Item = Arc<Event>> + 'a>, Compacted> {
+        let Some(log) = self.logs.get(resource).filter(|log| log.floor <= revision) else {
+            return Ok(Box::new(state.events(resource, revision)?.cloned().map(Arc::new)));
+        };
+        let start = log.events.partition_point(|(_, event)| event.revision <= revision);
+        Ok(Box::new(log.events.range(start..).map(|(_, event)| event.clone())))
+    }
+}
+
+impl EventLog {
+    /// Returns the bytes that this frees.
+    fn drop_oldest(&mut self) -> usize {
+        let (_, event) = self.events.pop_front().expect("the caller saw an event");
+        self.floor = event.revision;
+        self.bytes -= retained_bytes(&event);
+        retained_bytes(&event)
+    }
+}
+
+/// The new value does not count: it is in the state, or it is the previous value of a later event.
+fn retained_bytes(event: &Event) -> usize {
+    event.previous.len() + EVENT_OVERHEAD_BYTES
+}

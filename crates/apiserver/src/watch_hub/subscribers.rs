@@ -1,0 +1,131 @@
+//! The open watches, indexed by name, node or namespace. An event is compared only with the watches
+//! of its own scopes, so a pod's change costs the same with ten nodes as with a thousand.
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+
+use slab::Slab;
+use tokio::sync::Notify;
+use xebec_state::{Event, EventKind};
+
+use crate::selection::object_filter::ObjectFilter;
+use crate::store::stored_json;
+
+pub(super) type SubscriberId = usize;
+
+/// An open watch.
+pub(super) struct Subscriber {
+    pub(super) filter: Arc<ObjectFilter>,
+    /// The revision after which it must read. `None` if no unread event concerns it.
+    pub(super) position: Option<u64>,
+    wakeup: Arc<Notify>,
+}
+
+/// A part of the objects of a resource.
+#[derive(Hash)]
+enum WatchScope<'a> {
+    Name(Option<&'a str>, &'a str),
+    Node(&'a str),
+    Namespace(Option<&'a str>),
+}
+
+/// All open watches.
+#[derive(Default)]
+pub(super) struct Subscribers {
+    all: Slab<Subscriber>,
+    /// By the hash of resource and scope, which takes no allocation to look up. A collision costs one
+    /// needless comparison.
+    index: BTreeSet<(u64, SubscriberId)>,
+    hasher: RandomState,
+    wakeups: Vec<Arc<Notify>>,
+}
+
+impl Subscribers {
+    pub(super) fn insert(
+        &mut self,
+        filter: Arc<ObjectFilter>,
+        wakeup: Arc<Notify>,
+        after: u64,
+    ) -> SubscriberId {
+        let hash = self.scope_hash(&filter.resource, narrowest_scope(&filter));
+        let id = self.all.insert(Subscriber { filter, position: Some(after), wakeup });
+        self.index.insert((hash, id));
+        id
+    }
+
+    pub(super) fn remove(&mut self, id: SubscriberId) {
+        let filter = self.all.remove(id).filter;
+        self.index.remove(&(self.scope_hash(&filter.resource, narrowest_scope(&filter)), id));
+    }
+
+    pub(super) fn get_mut(&mut self, id: SubscriberId) -> &mut Subscriber {
+        &mut self.all[id]
+    }
+
+    pub(super) fn filters(&self) -> impl Iterator<Item = &Arc<ObjectFilter>> {
+        self.all.iter().map(|(_, subscriber)| &subscriber.filter)
+    }
+
+    /// Makes the idle watchers that an event may concern read from there.
+    pub(super) fn wake_concerned(&mut self, event: &Event) {
+        for scope in scopes(event) {
+            let hash = self.scope_hash(&event.key.resource, scope);
+            for (_, id) in self.index.range((hash, 0)..=(hash, SubscriberId::MAX)) {
+                let subscriber = &mut self.all[*id];
+                if subscriber.position.is_none() && may_concern(event, &subscriber.filter) {
+                    subscriber.position = Some(event.revision - 1);
+                    self.wakeups.push(subscriber.wakeup.clone());
+                }
+            }
+        }
+    }
+
+    /// Makes the idle watchers with a matching filter read after a revision.
+    pub(super) fn wake_matching(&mut self, after: u64, matches: impl Fn(&ObjectFilter) -> bool) {
+        for (_, subscriber) in &mut self.all {
+            if subscriber.position.is_none() && matches(&subscriber.filter) {
+                subscriber.position = Some(after);
+                self.wakeups.push(subscriber.wakeup.clone());
+            }
+        }
+    }
+
+    /// The watchers that got something to read since the last call.
+    pub(super) fn take_wakeups(&mut self) -> Vec<Arc<Notify>> {
+        std::mem::take(&mut self.wakeups)
+    }
+
+    fn scope_hash(&self, resource: &str, scope: WatchScope<'_>) -> u64 {
+        self.hasher.hash_one((resource, scope))
+    }
+}
+
+fn narrowest_scope(filter: &ObjectFilter) -> WatchScope<'_> {
+    match (filter.name(), filter.node()) {
+        (Some(name), _) => WatchScope::Name(filter.namespace(), name),
+        (None, Some(node)) => WatchScope::Node(node),
+        (None, None) => WatchScope::Namespace(filter.namespace()),
+    }
+}
+
+/// The scopes that contain an object before or after its change.
+fn scopes(event: &Event) -> impl Iterator<Item = WatchScope<'_>> {
+    let pods = [&event.value, &event.previous].into_iter().filter(|_| &*event.key.resource == "pods");
+    let nodes = pods.filter_map(|pod| stored_json::plain_text(pod, ["spec", "nodeName"]));
+    [None, Some(&*event.key.namespace)]
+        .into_iter()
+        .flat_map(|namespace| {
+            [WatchScope::Namespace(namespace), WatchScope::Name(namespace, &event.key.name)]
+        })
+        .chain(nodes.map(WatchScope::Node))
+}
+
+fn may_concern(event: &Event, filter: &ObjectFilter) -> bool {
+    let before =
+        || event.kind != EventKind::Added && filter.may_match(&event.previous, event.previous_revision);
+    let after = || event.kind != EventKind::Deleted && filter.may_match(&event.value, event.revision);
+    *filter.resource == *event.key.resource
+        && filter.matches_key(&event.key.namespace, &event.key.name)
+        && (after() || before())
+}
