@@ -21,6 +21,7 @@ mod custom_kinds;
 pub mod fake;
 pub mod grpc;
 pub mod metrics;
+mod monitoring;
 mod object_rules;
 mod pagination;
 mod pipeline;

@@ -154,10 +154,12 @@ impl ApiServer {
             drop(body_slot);
             handler(body).await
         };
+        let timer = self.monitoring().requests.start(verb);
         let outcome = match tokio::time::timeout(ctx.timeout, request).await {
             Ok(outcome) => outcome,
             Err(_) => Err(timeout_error(verb)),
         };
+        timer.finish(target, outcome.as_ref().err());
         audit::record(ctx, verb, target, outcome.as_ref().err());
         outcome
     }

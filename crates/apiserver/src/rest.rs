@@ -27,6 +27,7 @@ mod query;
 mod reply;
 mod represent;
 mod resources;
+mod scrape;
 mod streams;
 mod table_response;
 mod version;
@@ -58,6 +59,7 @@ pub fn router(server: Arc<ApiServer>) -> Router {
     Router::new()
         .route("/version", get(version::serve))
         .route("/version/", get(version::serve))
+        .route("/metrics", get(scrape::serve))
         .merge(health::routes())
         .merge(discovery::routes())
         .merge(openapi::routes())

@@ -11,6 +11,7 @@ use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::compiled::Compiled;
 use crate::metrics::{NodeUsage, UsageCache};
+use crate::monitoring::ServerMetrics;
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::FlowControl;
 use crate::pod_streams::NodeDialer;
@@ -26,6 +27,7 @@ pub struct ApiServer {
     flow: FlowControl,
     history: RevisionHistory,
     watch_hub: WatchHub,
+    monitoring: ServerMetrics,
     usage_cache: UsageCache,
     token_keys: ArcSwapOption<TokenKeys>,
     dialer: OnceLock<Arc<dyn NodeDialer>>,
@@ -49,6 +51,7 @@ impl ApiServer {
         let started_at = Instant::now();
         Self {
             watch_hub: WatchHub::start(store.clone()),
+            monitoring: ServerMetrics::default(),
             store,
             settings,
             kinds: Compiled::default(),
@@ -112,6 +115,10 @@ impl ApiServer {
 
     pub(crate) fn watch_hub(&self) -> &WatchHub {
         &self.watch_hub
+    }
+
+    pub(crate) fn monitoring(&self) -> &ServerMetrics {
+        &self.monitoring
     }
 
     pub(crate) fn usage_cache(&self) -> &UsageCache {

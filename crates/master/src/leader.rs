@@ -18,6 +18,8 @@ mod execute;
 mod hash_check;
 mod node_occupancy;
 mod object_index;
+mod queue_metrics;
+mod scheduler_metrics;
 mod scheduling;
 mod state_changes;
 mod view;
@@ -37,6 +39,8 @@ use xebec_controllers::ClusterSettings;
 use xebec_raft::Leadership;
 
 use crate::leader::event_aggregator::EventAggregator;
+use crate::leader::queue_metrics::QueueMetrics;
+use crate::leader::scheduler_metrics::SchedulerMetrics;
 use crate::master::MasterContext;
 
 /// The delay before the loops restart after a failure.
@@ -75,6 +79,8 @@ pub(crate) struct LeaderTerm {
     pub(crate) since: Instant,
     pub(crate) context: Arc<LeaderContext>,
     pub(crate) event_aggregator: Arc<EventAggregator>,
+    pub(crate) queue_metrics: QueueMetrics,
+    pub(crate) scheduler_metrics: Arc<SchedulerMetrics>,
     pub(crate) cancellation: CancellationToken,
 }
 
@@ -128,6 +134,8 @@ pub(crate) async fn lead(
     mut leadership: watch::Receiver<Leadership>,
     stop: CancellationToken,
 ) {
+    let queue_metrics = QueueMetrics::new(&mut context.api.metrics_registry());
+    let scheduler_metrics = Arc::new(SchedulerMetrics::new(&mut context.api.metrics_registry()));
     loop {
         let term = tokio::select! {
             biased;
@@ -143,6 +151,8 @@ pub(crate) async fn lead(
             since: Instant::now(),
             context: context.clone(),
             event_aggregator: Arc::default(),
+            queue_metrics: queue_metrics.clone(),
+            scheduler_metrics: scheduler_metrics.clone(),
             cancellation: cancellation.clone(),
         });
         tracing::info!(term, "became leader; started the leader loops");
@@ -158,6 +168,7 @@ pub(crate) async fn lead(
         };
         cancellation.cancel();
         while loops.join_next().await.is_some() {}
+        scheduler_metrics.set_pending(0, 0);
         tracing::info!(term, "stopped the leader loops");
         if failed {
             tokio::select! {

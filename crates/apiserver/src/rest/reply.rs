@@ -81,7 +81,12 @@ impl Reply {
         response
     }
 
-    fn bytes_response(&self, code: StatusCode, content_type: &'static str, bytes: Vec<u8>) -> Response {
+    pub(super) fn bytes_response(
+        &self,
+        code: StatusCode,
+        content_type: &'static str,
+        bytes: Vec<u8>,
+    ) -> Response {
         let compressed_bytes = if self.gzip { compression::compressed(&bytes) } else { None };
         let is_compressed = compressed_bytes.is_some();
         build_response(code, content_type, Body::from(compressed_bytes.unwrap_or(bytes)), is_compressed)

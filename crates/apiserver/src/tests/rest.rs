@@ -7,6 +7,7 @@ mod large_lists;
 mod matrix;
 mod metadata;
 mod metrics;
+mod monitoring;
 mod openapi;
 mod reviews;
 mod streams;

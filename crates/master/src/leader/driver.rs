@@ -15,6 +15,7 @@ use xebec_controllers::{ClusterView as _, Controller, ObjectKey, Plan};
 use crate::leader::LeaderTerm;
 use crate::leader::execute::execute;
 use crate::leader::object_index::ObjectIndex;
+use crate::leader::queue_metrics::QueueRecorder;
 use crate::leader::state_changes::{self, StateChanges};
 use crate::leader::view::StateView;
 use crate::leader::work_queue::{WorkOutcome, WorkQueue};
@@ -25,7 +26,7 @@ const MAX_CONCURRENT_PLANS: usize = 32;
 const MAX_ITEMS_PER_TURN: usize = 64;
 
 /// A controller's index, and one of its keys.
-type WorkItem = (usize, ObjectKey);
+pub(super) type WorkItem = (usize, ObjectKey);
 
 /// The result of a plan: when to reconcile its key again, or why it failed.
 type PlanOutcome = Result<Option<Duration>, ApiError>;
@@ -33,7 +34,7 @@ type PlanOutcome = Result<Option<Duration>, ApiError>;
 struct ControllerDriver {
     controllers: Vec<Box<dyn Controller>>,
     view: StateView,
-    queue: WorkQueue<WorkItem>,
+    queue: WorkQueue<WorkItem, QueueRecorder>,
     plans: JoinSet<(WorkItem, PlanOutcome)>,
 }
 
@@ -44,6 +45,8 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     let store = term.context.api.store().clone();
     let mut revisions = store.revisions();
     let state = store.state();
+    let queue =
+        WorkQueue::new(term.queue_metrics.recorder(controllers.iter().map(|controller| controller.name())));
     let view = StateView {
         controller_index: 0,
         refusals: BTreeMap::new(),
@@ -52,8 +55,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         state,
         term,
     };
-    let mut driver =
-        ControllerDriver { controllers, view, queue: WorkQueue::default(), plans: JoinSet::new() };
+    let mut driver = ControllerDriver { controllers, view, queue, plans: JoinSet::new() };
     driver.add_all();
     loop {
         revisions.borrow_and_update();

@@ -24,7 +24,7 @@ use crate::leader::events;
 use crate::leader::node_occupancy::NodeOccupancy;
 use crate::leader::state_changes::{self, StateChanges};
 
-const COMPONENT: &str = "default-scheduler";
+pub(super) const COMPONENT: &str = "default-scheduler";
 /// The minimum delay before unschedulable pods are tried again.
 const UNSCHEDULABLE_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The additional delay after a failed write, if nothing changes earlier.
@@ -66,6 +66,9 @@ async fn run_until_stopped(term: LeaderTerm) {
     let mut last_repeat = Instant::now();
     loop {
         let mut pass = PassOutcome::AllBound;
+        if needs_pass {
+            scheduler.term.scheduler_metrics.set_pending(scheduler.pending.len(), 0);
+        }
         if needs_pass && !scheduler.pending.is_empty() {
             pass = scheduler.pass().await;
         }
@@ -135,6 +138,7 @@ impl Scheduler {
 
     /// Schedules all pending pods, and writes the results.
     async fn pass(&mut self) -> PassOutcome {
+        let (metrics, started_at) = (&self.term.scheduler_metrics, Instant::now());
         let pods: Vec<Object> = self
             .pending
             .iter()
@@ -142,7 +146,8 @@ impl Scheduler {
             .collect();
         let infos: Vec<Arc<PodInfo>> = pods.iter().map(|pod| Arc::new(PodInfo::from_object(pod))).collect();
         let decisions = schedule(&self.occupancy.nodes(), &infos, &self.namespaces);
-        let bound = self.bind(&pods, &decisions).await;
+        metrics.record_algorithm(started_at.elapsed());
+        let bound = self.bind(&pods, &decisions, started_at).await;
         let unschedulable: Vec<(&Object, &str)> = decisions
             .iter()
             .filter_map(|decision| match &decision.outcome {
@@ -152,6 +157,8 @@ impl Scheduler {
                 SchedulingOutcome::Bind { .. } => None,
             })
             .collect();
+        metrics.set_pending(0, unschedulable.len());
+        unschedulable.iter().for_each(|_| metrics.record_attempt("unschedulable", started_at.elapsed()));
         let mut reported = true;
         for chunk in unschedulable.chunks(MAX_CONCURRENT_EVENTS) {
             let reports =
@@ -165,7 +172,7 @@ impl Scheduler {
         }
     }
 
-    async fn bind(&self, pods: &[Object], decisions: &[SchedulingDecision]) -> bool {
+    async fn bind(&self, pods: &[Object], decisions: &[SchedulingDecision], started_at: Instant) -> bool {
         let bindings: Vec<Binding> = decisions.iter().filter_map(binding).collect();
         if bindings.is_empty() {
             return true;
@@ -174,6 +181,8 @@ impl Scheduler {
         let mut events = Vec::new();
         for (binding, outcome) in bindings.iter().zip(&outcomes) {
             let Binding { namespace, name, node, .. } = binding;
+            let result = if outcome.is_ok() { "scheduled" } else { "error" };
+            self.term.scheduler_metrics.record_attempt(result, started_at.elapsed());
             match outcome {
                 Ok(()) => {
                     let pod = pods.iter().find(|pod| pod.uid() == binding.uid);

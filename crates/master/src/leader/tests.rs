@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use expect_test::expect;
+use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -20,7 +21,7 @@ use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
 
 use super::execute::execute;
-use super::{LeaderContext, LeaderTerm, driver, lead, state_changes};
+use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, driver, lead, state_changes};
 
 struct TestCluster {
     store: Arc<MemoryStore>,
@@ -41,6 +42,8 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
         since: Instant::now(),
         context: leader_context(api),
         event_aggregator: Arc::default(),
+        queue_metrics: QueueMetrics::new(&mut Registry::default()),
+        scheduler_metrics: Arc::new(SchedulerMetrics::new(&mut Registry::default())),
         cancellation,
     }
 }
@@ -178,6 +181,29 @@ async fn unschedulable_pods_report_the_reason_and_are_bound_later() {
     let before = cluster.api.store().state().revision();
     cluster.settle().await;
     assert_eq!(cluster.api.store().state().revision(), before, "idle loops write nothing");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn metrics_show_the_work_of_the_leader() {
+    let cluster = TestCluster::start().await;
+    let value = |series: &str| {
+        let text = cluster.api.scrape_metrics();
+        text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse::<u32>().ok())
+    };
+    cluster.leadership.send_replace(leading(Some(1)));
+    cluster.join_node("n1", "200m").await;
+    cluster.create_json(deployment("web", 3)).await;
+    cluster.settle().await;
+    let pending = r#"scheduler_pending_pods{queue="unschedulable"}"#;
+    let scheduled = r#"scheduler_schedule_attempts_total{profile="default-scheduler",result="scheduled"}"#;
+    assert_eq!([pending, scheduled].map(value), [Some(1), Some(2)]);
+    let queue = |metric: &str| value(&format!(r#"workqueue_{metric}{{name="deployment"}}"#));
+    assert!(queue("adds_total") > Some(0));
+    assert_eq!(["depth", "work_duration_seconds_count"].map(queue), [Some(0), queue("adds_total")]);
+    cluster.leadership.send_replace(leading(None));
+    cluster.settle().await;
+    assert_eq!((value(pending), queue("depth")), (Some(0), None));
     cluster.shutdown().await;
 }
 

@@ -20,8 +20,18 @@ pub(crate) enum WorkOutcome {
     Failed,
 }
 
+/// Hears what happens to the keys of a queue. Keys start in the order in which they were queued.
+pub(crate) trait QueueObserver<K> {
+    fn queued(&mut self, _key: &K) {}
+    fn started(&mut self, _key: &K) {}
+    fn finished(&mut self, _key: &K, _outcome: WorkOutcome) {}
+}
+
+impl<K> QueueObserver<K> for () {}
+
 /// A queue of keys.
-pub(crate) struct WorkQueue<K> {
+pub(crate) struct WorkQueue<K, O = ()> {
+    observer: O,
     ready: VecDeque<K>,
     queued: BTreeSet<K>,
     running: BTreeSet<K>,
@@ -32,9 +42,10 @@ pub(crate) struct WorkQueue<K> {
     failures: BTreeMap<K, u32>,
 }
 
-impl<K: Clone + Ord> Default for WorkQueue<K> {
-    fn default() -> Self {
+impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
+    pub(crate) fn new(observer: O) -> Self {
         Self {
+            observer,
             ready: VecDeque::new(),
             queued: BTreeSet::new(),
             running: BTreeSet::new(),
@@ -44,14 +55,13 @@ impl<K: Clone + Ord> Default for WorkQueue<K> {
             failures: BTreeMap::new(),
         }
     }
-}
 
-impl<K: Clone + Ord> WorkQueue<K> {
     /// Queues a key. If it is running, it is queued after that.
     pub(crate) fn add(&mut self, key: K) {
         if self.running.contains(&key) {
             self.dirty.insert(key);
         } else if self.queued.insert(key.clone()) {
+            self.observer.queued(&key);
             self.ready.push_back(key);
         }
     }
@@ -67,12 +77,14 @@ impl<K: Clone + Ord> WorkQueue<K> {
         self.queued.remove(&key);
         // The result of this run determines the next delay.
         self.cancel_delay(&key);
+        self.observer.started(&key);
         self.running.insert(key.clone());
         Some(key)
     }
 
     /// Records the result of processing a key.
     pub(crate) fn finish(&mut self, key: K, outcome: WorkOutcome, now: Instant) {
+        self.observer.finished(&key, outcome);
         self.running.remove(&key);
         let dirty = self.dirty.remove(&key);
         match outcome {
@@ -117,7 +129,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn key_is_queued_once_and_never_runs_concurrently() {
-        let mut queue = WorkQueue::default();
+        let mut queue = WorkQueue::new(());
         let now = Instant::now();
         queue.add("a");
         queue.add("b");
@@ -131,7 +143,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn failures_back_off_until_a_success() {
-        let mut queue = WorkQueue::default();
+        let mut queue = WorkQueue::new(());
         queue.add("a");
         let mut delays = Vec::new();
         for _ in 0..14 {
@@ -153,7 +165,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn added_key_replaces_its_delay() {
-        let mut queue = WorkQueue::default();
+        let mut queue = WorkQueue::new(());
         let now = Instant::now();
         queue.add("a");
         queue.pop(now);

@@ -1,0 +1,76 @@
+//! The master's Prometheus metrics, under the names that Kubernetes uses.
+//!
+//! What can be read at any time is read at the scrape, and costs nothing in between. No label has the
+//! name of a user, namespace or object.
+
+mod process_metrics;
+mod request_metrics;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use prometheus_client::encoding::text;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use xebec_state::State;
+
+use self::request_metrics::{RequestLabels, RequestMetrics};
+use crate::{ApiServer, Verb};
+
+/// The metrics that are updated as things happen.
+pub(crate) struct ServerMetrics {
+    registry: Mutex<Registry>,
+    pub(crate) requests: RequestMetrics,
+}
+
+impl Default for ServerMetrics {
+    fn default() -> Self {
+        let mut registry = Registry::default();
+        Self { requests: RequestMetrics::new(&mut registry), registry: Mutex::new(registry) }
+    }
+}
+
+impl ApiServer {
+    /// The registry behind `/metrics`, for the other parts of the master.
+    pub fn metrics_registry(&self) -> MutexGuard<'_, Registry> {
+        self.monitoring().registry.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// All metrics in the OpenMetrics text format.
+    #[must_use]
+    pub fn scrape_metrics(&self) -> String {
+        let mut current = Registry::default();
+        register_objects(&mut current, &self.state());
+        self.register_watches(&mut current);
+        if let Err(error) = process_metrics::register(&mut current) {
+            tracing::warn!(%error, "cannot read the process metrics from /proc");
+        }
+        let mut out = String::new();
+        text::encode_registry(&mut out, &self.metrics_registry())
+            .and_then(|()| text::encode(&mut out, &current))
+            .expect("a string takes all text");
+        out
+    }
+
+    fn register_watches(&self, registry: &mut Registry) {
+        let watches = Family::<RequestLabels, Gauge>::default();
+        for filter in self.watch_hub().filters() {
+            watches.get_or_create(&RequestLabels::new(Verb::Watch, &filter.target)).inc();
+        }
+        registry.register("apiserver_longrunning_requests", "Open watches", watches);
+    }
+}
+
+/// Kubernetes 1.34 gave this metric a new name. Dashboards use both.
+fn register_objects(registry: &mut Registry, state: &State) {
+    let [old, new]: [Family<Vec<(&str, String)>, Gauge>; 2] = Default::default();
+    for name in state.resources().filter(|name| !name.starts_with("xebec/")) {
+        let count = i64::try_from(state.count(name)).unwrap_or(i64::MAX);
+        let (group, plural) = name.split_once('/').unwrap_or(("", name));
+        let qualified = if group.is_empty() { plural.to_owned() } else { format!("{plural}.{group}") };
+        old.get_or_create(&vec![("resource", qualified)]).set(count);
+        new.get_or_create(&vec![("group", group.to_owned()), ("resource", plural.to_owned())]).set(count);
+    }
+    registry.register("apiserver_storage_objects", "Stored objects", old);
+    registry.register("apiserver_resource_objects", "Stored objects", new);
+}
