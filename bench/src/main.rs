@@ -3,6 +3,7 @@
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
+mod api;
 mod dns;
 mod endpoints;
 mod etcd;
@@ -29,6 +30,7 @@ mod wrk;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use clap::builder::RangedU64ValueParser;
 use clap::{Parser, ValueEnum};
 
 use crate::report::Report;
@@ -48,6 +50,11 @@ pub(crate) struct BenchOptions {
     /// The duration of one run under load, in seconds.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
+    /// The number of objects that `api` lists.
+    #[arg(long, default_value_t = 30_000, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    objects: usize,
+    #[command(flatten)]
+    kubernetes: api::KubernetesPrograms,
     /// Internal: the process already runs in the sandbox.
     #[arg(long, hide = true)]
     inside: bool,
@@ -57,6 +64,8 @@ pub(crate) struct BenchOptions {
 enum Subject {
     /// Writes per second and their latency, compared with etcd.
     Writes,
+    /// Creates, gets, patches, lists and watches over REST, compared with kube-apiserver.
+    Api,
     /// Startup time of a master and of `xebec up`.
     Start,
     /// Memory of idle masters and agents.
@@ -77,12 +86,13 @@ enum Subject {
     Images,
 }
 
-const ALL_SUBJECTS: [Subject; 10] = [
+const ALL_SUBJECTS: [Subject; 11] = [
     Subject::Start,
     Subject::Memory,
     Subject::Pods,
     Subject::Failover,
     Subject::Writes,
+    Subject::Api,
     Subject::Proxy,
     Subject::Dns,
     Subject::Ingress,
@@ -92,7 +102,7 @@ const ALL_SUBJECTS: [Subject; 10] = [
 
 fn main() -> ExitCode {
     let options = BenchOptions::parse();
-    let result = if options.inside { run_in_sandbox(&options) } else { sandbox::enter() };
+    let result = if options.inside { run_in_sandbox(&options) } else { enter_sandbox(&options) };
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -100,6 +110,12 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
+    let needs_kubernetes = options.subjects.is_empty() || options.subjects.contains(&Subject::Api);
+    let flags = if needs_kubernetes { options.kubernetes.build_missing()? } else { Vec::new() };
+    sandbox::enter(&flags)
 }
 
 fn run_in_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
@@ -115,6 +131,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
     for subject in subjects {
         match subject {
             Subject::Writes => writes::measure(options, &mut report).await?,
+            Subject::Api => api::measure(options, &mut report).await?,
             Subject::Start => startup::measure(options, &mut report).await?,
             Subject::Memory => memory::measure(options, &mut report).await?,
             Subject::Pods => pods::measure(options, &mut report).await?,

@@ -13,7 +13,7 @@ pub(crate) const HOST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
 
 /// Runs this program again in new namespaces, then cleans up. Needs root, and fails while the demo
 /// cluster is running.
-pub(crate) fn enter() -> Result<()> {
+pub(crate) fn enter(more_flags: &[String]) -> Result<()> {
     ensure!(
         nix::unistd::geteuid().is_root(),
         "run as root: the benchmarks create network namespaces, mounts and cgroups"
@@ -26,6 +26,7 @@ pub(crate) fn enter() -> Result<()> {
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
         .arg(env::current_exe().context("cannot find the path of this program")?)
         .args(env::args_os().skip(1))
+        .args(more_flags)
         .arg("--inside")
         .status()
         .context("cannot run unshare: install the package util-linux")?;

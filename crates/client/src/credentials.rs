@@ -81,7 +81,10 @@ const KEY: &str = "client-key";
 
 impl Credentials {
     /// The TLS configuration of all connections.
-    pub(crate) fn tls(&self) -> Result<Arc<ClientConfig>, TlsError> {
+    ///
+    /// # Errors
+    /// [`TlsError`] with the field at fault.
+    pub fn tls(&self) -> Result<Arc<ClientConfig>, TlsError> {
         let builder = self.builder_with_trust()?;
         let mut config = match &self.identity {
             Identity::Certificate { certificate, key } => {

@@ -1,0 +1,100 @@
+//! A REST client that does as little as it can, since it shares the cores with the servers.
+
+use std::net::SocketAddr;
+
+use anyhow::{Result, bail};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::{Method, Request};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use hyper::client::conn::http2::{self, SendRequest};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use xebec_client::{Credentials, Identity};
+
+pub(super) const JSON: &str = "application/json";
+
+/// A server and the credentials for it.
+#[derive(Clone)]
+pub(super) struct ApiEndpoint {
+    address: SocketAddr,
+    tls: TlsConnector,
+    identity: Identity,
+}
+
+impl ApiEndpoint {
+    pub(super) fn new(address: &str, credentials: &Credentials) -> Result<Self> {
+        Ok(Self {
+            address: address.parse()?,
+            tls: credentials.tls()?.into(),
+            identity: credentials.identity.clone(),
+        })
+    }
+
+    pub(super) async fn connect(&self) -> Result<ApiConnection> {
+        let stream = TcpStream::connect(self.address).await?;
+        stream.set_nodelay(true)?;
+        let stream = self.tls.connect(self.address.ip().into(), stream).await?;
+        let (sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
+        // It ends with the sender.
+        tokio::spawn(connection);
+        Ok(ApiConnection { endpoint: self.clone(), sender })
+    }
+
+    pub(super) async fn connect_many(&self, count: usize) -> Result<Vec<ApiConnection>> {
+        let mut connections = Vec::new();
+        for _ in 0..count {
+            connections.push(self.connect().await?);
+        }
+        Ok(connections)
+    }
+}
+
+pub(super) struct ApiRequest {
+    pub(super) method: Method,
+    pub(super) path: String,
+    pub(super) accept: &'static str,
+    pub(super) body: String,
+}
+
+impl ApiRequest {
+    pub(super) fn get(path: String) -> Self {
+        Self { method: Method::GET, path, accept: JSON, body: String::new() }
+    }
+}
+
+pub(super) struct ApiConnection {
+    endpoint: ApiEndpoint,
+    sender: SendRequest<String>,
+}
+
+impl ApiConnection {
+    /// Sends a request that must succeed, and returns the body of its response.
+    pub(super) async fn open(&mut self, request: ApiRequest) -> Result<Incoming> {
+        let ApiRequest { method, path, accept, body } = request;
+        let url = format!("https://{}{path}", self.endpoint.address);
+        let content_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
+        let mut head = Request::builder()
+            .method(&method)
+            .uri(&url)
+            .header(ACCEPT, accept)
+            .header(CONTENT_TYPE, content_type);
+        if let Identity::Token(token) = &self.endpoint.identity {
+            head = head.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let (head, body) = self.sender.send_request(head.body(body)?).await?.into_parts();
+        if !head.status.is_success() {
+            let text = body.collect().await?.to_bytes();
+            bail!("{method} {url}: {}: {}", head.status, String::from_utf8_lossy(&text));
+        }
+        Ok(body)
+    }
+
+    /// Sends a request that must succeed, and reads its response to the end.
+    pub(super) async fn call(&mut self, request: ApiRequest) -> Result<()> {
+        let mut body = self.open(request).await?;
+        while body.frame().await.transpose()?.is_some() {}
+        Ok(())
+    }
+}

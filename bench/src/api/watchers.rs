@@ -1,0 +1,73 @@
+//! Watchers that count their events. Like informers, they resume when the server ends a watch, as
+//! kube-apiserver does with a watcher that falls behind.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use serde_json::Value;
+use tokio::task::JoinSet;
+
+use super::connection::{ApiConnection, ApiRequest};
+use crate::masters::POLL_INTERVAL;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Open watches of one collection. Dropping this ends them.
+#[derive(Default)]
+pub(super) struct WatcherGroup {
+    tasks: JoinSet<Result<Infallible>>,
+    delivered: Arc<AtomicUsize>,
+}
+
+impl WatcherGroup {
+    /// Opens one watch of an empty collection on each connection.
+    pub(super) async fn open(connections: Vec<ApiConnection>, collection: &'static str) -> Result<Self> {
+        let mut group = Self::default();
+        let watch =
+            move |version: &str| ApiRequest::get(format!("{collection}?watch=1&resourceVersion={version}"));
+        for mut connection in connections {
+            let (mut body, delivered) = (connection.open(watch("0")).await?, group.delivered.clone());
+            group.tasks.spawn(async move {
+                loop {
+                    let version = count_events(body, &delivered).await?;
+                    body = connection.open(watch(&version)).await?;
+                }
+            });
+        }
+        Ok(group)
+    }
+
+    /// Waits until every watcher has this many events, and returns their sum.
+    pub(super) async fn wait_for(mut self, events: usize) -> Result<usize> {
+        let (expected, deadline) = (events * self.tasks.len(), Instant::now() + TIMEOUT);
+        loop {
+            self.tasks.try_join_next().transpose()?.transpose()?;
+            let delivered = self.delivered.load(Ordering::Relaxed);
+            if delivered == expected {
+                return Ok(delivered);
+            }
+            ensure!(Instant::now() < deadline, "the watchers got {delivered} events instead of {expected}");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Reads a watch to its end, and returns the `resourceVersion` of the last event.
+async fn count_events(mut body: Incoming, delivered: &AtomicUsize) -> Result<String> {
+    let mut tail = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let data = frame?.into_data().unwrap_or_default();
+        delivered.fetch_add(memchr::memchr_iter(b'\n', &data).count(), Ordering::Relaxed);
+        tail.extend_from_slice(&data);
+        let before_last_line = memchr::memrchr_iter(b'\n', &tail).nth(1);
+        tail.drain(..before_last_line.unwrap_or(0));
+    }
+    let last: Value = serde_json::from_slice(&tail).context("a watch ended without an event")?;
+    let version = last["object"]["metadata"]["resourceVersion"].as_str();
+    version.map(str::to_owned).with_context(|| format!("a watch ended with {last}"))
+}
