@@ -1,0 +1,46 @@
+//! Finds the paths at which two objects differ. Equal parts are not split, so a small change to a
+//! large object is cheap. The order of list items with an identity is no difference.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+
+use crate::field_set::FieldSet;
+use crate::merge_schema::MergeSchema;
+use crate::typed_value::{Content, TypedValue};
+
+#[derive(Debug, Default)]
+pub(crate) struct FieldChanges {
+    /// Added or modified.
+    pub(crate) written: FieldSet,
+    pub(crate) removed: FieldSet,
+}
+
+pub(crate) fn compare(schema: &MergeSchema, old: &Object, new: &Object) -> FieldChanges {
+    compare_values(&TypedValue::new(schema, old), &TypedValue::new(schema, new))
+}
+
+fn compare_values(old: &TypedValue<'_>, new: &TypedValue<'_>) -> FieldChanges {
+    let mut changes = FieldChanges::default();
+    if old.content == new.content {
+        return changes;
+    }
+    if matches!(old.content, Content::Duplicates(_)) != matches!(new.content, Content::Duplicates(_)) {
+        return FieldChanges { written: new.all_paths(), removed: old.all_paths() };
+    }
+    let (old_parts, new_parts) = (old.parts(), new.parts());
+    // Beside a map or a list, null is just an empty one.
+    let null = Content::Value(&Value::Null);
+    let has_leaf = (old_parts.is_none() && old.content != null) || (new_parts.is_none() && new.content != null);
+    let (mut old_parts, new_parts) = (old_parts.unwrap_or_default(), new_parts.unwrap_or_default());
+    changes.written.is_member = has_leaf || (old_parts.is_empty() && new_parts.is_empty());
+    for (step, new) in new_parts {
+        let below = match old_parts.remove(&step) {
+            Some(old) => compare_values(&old, &new),
+            None => FieldChanges { written: new.all_paths(), removed: FieldSet::default() },
+        };
+        changes.written.attach(|| step.encode(), below.written);
+        changes.removed.attach(|| step.encode(), below.removed);
+    }
+    changes.removed.children.extend(old_parts.iter().map(|(step, old)| (step.encode(), old.all_paths())));
+    changes
+}
