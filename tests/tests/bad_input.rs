@@ -168,7 +168,7 @@ fn empty_binary_and_oversized_manifests_are_rejected() {
     expect![[r#"
         error: no objects found in DIR/empty.yaml
         error: no objects found in DIR/only-comments.yaml
-        error: configmap/large: the manifest has 3000104 bytes, more than the 262144 that `xctl apply` can store in its last-applied annotation: use `xctl create -f`
+        error: configmap/large: the manifest has 3000104 bytes, more than the 262144 that `xctl apply` can store in its last-applied annotation: add --server-side
         error: configmap/deep: ConfigMap "deep" is invalid: data[a]: invalid type: map, expected a string
         error: configmap/deep: the object is nested more than 100 levels deep
         error: DIR/deeper.yaml: document 1 (line 4): more than 128 levels of nested lists and maps

@@ -4,6 +4,11 @@
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
+/// The maximum size of all annotation keys and values together, in bytes.
+pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
+/// The annotation in which client-side apply keeps the last manifest.
+pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
 /// A Kubernetes object, with cheap accessors for `metadata`. Use [`Object::typed`] for the other fields
 /// of a kind.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

@@ -7,7 +7,7 @@ pub(crate) mod audit;
 mod authentication;
 mod authorization;
 pub(crate) mod decode;
-mod defaulting;
+pub(crate) mod defaulting;
 mod flow_control;
 mod mutating_admission;
 mod plugins;

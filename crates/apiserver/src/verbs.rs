@@ -1,6 +1,7 @@
 //! The verbs, one file each, and the subresources with behavior of their own. Each is a method of
 //! [`crate::ApiServer`].
 
+mod apply;
 mod bind;
 mod create;
 mod delete;
@@ -22,12 +23,10 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::allocation::{self, Allocation};
-use crate::object_rules::managed_fields::{self, FieldWriter};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
 use crate::{ApiServer, Target};
@@ -48,17 +47,6 @@ async fn read_converted(server: &ApiServer, state: &State, target: &Target) -> R
 /// The revision of an object that was read by [`read`].
 fn revision(object: &Object) -> u64 {
     object.resource_version().parse().expect("a stored object carries its revision")
-}
-
-/// Records the owners of changed fields.
-fn record_fields(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
-    let time = rfc3339(admission.now);
-    let writer = FieldWriter {
-        manager: &admission.ctx.field_manager,
-        subresource: &admission.target.subresource,
-        time: &time,
-    };
-    managed_fields::record(new, old, writer);
 }
 
 /// Adds the allocations and quota updates of a write to its transaction.

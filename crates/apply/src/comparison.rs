@@ -28,9 +28,8 @@ fn compare_values(old: &TypedValue<'_>, new: &TypedValue<'_>) -> FieldChanges {
         return FieldChanges { written: new.all_paths(), removed: old.all_paths() };
     }
     let (old_parts, new_parts) = (old.parts(), new.parts());
-    // Beside a map or a list, null is just an empty one.
-    let null = Content::Value(&Value::Null);
-    let has_leaf = (old_parts.is_none() && old.content != null) || (new_parts.is_none() && new.content != null);
+    let has_leaf = (old_parts.is_none() && !is_empty_form(old, new))
+        || (new_parts.is_none() && !is_empty_form(new, old));
     let (mut old_parts, new_parts) = (old_parts.unwrap_or_default(), new_parts.unwrap_or_default());
     changes.written.is_member = has_leaf || (old_parts.is_empty() && new_parts.is_empty());
     for (step, new) in new_parts {
@@ -43,4 +42,13 @@ fn compare_values(old: &TypedValue<'_>, new: &TypedValue<'_>) -> FieldChanges {
     }
     changes.removed.children.extend(old_parts.iter().map(|(step, old)| (step.encode(), old.all_paths())));
     changes
+}
+
+/// Whether `value` is a null that stands for an empty `other`. Null is a list only if the type allows
+/// nothing else.
+fn is_empty_form(value: &TypedValue<'_>, other: &TypedValue<'_>) -> bool {
+    let forms = value.cursor.forms();
+    let is_list = forms.map.is_none() && forms.scalar.is_none();
+    value.content == Content::Value(&Value::Null)
+        && is_list == matches!(other.content, Content::Value(Value::Array(_)))
 }

@@ -37,7 +37,12 @@ impl<'a> FieldManager<'a> {
     /// # Errors
     /// `BadRequest` if the configuration does not fit the schema; `Conflict` if it changes fields of
     /// other managers without `force`; the error of a conversion.
-    pub async fn apply(&self, live: Option<Object>, configuration: &Object, force: bool) -> Result<Object, ApiError> {
+    pub async fn apply(
+        &self,
+        live: Option<Object>,
+        configuration: &Object,
+        force: bool,
+    ) -> Result<Object, ApiError> {
         let write = self.begin(Operation::Apply)?;
         check_configuration(&write, configuration)?;
         let mut live = live.unwrap_or_default();
@@ -71,7 +76,12 @@ impl<'a> FieldManager<'a> {
         managed_fields::write(new, owners.unwrap_or_else(|_| managed_fields::read(before)));
     }
 
-    async fn owners_after_update(&self, old: &Object, new: &mut Object, is_create: bool) -> Result<Owners, ApiError> {
+    async fn owners_after_update(
+        &self,
+        old: &Object,
+        new: &mut Object,
+        is_create: bool,
+    ) -> Result<Owners, ApiError> {
         let sent = new.remove(MANAGED_FIELDS).unwrap_or_default();
         let write = self.begin_update()?;
         let is_edited = old.get(MANAGED_FIELDS) != Some(&sent);
@@ -101,7 +111,13 @@ impl<'a> FieldManager<'a> {
         let Self { kind, version, name, subresource, time } = *self;
         let not_served = || ApiError::new(Reason::NotFound, format!("the version {version} is not served"));
         let manager = ManagerId { name: name.to_owned(), operation, subresource: subresource.to_owned() };
-        Ok(ManagedWrite { kind, version, schema: kind.schema(version).ok_or_else(not_served)?, manager, time })
+        Ok(ManagedWrite {
+            kind,
+            version,
+            schema: kind.schema(version).ok_or_else(not_served)?,
+            manager,
+            time,
+        })
     }
 }
 
@@ -113,6 +129,9 @@ fn check_configuration(write: &ManagedWrite<'_>, configuration: &Object) -> Resu
     validation::check(&write.schema, configuration.as_map(), AtomicValues::Allowed).map_err(|problems| {
         let (namespace, name, kind) = (configuration.namespace(), configuration.name(), configuration.kind());
         let object = format!("{namespace}/{name}; {}, Kind={kind}", write.version);
-        ApiError::new(Reason::BadRequest, format!("failed to create typed patch object ({object}): {problems}"))
+        ApiError::new(
+            Reason::BadRequest,
+            format!("failed to create typed patch object ({object}): {problems}"),
+        )
     })
 }

@@ -32,7 +32,8 @@ impl FieldSet {
 
     /// Adds a path of field names.
     pub fn insert(&mut self, path: &[&str]) {
-        path.iter().fold(self, |set, name| set.children.entry(field_step(name)).or_default()).is_member = true;
+        path.iter().fold(self, |set, name| set.children.entry(field_step(name)).or_default()).is_member =
+            true;
     }
 
     /// The set of one path of field names.
@@ -51,13 +52,15 @@ impl FieldSet {
     fn decode_node(fields: Value) -> Option<Self> {
         let Value::Object(mut map) = fields else { return None };
         let is_member = map.is_empty() || map.remove(SELF_STEP).is_some();
-        let children = map.into_iter().map(|(step, child)| Some((canonical_step(step)?, Self::decode_node(child)?)));
+        let children =
+            map.into_iter().map(|(step, child)| Some((canonical_step(step)?, Self::decode_node(child)?)));
         Some(Self { is_member, children: children.collect::<Option<_>>()? })
     }
 
     /// Writes `fieldsV1`.
     pub(crate) fn encode(self) -> Value {
-        let mut map: Map<_, _> = self.children.into_iter().map(|(step, child)| (step, child.encode())).collect();
+        let mut map: Map<_, _> =
+            self.children.into_iter().map(|(step, child)| (step, child.encode())).collect();
         if self.is_member && !map.is_empty() {
             map.insert(SELF_STEP.to_owned(), Map::new().into());
         }
@@ -118,7 +121,8 @@ impl FieldSet {
     }
 
     pub(crate) fn is_subset(&self, other: &Self) -> bool {
-        let is_covered = |(step, child): (_, &Self)| other.children.get(step).is_some_and(|other| child.is_subset(other));
+        let is_covered =
+            |(step, child): (_, &Self)| other.children.get(step).is_some_and(|other| child.is_subset(other));
         (other.is_member || !self.is_member) && self.children.iter().all(is_covered)
     }
 
@@ -199,7 +203,8 @@ mod tests {
 
     #[test]
     fn malformed_sets_are_refused() {
-        for fields in [json!([]), json!({"f:a": 1}), json!({"k:{": {}}), json!({"€": {}}), json!({"": {}})] {
+        for fields in [json!([]), json!({"f:a": 1}), json!({"k:{": {}}), json!({"€": {}}), json!({"": {}})]
+        {
             assert_eq!(FieldSet::decode(fields), None);
         }
     }

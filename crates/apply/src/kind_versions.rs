@@ -51,6 +51,11 @@ impl WriteScope {
 }
 
 /// Converts an object, unless it has that version already.
-pub(crate) async fn in_version(kind: &dyn KindVersions, object: Object, from: &str, to: &str) -> Result<Object, ApiError> {
+pub(crate) async fn in_version(
+    kind: &dyn KindVersions,
+    object: Object,
+    from: &str,
+    to: &str,
+) -> Result<Object, ApiError> {
     if from == to { Ok(object) } else { kind.convert(object, from, to).await }
 }

@@ -67,7 +67,8 @@ pub(crate) fn decode(entries: Value) -> Option<Owners> {
 }
 
 fn decode_entry(mut entry: Value) -> Option<(ManagerId, OwnedFields)> {
-    let fields = entry.get_mut("fieldsV1").map(Value::take).map_or(Some(FieldSet::default()), FieldSet::decode)?;
+    let fields =
+        entry.get_mut("fieldsV1").map(Value::take).map_or(Some(FieldSet::default()), FieldSet::decode)?;
     let text = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
     let version = text("apiVersion");
     let operation = match entry["operation"].as_str()? {
@@ -83,7 +84,8 @@ fn decode_entry(mut entry: Value) -> Option<(ManagerId, OwnedFields)> {
 /// Lists the owners in an object without entries: appliers first, then by time.
 pub(crate) fn write(object: &mut Object, owners: Owners) {
     let mut entries: Vec<_> = owners.into_iter().collect();
-    entries.sort_by_cached_key(|(manager, owned)| (manager.operation != Operation::Apply, owned.time.clone()));
+    entries
+        .sort_by_cached_key(|(manager, owned)| (manager.operation != Operation::Apply, owned.time.clone()));
     if !entries.is_empty() {
         object.set(MANAGED_FIELDS, entries.into_iter().map(encode_entry).collect::<Value>());
     }
@@ -93,7 +95,9 @@ fn encode_entry((manager, owned): (ManagerId, OwnedFields)) -> Value {
     let operation = if manager.operation == Operation::Apply { "Apply" } else { "Update" };
     let mut entry = json!({"operation": operation, "apiVersion": owned.version, "fieldsType": "FieldsV1"});
     entry["fieldsV1"] = owned.fields.encode();
-    for (name, text) in [("manager", manager.name), ("subresource", manager.subresource), ("time", owned.time)] {
+    for (name, text) in
+        [("manager", manager.name), ("subresource", manager.subresource), ("time", owned.time)]
+    {
         if !text.is_empty() {
             entry[name] = text.into();
         }
@@ -138,7 +142,9 @@ pub fn is_unchanged(old: &Object, new: &Object) -> bool {
 
 fn timeless_entries(object: &Object) -> Vec<Vec<(&String, &Value)>> {
     let mut entries: Vec<&Value> = object::list(object, MANAGED_FIELDS).collect();
-    entries.sort_by_key(|&entry| ["manager", "operation", "subresource", "apiVersion"].map(|name| entry[name].as_str()));
+    entries.sort_by_key(|&entry| {
+        ["manager", "operation", "subresource", "apiVersion"].map(|name| entry[name].as_str())
+    });
     entries.into_iter().map(|entry| fields_except(entry, "time")).collect()
 }
 

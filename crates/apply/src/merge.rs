@@ -20,7 +20,11 @@ pub fn merge_configuration(schema: &MergeSchema, live: &Value, patch: &Value) ->
     Ok(merge_values(schema.root(), live.clone(), patch))
 }
 
-pub(crate) fn merge_entries(cursor: TypeCursor<'_>, live: &mut Map<String, Value>, patch: &Map<String, Value>) {
+pub(crate) fn merge_entries(
+    cursor: TypeCursor<'_>,
+    live: &mut Map<String, Value>,
+    patch: &Map<String, Value>,
+) {
     for (name, value) in patch {
         let slot = live.entry(name).or_insert(Value::Null);
         *slot = merge_values(cursor.field(name), slot.take(), value);
@@ -37,7 +41,9 @@ fn merge_values(cursor: TypeCursor<'_>, live: Value, patch: &Value) -> Value {
             merge_items(cursor, live, items).map_or_else(|| patch.clone(), Value::from)
         }
         (Value::Object(live), Value::Null) if cursor.is_granular_map() && !live.is_empty() => live.into(),
-        (Value::Array(live), Value::Null) if cursor.item_identity().is_some() && !live.is_empty() => live.into(),
+        (Value::Array(live), Value::Null) if cursor.item_identity().is_some() && !live.is_empty() => {
+            live.into()
+        }
         _ => patch.clone(),
     }
 }
@@ -47,7 +53,8 @@ fn merge_values(cursor: TypeCursor<'_>, live: Value, patch: &Value) -> Value {
 fn merge_items(cursor: TypeCursor<'_>, live: Vec<Value>, patch: &[Value]) -> Option<Vec<Value>> {
     let (live_steps, patch_steps) = (item_steps(cursor, &live)?, item_steps(cursor, patch)?);
     let positions: BTreeMap<&String, usize> = patch_steps.iter().zip(0..).collect();
-    let mut unplaced: BTreeSet<usize> = live_steps.iter().filter_map(|step| positions.get(step).copied()).collect();
+    let mut unplaced: BTreeSet<usize> =
+        live_steps.iter().filter_map(|step| positions.get(step).copied()).collect();
     // For each position in the patch: its live item, and the other items that go before it.
     let mut bases: Vec<Option<Value>> = vec![None; patch.len()];
     let mut others_before = vec![Vec::new(); patch.len() + 1];

@@ -142,7 +142,8 @@ impl<'a> TypeCursor<'a> {
     }
 
     pub(crate) fn field(self, name: &str) -> Self {
-        let found = self.forms().map.as_ref().and_then(|map| map.fields.get(name).copied().or(map.additional));
+        let found =
+            self.forms().map.as_ref().and_then(|map| map.fields.get(name).copied().or(map.additional));
         Self { current: found.unwrap_or(TypeRef::ANY), ..self }
     }
 

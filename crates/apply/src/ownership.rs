@@ -26,8 +26,16 @@ pub(crate) static UNOWNED_FIELDS: LazyLock<FieldSet> = LazyLock::new(|| {
         set.insert(&[name]);
     }
     for name in [
-        "name", "namespace", "uid", "selfLink", "creationTimestamp", "deletionTimestamp",
-        "deletionGracePeriodSeconds", "generation", "resourceVersion", "managedFields",
+        "name",
+        "namespace",
+        "uid",
+        "selfLink",
+        "creationTimestamp",
+        "deletionTimestamp",
+        "deletionGracePeriodSeconds",
+        "generation",
+        "resourceVersion",
+        "managedFields",
     ] {
         set.insert(&["metadata", name]);
     }
@@ -45,7 +53,12 @@ pub(crate) struct ManagedWrite<'a> {
 
 impl ManagedWrite<'_> {
     /// Records that the manager replaces `old` by `new`.
-    pub(crate) async fn update(&self, old: &Object, new: &Object, owners: &mut Owners) -> Result<(), ApiError> {
+    pub(crate) async fn update(
+        &self,
+        old: &Object,
+        new: &Object,
+        owners: &mut Owners,
+    ) -> Result<(), ApiError> {
         self.follow_schemas(owners);
         let mut own = owners.remove(&self.manager).unwrap_or_default();
         let changes = self.find_changes(self.version, &self.schema, old, new);
@@ -68,7 +81,8 @@ impl ManagedWrite<'_> {
     ) -> Result<(Object, Conflicts), ApiError> {
         self.follow_schemas(owners);
         let previous = owners.remove(&self.manager).unwrap_or_default();
-        let applied = self.ownable(self.version, TypedValue::new(&self.schema, configuration).applied_paths());
+        let applied =
+            self.ownable(self.version, TypedValue::new(&self.schema, configuration).applied_paths());
         let mut new = live.clone();
         merge_entries(self.schema.root(), new.as_map_mut(), configuration.as_map());
         let keeps_all = previous.version == self.version && previous.fields.is_subset(&applied);
@@ -127,7 +141,11 @@ impl ManagedWrite<'_> {
         let mut changes = BTreeMap::new();
         for version in versions {
             let Some(schema) = self.kind.schema(version) else { continue };
-            let old = self.kind.convert(old.clone(), self.version, version).await?;
+            let mut old = old.clone();
+            // Before a create there is nothing that a webhook could convert.
+            if !old.as_map().is_empty() {
+                old = self.kind.convert(old, self.version, version).await?;
+            }
             let new = self.kind.convert(new.clone(), self.version, version).await?;
             changes.insert(version.clone(), self.find_changes(version, &schema, &old, &new));
         }
@@ -146,7 +164,8 @@ impl ManagedWrite<'_> {
 
     fn record(&self, fields: FieldSet, time: String, owners: &mut Owners) {
         if !fields.is_empty() {
-            owners.insert(self.manager.clone(), OwnedFields { version: self.version.to_owned(), time, fields });
+            owners
+                .insert(self.manager.clone(), OwnedFields { version: self.version.to_owned(), time, fields });
         }
     }
 }

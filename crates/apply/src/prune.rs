@@ -60,7 +60,8 @@ async fn restore_owned(
 }
 
 fn missing_paths(schema: &MergeSchema, whole: &Object, trial: &Object) -> FieldSet {
-    let paths = |object| with_declared_parents(TypedValue::new(schema, object).applied_paths(), schema.root());
+    let paths =
+        |object| with_declared_parents(TypedValue::new(schema, object).applied_paths(), schema.root());
     let mut missing = paths(whole);
     missing.remove(&paths(trial));
     missing
@@ -97,7 +98,9 @@ fn trim(cursor: TypeCursor<'_>, value: &mut Value, paths: Option<&FieldSet>) -> 
         }
         Value::Array(items) => {
             let mut steps = item_steps(cursor, items).into_iter().flatten();
-            items.retain_mut(|item| trim(cursor.item(), item, steps.next().and_then(|step| paths.children.get(&step))));
+            items.retain_mut(|item| {
+                trim(cursor.item(), item, steps.next().and_then(|step| paths.children.get(&step)))
+            });
             items.is_empty()
         }
         _ => false,

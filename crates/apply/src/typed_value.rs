@@ -65,7 +65,8 @@ impl<'a> TypedValue<'a> {
             groups.entry(step).or_default().push(item);
         }
         let parts = groups.into_iter().map(|(step, group)| {
-            let content = if let [only] = group[..] { Content::Value(only) } else { Content::Duplicates(group) };
+            let content =
+                if let [only] = group[..] { Content::Value(only) } else { Content::Duplicates(group) };
             (Step::Item(step), Self { cursor: self.cursor.item(), content })
         });
         Some(parts.collect())
@@ -74,7 +75,10 @@ impl<'a> TypedValue<'a> {
     /// The path of this value and all paths below it.
     pub(crate) fn all_paths(&self) -> FieldSet {
         let parts = self.parts().into_iter().flatten();
-        FieldSet { is_member: true, children: parts.map(|(step, part)| (step.encode(), part.all_paths())).collect() }
+        FieldSet {
+            is_member: true,
+            children: parts.map(|(step, part)| (step.encode(), part.all_paths())).collect(),
+        }
     }
 
     /// What a manager owns by applying this value. It does not own a declared field that only leads
@@ -102,8 +106,10 @@ pub(crate) fn item_steps(list: TypeCursor<'_>, items: &[Value]) -> Option<Vec<St
 pub(crate) fn item_step(identity: &ItemIdentity, item: &Value) -> Option<String> {
     let ItemIdentity::Keys(keys) = identity else { return (!item.is_null()).then(|| format!("v:{item}")) };
     let item = item.as_object()?;
-    let keys: BTreeMap<_, _> =
-        keys.iter().filter_map(|(name, default)| Some((name, item.get(name).or(default.as_ref())?))).collect();
+    let keys: BTreeMap<_, _> = keys
+        .iter()
+        .filter_map(|(name, default)| Some((name, item.get(name).or(default.as_ref())?)))
+        .collect();
     let json = serde_json::to_string(&keys).expect("a map with string keys is JSON");
     (!keys.is_empty()).then(|| ["k:", &json].concat())
 }

@@ -20,7 +20,11 @@ pub(crate) enum AtomicValues {
 }
 
 /// The error names each problem with its path.
-pub(crate) fn check(schema: &MergeSchema, object: &Map<String, Value>, atomic: AtomicValues) -> Result<(), String> {
+pub(crate) fn check(
+    schema: &MergeSchema,
+    object: &Map<String, Value>,
+    atomic: AtomicValues,
+) -> Result<(), String> {
     let mut validator = Validator { atomic, path: Vec::new(), problems: Vec::new() };
     validator.check_entries(schema.root(), object);
     match validator.problems.as_slice() {
@@ -43,11 +47,15 @@ impl<'a> Validator<'a> {
         }
         let allows_atomic = self.atomic == AtomicValues::Allowed;
         match value {
-            Value::Object(map) if allows_atomic || cursor.is_granular_map() => self.check_entries(cursor, map),
+            Value::Object(map) if allows_atomic || cursor.is_granular_map() => {
+                self.check_entries(cursor, map)
+            }
             Value::Array(items) if allows_atomic || cursor.item_identity().is_some() => {
                 self.check_items(cursor, items);
             }
-            Value::Object(_) | Value::Array(_) => self.report("may not mutate atomic arrays, maps or structs"),
+            Value::Object(_) | Value::Array(_) => {
+                self.report("may not mutate atomic arrays, maps or structs")
+            }
             _ => {}
         }
     }
@@ -68,11 +76,16 @@ impl<'a> Validator<'a> {
     fn check_items(&mut self, cursor: TypeCursor<'_>, items: &'a [Value]) {
         let mut seen = BTreeSet::new();
         for (index, item) in items.iter().enumerate() {
-            let step = match cursor.item_identity().map(|identity| item_step(identity, item).ok_or(identity)) {
+            let step = match cursor.item_identity().map(|identity| item_step(identity, item).ok_or(identity))
+            {
                 None => format!("i:{index}"),
                 Some(Ok(step)) if seen.insert(step.clone()) => step,
-                Some(Ok(step)) => return self.report(&format!("duplicate entries for key {}", describe_step(&step))),
-                Some(Err(ItemIdentity::Value)) => return self.report(&format!("element {index} may not be null")),
+                Some(Ok(step)) => {
+                    return self.report(&format!("duplicate entries for key {}", describe_step(&step)));
+                }
+                Some(Err(ItemIdentity::Value)) => {
+                    return self.report(&format!("element {index} may not be null"));
+                }
                 Some(Err(ItemIdentity::Keys(keys))) => {
                     return self.report(&format!("element {index} omits all key fields {:?}", keys.keys()));
                 }

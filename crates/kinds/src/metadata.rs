@@ -5,13 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_api::object::{MAX_ANNOTATIONS_BYTES, Object};
 
 use crate::field_ref::FieldRef;
 use crate::resource::Resource;
-
-/// The maximum size of all annotation keys and values together, in bytes.
-pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
 
 const STANDARD_FINALIZERS: [&str; 3] = ["orphan", "foregroundDeletion", "kubernetes"];
 

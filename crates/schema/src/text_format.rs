@@ -15,4 +15,6 @@ pub struct ParsedValue {
     pub value: Value,
     /// The paths of duplicate fields, such as `spec.containers[0].image`.
     pub duplicates: Vec<String>,
+    /// In YAML, the line and the key of the first duplicate field.
+    pub first_duplicate: Option<(usize, String)>,
 }

@@ -100,6 +100,16 @@ impl ResourcesService {
         Ok(convert::response(&ctx, &object, encoding))
     }
 
+    async fn apply_object(&self, request: Request<v1::ApplyRequest>) -> Result<v1::ObjectResponse, ApiError> {
+        let (ctx, request) = self.open(request)?;
+        let encoding = request.encoding();
+        let target = convert::target(&self.server, request.target).await?;
+        let ctx = RequestContext { field_manager: request.field_manager, dry_run: request.dry_run, ..ctx };
+        let body = async { object::decode(request.object) };
+        let applied = self.server.apply_from(&ctx, &target, request.force, body).await?;
+        Ok(convert::response(&ctx, &applied.object, encoding))
+    }
+
     async fn delete_object(
         &self,
         request: Request<v1::DeleteRequest>,
@@ -145,6 +155,10 @@ impl Resources for ResourcesService {
 
     async fn patch(&self, request: Request<v1::PatchRequest>) -> GrpcResult<v1::ObjectResponse> {
         to_grpc_result(self.patch_object(request).await)
+    }
+
+    async fn apply(&self, request: Request<v1::ApplyRequest>) -> GrpcResult<v1::ObjectResponse> {
+        to_grpc_result(self.apply_object(request).await)
     }
 
     async fn delete(&self, request: Request<v1::DeleteRequest>) -> GrpcResult<v1::ObjectResponse> {

@@ -19,7 +19,6 @@ const SYSTEM_FIELDS: &[&str] = &[
     "deletionTimestamp",
     "deletionGracePeriodSeconds",
     "generation",
-    "managedFields",
     "generateName",
 ];
 
@@ -56,9 +55,7 @@ pub(crate) fn on_create(
         let message = "resourceVersion should not be set on objects to be created";
         return Err(ApiError::new(Reason::BadRequest, message));
     }
-    for field in
-        ["selfLink", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds", "managedFields"]
-    {
+    for field in ["selfLink", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds"] {
         object.remove(&["metadata", field]);
     }
     if needs_generated_name(object) {

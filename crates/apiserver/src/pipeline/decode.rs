@@ -32,21 +32,38 @@ pub(crate) fn run(
 ) -> Result<(), ApiError> {
     // This check comes first, because the following ones recurse into the object.
     depth::check(object)?;
-    check_metadata_shape(object)?;
-    check_type(object, target)?;
-    check_name_and_namespace(object, target)?;
+    check_identity(object, target)?;
     check_fields(ctx, object, target, body_kind)
 }
 
-/// Handles duplicate fields, which only the REST API can detect.
+/// The part of [`run`] that also fits a partial object.
+pub(crate) fn check_identity(object: &mut Object, target: &Target) -> Result<(), ApiError> {
+    check_metadata_shape(object)?;
+    check_type(object, target)?;
+    check_name_and_namespace(object, target)
+}
+
+/// Handles duplicate fields, which only the REST API can detect. `whole` is the body unless it is a
+/// patch. Its refusal also names its unknown fields, as in Kubernetes.
 pub(crate) fn check_duplicates(
     ctx: &RequestContext,
     row: &Resource,
-    body_kind: BodyKind,
+    whole: Option<&Object>,
     duplicates: &[String],
 ) -> Result<(), ApiError> {
-    let messages = duplicates.iter().map(|field| format!("duplicate field {field:?}"));
-    report_fields(ctx, row, body_kind, messages.collect())
+    let is_refused = !duplicates.is_empty() && ctx.field_validation == FieldValidation::Strict;
+    let mut messages = Vec::new();
+    if let Some(object) = whole.filter(|_| is_refused) {
+        depth::check(object)?;
+        messages =
+            describe_unknown(&decoding::decode_and_prune(row, &mut object.clone()).unwrap_or_default());
+    }
+    messages.extend(duplicates.iter().map(|field| format!("duplicate field {field:?}")));
+    report_fields(ctx, row, whole.map_or(BodyKind::Patch, |_| BodyKind::Whole), messages)
+}
+
+fn describe_unknown(fields: &[FieldError]) -> Vec<String> {
+    fields.iter().map(|error| format!("unknown field {:?}", error.field)).collect()
 }
 
 /// Refuses the request, adds warnings, or does nothing, as the request's field validation says.
@@ -102,10 +119,7 @@ fn check_fields(
     match decoded {
         Ok(unknown) if unknown.is_empty() => Ok(()),
         Ok(unknown) if explained => Err(ApiError::invalid(row.group(), row.kind(), object.name(), unknown)),
-        Ok(unknown) => {
-            let messages = unknown.iter().map(|error| format!("unknown field {:?}", error.field));
-            report_fields(ctx, row, body_kind, messages.collect())
-        }
+        Ok(unknown) => report_fields(ctx, row, body_kind, describe_unknown(&unknown)),
         Err(cause) if explained || body_kind == BodyKind::Patch => {
             Err(ApiError::invalid(row.group(), row.kind(), object.name(), vec![cause]))
         }

@@ -77,12 +77,22 @@ impl RawBody {
     /// # Errors
     /// `UnsupportedMediaType`, or `BadRequest` if it cannot be decoded.
     pub(super) fn object(&self, row: Option<&Resource>) -> Result<(Object, Vec<String>), ApiError> {
-        let ParsedValue { value, duplicates } = self.parse(self.encoding()?, row)?;
-        match value {
-            Value::Object(map) => Ok((Object::from_map(map), duplicates)),
-            Value::Null => Err(bad_request("the request has no body: send the object".into())),
-            _ => Err(bad_request("the request body is not an object".into())),
+        let parsed = self.parse(self.encoding()?, row)?;
+        Ok((into_object(parsed.value)?, parsed.duplicates))
+    }
+
+    /// The configuration of a server-side apply and its duplicate fields.
+    ///
+    /// # Errors
+    /// `BadRequest`; with `is_strict` also for a duplicate key in YAML, as Kubernetes words it.
+    pub(super) fn configuration(&self, is_strict: bool) -> Result<(Object, Vec<String>), ApiError> {
+        // Most clients send JSON, which has a faster parser and escapes that YAML 1.1 lacks.
+        let parsed = self.parse(Encoding::Json, None).or_else(|_| self.parse(Encoding::Yaml, None))?;
+        if let Some((line, key)) = parsed.first_duplicate.filter(|_| is_strict) {
+            let message = format!("error strict decoding patch: line {line}: key {key:?} already set in map");
+            return Err(bad_request(message));
         }
+        Ok((into_object(parsed.value)?, parsed.duplicates))
     }
 
     /// The JSON in the body and its duplicate fields. Ignores the content type, which for a patch names
@@ -108,7 +118,7 @@ impl RawBody {
                 yaml::parse(&text, object_type, MAX_BYTES).map_err(|error| yaml_error(&error))
             }
             Encoding::Protobuf => protobuf::decode(&self.bytes)
-                .map(|map| ParsedValue { value: Value::Object(map), duplicates: Vec::new() })
+                .map(|map| ParsedValue { value: Value::Object(map), ..ParsedValue::default() })
                 .map_err(|error| bad_request(format!("the request body is not valid protobuf: {error}"))),
         }
     }
@@ -136,9 +146,18 @@ pub(super) fn unsupported(media_type: &str, accepted: &str) -> ApiError {
     ApiError::new(Reason::UnsupportedMediaType, message)
 }
 
-fn media_type(headers: &HeaderMap) -> String {
+/// The content type of a request without parameters, in lower case.
+pub(super) fn media_type(headers: &HeaderMap) -> String {
     let value = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()
+}
+
+fn into_object(value: Value) -> Result<Object, ApiError> {
+    match value {
+        Value::Object(map) => Ok(Object::from_map(map)),
+        Value::Null => Err(bad_request("the request has no body: send the object".into())),
+        _ => Err(bad_request("the request body is not an object".into())),
+    }
 }
 
 fn yaml_error(error: &YamlError) -> ApiError {

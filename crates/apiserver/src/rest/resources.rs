@@ -20,8 +20,9 @@ use super::streams::{self, StreamRequest};
 use super::table_response::IncludeObject;
 use super::watch::EventEncoder;
 use super::{Query, Reply, RestApi, negotiate, options, reply};
-use crate::pipeline::decode::{self, BodyKind};
-use crate::{ApiServer, DeleteOptions, Patch, RequestContext, Target, Verb};
+use crate::pipeline::decode;
+use crate::request::option_parsing;
+use crate::{ApiServer, DeleteOptions, FieldValidation, Patch, RequestContext, Target, Verb};
 
 /// Kinds whose delete returns the object even if it is deleted at once.
 const DELETE_RETURNS_OBJECT: [&str; 7] = [
@@ -33,7 +34,9 @@ const DELETE_RETURNS_OBJECT: [&str; 7] = [
     "serviceaccounts",
     "services",
 ];
-const PATCH_TYPES: &str = "application/json-patch+json, application/merge-patch+json";
+const PATCH_TYPES: &str =
+    "application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml";
+const APPLY_TYPE: &str = "application/apply-patch+yaml";
 
 /// A request for a resource. The body is received after the verb has authorized the request.
 struct ResourceRequest {
@@ -88,6 +91,7 @@ async fn dispatch(
         Verb::Watch => call.watch().await,
         Verb::Create => call.create(request).await,
         Verb::Update => call.update(request).await,
+        Verb::Patch if body::media_type(request.headers()) == APPLY_TYPE => call.apply(request).await,
         Verb::Patch => call.patch(request).await,
         Verb::Delete => call.delete(request).await,
         Verb::DeleteCollection => call.delete_collection(request).await,
@@ -148,18 +152,36 @@ impl ResourceRequest {
     async fn patch(self, request: Request) -> Result<Response, ApiError> {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
         let body = async {
+            if self.query.flag("force") {
+                let detail = "Forbidden: may not be specified for non-apply patch";
+                return Err(option_parsing::invalid("force", detail));
+            }
             let (patch, duplicates) = patch(&self.receive(request).await?)?;
-            decode::check_duplicates(&ctx, &self.target.row, BodyKind::Patch, &duplicates)?;
+            decode::check_duplicates(&ctx, &self.target.row, None, &duplicates)?;
             Ok(patch)
         };
         let object = self.server.patch_from(&ctx, &self.target, body).await?;
         Ok(self.send(StatusCode::OK, object))
     }
 
+    async fn apply(self, request: Request) -> Result<Response, ApiError> {
+        // An apply has no default manager.
+        let unnamed = RequestContext { field_manager: String::new(), ..self.ctx.clone() };
+        let ctx = options::write(unnamed, &self.query)?;
+        let body = async {
+            let is_strict = ctx.field_validation == FieldValidation::Strict;
+            let (configuration, duplicates) = self.receive(request).await?.configuration(is_strict)?;
+            decode::check_duplicates(&ctx, &self.target.row, None, &duplicates)?;
+            Ok(configuration)
+        };
+        let applied = self.server.apply_from(&ctx, &self.target, self.query.flag("force"), body).await?;
+        Ok(self.send(if applied.is_created { StatusCode::CREATED } else { StatusCode::OK }, applied.object))
+    }
+
     /// Decodes the object in a body.
     fn decode_object(&self, ctx: &RequestContext, body: &RawBody) -> Result<Object, ApiError> {
         let (object, duplicates) = body.object(Some(&self.target.row))?;
-        decode::check_duplicates(ctx, &self.target.row, BodyKind::Whole, &duplicates)?;
+        decode::check_duplicates(ctx, &self.target.row, Some(&object), &duplicates)?;
         Ok(object)
     }
 
@@ -203,17 +225,9 @@ fn patch(body: &RawBody) -> Result<(Patch, Vec<String>), ApiError> {
         "application/merge-patch+json" => Patch::Merge,
         "application/json-patch+json" => Patch::Json,
         "application/strategic-merge-patch+json" => Patch::Strategic,
-        "application/apply-patch+yaml" | "application/apply-patch+cbor" => {
-            return Err(not_implemented("server-side apply", "client-side apply"));
-        }
         other => return Err(unsupported(other, PATCH_TYPES)),
     };
     body.json().map(|(patch, duplicates)| (kind(patch), duplicates))
-}
-
-fn not_implemented(what: &str, instead: &str) -> ApiError {
-    let message = format!("{what}: not supported here yet; use {instead}");
-    ApiError::new(Reason::UnsupportedMediaType, message)
 }
 
 /// The `Status` for a deleted object.

@@ -14,7 +14,7 @@ use xebec_api::time::rfc3339;
 use xebec_kinds::resource_table;
 use xebec_state::{Key, Precondition, State, Transaction};
 
-use super::{read, record_fields, revision};
+use super::{read, revision};
 use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, audit};
 use crate::store::codec;
 use crate::{ApiServer, Binding, RequestContext, Target, Verb};
@@ -157,7 +157,6 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     let mut pod = old.clone();
     pod.set(&["spec", "nodeName"], binding.node.as_str());
     set_scheduled(&mut pod, &rfc3339(admission.now));
-    record_fields(admission, &mut pod, Some(&old));
     Ok((pod, revision(&old)))
 }
 

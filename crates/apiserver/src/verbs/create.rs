@@ -8,9 +8,8 @@ use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_state::{Precondition, State};
 
-use super::{
-    allocate, method_not_allowed, record_fields, require_active_namespace, store_object, stored_form,
-};
+use super::{allocate, method_not_allowed, require_active_namespace, store_object, stored_form};
+use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata::{self, NewIdentity};
 use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, decode};
 use crate::{ApiServer, RequestContext, Target, Verb};
@@ -69,7 +68,7 @@ impl ApiServer {
         let created = self.commit(ctx, |state| async move {
             let state = &state;
             let admission = AdmissionContext::new(self, ctx, target, state);
-            decide(&admission, object.clone(), identity).await
+            decide(&admission, object.clone(), identity, FieldOwners::Compared).await
         });
         created.await.map(|created| stored_form::decode(requested, created))
     }
@@ -90,20 +89,21 @@ fn check_subresource_body(ctx: &RequestContext, target: &Target, body: &mut Obje
 }
 
 /// Decides the transaction that stores the new object.
-async fn decide(
+pub(super) async fn decide(
     admission: &AdmissionContext<'_>,
     mut object: Object,
     identity: &NewIdentity,
+    owners: FieldOwners,
 ) -> Result<WriteDecision<Object>, ApiError> {
     let namespace = require_active_namespace(admission.state, admission.target)?;
     metadata::on_create(admission, &mut object, identity)?;
+    owners.record(admission, &mut object, None).await;
     pipeline::admit(admission, &mut object, None).await?;
     let row = &admission.target.row;
     let target = Target::object(row, &admission.target.namespace, object.name());
     check_name_is_free(admission.state, &target)?;
     let mut extra = allocate(admission, None, Some(&mut object))?;
     extra.preconditions.extend(namespace);
-    record_fields(admission, &mut object, None);
     store_object(admission, target.key(), object, Precondition::Absent(target.key()), extra).await
 }
 

@@ -14,9 +14,12 @@ use xebec_api::object::Object;
 use xebec_schema::{schema_table, strategic_merge};
 
 use super::{read_converted, scale, stored_form, update};
+use crate::object_rules::managed_fields::FieldOwners;
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{AdmissionContext, Selectors};
 use crate::{ApiServer, Patch, RequestContext, Target, Verb};
+
+const NO_STRATEGIC_MERGE: &str = "this kind supports only merge and JSON patches, and server-side apply";
 
 impl ApiServer {
     /// Patches an object, or its subresource `status` or `scale`.
@@ -56,7 +59,8 @@ impl ApiServer {
                 };
                 let mut request = apply(base, patch, old.resource_version())?;
                 update::check_body(ctx, &mut request, target, BodyKind::Patch)?;
-                update::decide(&admission, stored_form::encode(target, request, Some(&old))?, &old).await
+                let request = stored_form::encode(target, request, Some(&old))?;
+                update::decide(&admission, request, &old, FieldOwners::Compared).await
             });
             patched.await.map(|patched| stored_form::decode(target, patched))
         };
@@ -79,7 +83,7 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
             };
             // As for custom resources in Kubernetes: the merge keys of their lists are unknown.
             let facts =
-                facts.ok_or_else(|| bad_request("this kind supports only merge and JSON patches".into()))?;
+                facts.ok_or_else(|| ApiError::new(Reason::UnsupportedMediaType, NO_STRATEGIC_MERGE))?;
             let patched = strategic_merge::apply(facts, map, patch);
             value = Value::Object(
                 patched.map_err(|error| bad_request(format!("the patch cannot be applied: {error}")))?,

@@ -38,6 +38,11 @@ pub(super) fn from_object(row: &Resource, object: &Object) -> Object {
     scale
 }
 
+/// Where an object has the replicas of its Scale.
+pub(super) fn replicas_path(row: &Resource) -> Vec<&str> {
+    custom_paths(row).map_or_else(|| vec!["spec", "replicas"], ScalePaths::spec_replicas)
+}
+
 fn custom_paths(row: &Resource) -> Option<&ScalePaths> {
     row.custom.as_ref()?.scale.as_ref()
 }
@@ -80,6 +85,6 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
 pub(super) fn apply(row: &Resource, old: &Object, scale: &Object) -> Object {
     let mut new = old.clone();
     let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or(json!(0));
-    new.set(&custom_paths(row).map_or_else(|| vec!["spec", "replicas"], ScalePaths::spec_replicas), replicas);
+    new.set(&replicas_path(row), replicas);
     new
 }

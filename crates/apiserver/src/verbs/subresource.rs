@@ -3,9 +3,12 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_apply::{FieldSet, WriteScope};
 use xebec_kinds::resource::Resource;
 
-use crate::object_rules::metadata;
+use super::scale;
+use crate::Target;
+use crate::object_rules::{managed_fields, metadata};
 
 const ALL: &[&str] = &["labels", "annotations", "finalizers", "ownerReferences"];
 
@@ -33,6 +36,24 @@ pub(super) fn merge(row: &Resource, old: &Object, request: &Object, part: &[&str
         }
     }
     new
+}
+
+/// The fields that an apply to a target can own; `None` if the subresource cannot be patched.
+pub(super) fn write_scope(target: &Target) -> Option<WriteScope> {
+    let (row, metadata) = (&target.row, writable_metadata(&target.row));
+    let (part, metadata): (&[&str], &[&str]) = match target.subresource.as_str() {
+        "" => return Some(managed_fields::object_scope(row).clone()),
+        "scale" => (&scale::replicas_path(row), &[]),
+        "status" => (&["status"], metadata),
+        "finalize" => (&["spec", "finalizers"], metadata),
+        "approval" => (&["status", "conditions"], metadata),
+        "ephemeralcontainers" => (&["spec", "ephemeralContainers"], &[]),
+        "resize" => (&["spec"], &[]),
+        _ => return None,
+    };
+    let mut fields = FieldSet::from_path(part);
+    metadata.iter().for_each(|name| fields.insert(&["metadata", name]));
+    Some(WriteScope::Only(fields))
 }
 
 /// Sets the defaults of the status and leaves the rest unchanged.

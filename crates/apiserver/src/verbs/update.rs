@@ -8,9 +8,9 @@ use xebec_api::object::Object;
 use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{
-    allocate, method_not_allowed, read_converted, record_fields, revision, scale, store_object, stored_form,
-    subresource,
+    allocate, method_not_allowed, read_converted, revision, scale, store_object, stored_form, subresource,
 };
+use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata;
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, decode};
@@ -50,7 +50,8 @@ impl ApiServer {
                 let state = &state;
                 let admission = AdmissionContext::new(self, ctx, stored, state);
                 let old = read_converted(self, state, stored).await?;
-                decide(&admission, stored_form::encode(target, object.clone(), Some(&old))?, &old).await
+                let request = stored_form::encode(target, object.clone(), Some(&old))?;
+                decide(&admission, request, &old, FieldOwners::Compared).await
             });
             updated.await.map(|updated| stored_form::decode(target, updated))
         };
@@ -77,6 +78,7 @@ pub(super) async fn decide(
     admission: &AdmissionContext<'_>,
     request: Object,
     old: &Object,
+    owners: FieldOwners,
 ) -> Result<WriteDecision<Object>, ApiError> {
     metadata::check_preconditions(admission, &request, old)?;
     let part = |path: &[&str]| subresource::merge(&admission.target.row, old, &request, path);
@@ -93,21 +95,25 @@ pub(super) async fn decide(
     };
     let whole = matches!(admission.target.subresource.as_str(), "" | "scale");
     if whole {
+        owners.record(admission, &mut new, Some(old)).await;
         pipeline::admit(admission, &mut new, Some(old)).await?;
     } else {
         pipeline::admit_subresource(admission, &mut new, old).await?;
         subresource::default_status(&admission.target.row, &mut new);
+        owners.record(admission, &mut new, Some(old)).await;
     }
     let extra = if whole { allocate(admission, Some(old), Some(&mut new))? } else { Default::default() };
     new.set(&["metadata", "resourceVersion"], old.resource_version());
-    // An unchanged custom object may still move to the present storage version.
-    if new == *old && admission.target.row.custom.is_none() {
-        return Ok(WriteDecision::without_changes(response(admission, new)));
+    if xebec_apply::is_unchanged(old, &new) {
+        new = old.clone();
+        // An unchanged custom object may still move to the present storage version.
+        if admission.target.row.custom.is_none() {
+            return Ok(WriteDecision::without_changes(response(admission, new)));
+        }
     }
     if whole {
         metadata::bump_generation(admission, &mut new, old);
     }
-    record_fields(admission, &mut new, Some(old));
     let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     if metadata::is_ready_for_removal(&new) {
         return remove(admission, new, condition, old);
@@ -120,7 +126,8 @@ pub(super) async fn decide(
     Ok(decision)
 }
 
-fn response(admission: &AdmissionContext<'_>, object: Object) -> Object {
+/// The object as the target shows it.
+pub(super) fn response(admission: &AdmissionContext<'_>, object: Object) -> Object {
     if admission.target.subresource == "scale" {
         scale::from_object(&admission.target.row, &object)
     } else {

@@ -1,7 +1,7 @@
 //! Lets kubectl move an object from client-side apply, which keeps the last configuration in an
 //! annotation, to server-side apply and back.
 
-use xebec_api::object::{LAST_APPLIED_ANNOTATION, MAX_ANNOTATIONS_BYTES, Object};
+use xebec_api::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES, Object};
 
 use crate::comparison::compare;
 use crate::conflicts::Conflicts;
@@ -11,7 +11,7 @@ use crate::typed_value::TypedValue;
 /// The only manager that these rules are for.
 pub(super) const MANAGER: &str = "kubectl";
 
-const ANNOTATION_PATH: &[&str] = &["metadata", "annotations", LAST_APPLIED_ANNOTATION];
+const ANNOTATION_PATH: &[&str] = &["metadata", "annotations", LAST_APPLIED];
 
 /// Drops the conflicts over fields that are still as the last client-side apply left them.
 pub(super) fn excuse_conflicts(schema: &MergeSchema, live: &Object, conflicts: &mut Conflicts) {
@@ -34,7 +34,8 @@ pub(super) fn refresh(object: &mut Object, configuration: &Object) {
     let mut configuration = configuration.clone();
     configuration.remove(ANNOTATION_PATH);
     object.set(ANNOTATION_PATH, format!("{}\n", configuration.into_value()));
-    if object.annotations().map(|(key, value)| key.len() + value.len()).sum::<usize>() > MAX_ANNOTATIONS_BYTES {
+    if object.annotations().map(|(key, value)| key.len() + value.len()).sum::<usize>() > MAX_ANNOTATIONS_BYTES
+    {
         object.remove(ANNOTATION_PATH);
     }
 }

@@ -13,7 +13,8 @@ use super::{ItemIdentity, ListType, MapType, MergeSchema, SchemaBuilder, TypeRef
 type KindSchemas<'a> = BTreeMap<[&'a str; 3], (&'static str, OnceLock<MergeSchema>)>;
 
 static KINDS: LazyLock<KindSchemas<'static>> = LazyLock::new(|| {
-    let kinds = schema_table::all().iter().flat_map(|schema| schema.kinds.iter().map(|gvk| (gvk, schema.name)));
+    let kinds =
+        schema_table::all().iter().flat_map(|schema| schema.kinds.iter().map(|gvk| (gvk, schema.name)));
     kinds.map(|(gvk, name)| ([gvk.kind, gvk.group, gvk.version], (name, OnceLock::new()))).collect()
 });
 
@@ -79,7 +80,8 @@ impl SchemaBuilder {
 
 /// A list without a list type follows its patch strategy.
 fn item_identity(field: &FieldSchema) -> Option<ItemIdentity> {
-    let list = field.list.or_else(|| field.merges().then_some(schema_table::ListType::Map(field.merge_key)))?;
+    let list =
+        field.list.or_else(|| field.merges().then_some(schema_table::ListType::Map(field.merge_key)))?;
     if list == schema_table::ListType::Atomic {
         return None;
     }

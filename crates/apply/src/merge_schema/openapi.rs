@@ -31,7 +31,9 @@ impl SchemaBuilder {
             Some("integer" | "number") => return TypeRef::NUMBER,
             Some("boolean") => return TypeRef::BOOLEAN,
             Some("object") => ValueType { map: Some(self.map_type(schema, is_open)), ..ValueType::default() },
-            Some("array") => ValueType { list: Some(self.list_type(schema, is_open)), ..ValueType::default() },
+            Some("array") => {
+                ValueType { list: Some(self.list_type(schema, is_open)), ..ValueType::default() }
+            }
             _ => ValueType {
                 scalar: Some(ScalarType::Any),
                 list: Some(self.list_type(schema, is_open)),
@@ -59,14 +61,18 @@ impl SchemaBuilder {
 
     fn list_type(&mut self, schema: &Value, is_open: bool) -> ListType {
         let items = &schema["items"];
-        let identity = match (schema["x-kubernetes-list-type"].as_str(), &schema["x-kubernetes-list-map-keys"]) {
-            (Some("set"), _) => Some(ItemIdentity::Value),
-            (Some("map"), Value::Array(keys)) => {
-                let with_default = |key: &str| (key.to_owned(), items["properties"][key].get("default").cloned());
-                Some(ItemIdentity::Keys(keys.iter().filter_map(Value::as_str).map(with_default).collect()))
-            }
-            _ => None,
-        };
+        let identity =
+            match (schema["x-kubernetes-list-type"].as_str(), &schema["x-kubernetes-list-map-keys"]) {
+                (Some("set"), _) => Some(ItemIdentity::Value),
+                (Some("map"), Value::Array(keys)) => {
+                    let with_default =
+                        |key: &str| (key.to_owned(), items["properties"][key].get("default").cloned());
+                    Some(ItemIdentity::Keys(
+                        keys.iter().filter_map(Value::as_str).map(with_default).collect(),
+                    ))
+                }
+                _ => None,
+            };
         ListType { item: self.add_openapi(items, is_open), identity }
     }
 

@@ -57,7 +57,8 @@ fn record_calls() -> Vec<Value> {
 }
 
 fn repeat_operation(call: &Value) -> Value {
-    let (schema, mut live, given) = (decode_schema(&call["schema"]), object(&call["live"]), object(&call["object"]));
+    let (schema, mut live, given) =
+        (decode_schema(&call["schema"]), object(&call["live"]), object(&call["object"]));
     match text(&call["operation"]).as_str() {
         "validate" => validation::check(&schema, given.as_map(), AtomicValues::Allowed).is_ok().into(),
         "paths" => TypedValue::new(&schema, &given).applied_paths().encode(),
@@ -77,7 +78,8 @@ fn repeat_write(call: &Value) -> Value {
     let (kind, version) = (&RecordedKind::new(call), &text(&call["version"]));
     let schema = kind.schema(version).expect("a schema");
     let write = ManagedWrite { kind, version, schema, manager: manager(text(&call["manager"])), time: "" };
-    let (live, given, mut owners) = (object(&call["live"]), object(&call["object"]), decode_owners(&call["owners"]));
+    let (live, given, mut owners) =
+        (object(&call["live"]), object(&call["object"]), decode_owners(&call["owners"]));
     let outcome = async {
         if call["operation"] == "apply" {
             return write.apply(&live, &given, &mut owners).await;

@@ -197,6 +197,10 @@ impl Resources for FakeResources {
         respond(injected_error, object(&self.store.put_at(&storage_name(&target), Object::from_map(map))))
     }
 
+    async fn apply(&self, _: Request<v1::ApplyRequest>) -> RpcResult<ObjectResponse> {
+        Err(Status::unimplemented("the fake tracks no managers: test against the API server"))
+    }
+
     async fn delete(&self, request: Request<v1::DeleteRequest>) -> RpcResult<ObjectResponse> {
         let request = request.into_inner();
         let target = request.target.unwrap_or_default();

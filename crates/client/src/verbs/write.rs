@@ -1,4 +1,4 @@
-//! Create, Update, Patch and Delete.
+//! Create, Update, Patch, Apply and Delete.
 //!
 //! If the response to a write is lost, the write is repeated only if it names the version or the
 //! object it is for. Otherwise a repetition could overwrite a later change or delete a new object
@@ -10,7 +10,9 @@ use xebec_api::object::Object;
 use xebec_rpc::v1::delete_request::Propagation as WirePropagation;
 use xebec_rpc::v1::object::Body;
 use xebec_rpc::v1::patch_request::Type as PatchType;
-use xebec_rpc::v1::{self, CreateRequest, DeleteRequest, Encoding, PatchRequest, UpdateRequest};
+use xebec_rpc::v1::{
+    self, ApplyRequest, CreateRequest, DeleteRequest, Encoding, PatchRequest, UpdateRequest,
+};
 
 use crate::client::{Client, resources};
 use crate::failover::call::{self, RetryPolicy};
@@ -238,6 +240,34 @@ impl Client {
             }
             response => self.decode_response(response?),
         }
+    }
+
+    /// Applies a configuration on the server, which creates the object if it is missing. With `force`,
+    /// takes over the fields that other managers own.
+    ///
+    /// # Errors
+    /// `Conflict` with a cause for each field of another manager, and as for [`Client::update`].
+    pub async fn apply(
+        &self,
+        resource: impl Into<ResourceName>,
+        configuration: &Object,
+        force: bool,
+    ) -> Result<Object, ApiError> {
+        let message = ApplyRequest {
+            target: Some(resource.into().target(configuration.namespace(), configuration.name(), "")),
+            encoding: Encoding::Json.into(),
+            object: json(configuration),
+            field_manager: self.settings.field_manager.clone(),
+            dry_run: self.settings.dry_run,
+            force,
+        };
+        let response = self
+            .call(self.retry_policy(!configuration.resource_version().is_empty()), |channel, timeout| {
+                let request = call::with_timeout(message.clone(), timeout);
+                async move { Ok(resources(channel).apply(request).await?.into_inner()) }
+            })
+            .await?;
+        self.decode_response(response)
     }
 
     /// Deletes an object, or starts its deletion. Returns its last state.

@@ -3,16 +3,17 @@
 //! end. Nothing is pruned after an error.
 
 mod prune;
+mod server_side;
 
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 use clap::Args;
 use prune::{PruneArgs, Pruner};
-use xebec_api::object::Object;
+use server_side::ServerSideArgs;
+use xebec_api::object::{MAX_ANNOTATIONS_BYTES, Object};
 use xebec_api::selector::LabelSelector;
 use xebec_client::ApiError;
-use xebec_kinds::metadata::MAX_ANNOTATIONS_BYTES;
 use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
@@ -31,6 +32,8 @@ pub(crate) struct ApplyArgs {
     pub(crate) output_args: DryRunOutputArgs,
     #[command(flatten)]
     pub(crate) prune: PruneArgs,
+    #[command(flatten)]
+    pub(crate) ownership: ServerSideArgs,
 }
 
 /// The result of applying one document.
@@ -38,6 +41,7 @@ enum ApplyOutcome {
     Created,
     Configured,
     Unchanged,
+    ServerSide,
 }
 
 impl ApplyOutcome {
@@ -46,6 +50,7 @@ impl ApplyOutcome {
             Self::Created => "created",
             Self::Configured => "configured",
             Self::Unchanged => "unchanged",
+            Self::ServerSide => "serverside-applied",
         }
     }
 }
@@ -54,14 +59,14 @@ impl ApplyOutcome {
 pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -> Result<ExitCode> {
     let mut code = ExitCode::SUCCESS;
     let mut printer = ChangePrinter::default();
-    let session = &args.output_args.dry_run.writing_session(session);
+    let session = &args.ownership.writing_session(session, args.output_args.dry_run)?;
     let selector = LabelSelector::parse(&args.prune.selector)?;
     let mut pruner = Pruner::new(session, &args.prune)?;
     for document in manifest::read_documents(session, &args.files).await? {
         let outcome = match document {
             Ok((_, object)) if !selector.matches(&object) => continue,
             Ok((resource, object)) => {
-                let applied = apply_object(session, args.output_args.dry_run, resource, &object).await;
+                let applied = apply_object(session, args, resource, &object).await;
                 applied.map(|applied| (resource, applied)).map_err(|error| {
                     error_hints::format_error(&error.context(reference(resource, object.name())))
                 })
@@ -96,7 +101,7 @@ pub(crate) fn describe_error(resource: &Resource, object: &Object, error: &ApiEr
 
 async fn apply_object(
     session: &Session,
-    dry_run: DryRunArgs,
+    args: &ApplyArgs,
     resource: &'static Resource,
     manifest: &Object,
 ) -> Result<(Object, ApplyOutcome)> {
@@ -104,11 +109,15 @@ async fn apply_object(
         bail!("metadata.name: missing: use `xctl create` for generateName");
     }
     let manifest = &encode_string_data(resource, manifest);
+    if args.ownership.server_side {
+        return Ok((args.ownership.apply(session, resource, manifest).await?, ApplyOutcome::ServerSide));
+    }
+    let dry_run = args.output_args.dry_run;
     let bytes = manifest.to_json().len();
     if bytes > MAX_ANNOTATIONS_BYTES {
         bail!(
             "the manifest has {bytes} bytes, more than the {MAX_ANNOTATIONS_BYTES} that `xctl apply` can \
-             store in its last-applied annotation: use `xctl create -f`"
+             store in its last-applied annotation: add --server-side"
         );
     }
     retry_on_conflict(async || {

@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_kinds::resource::Resource;
 use xebec_schema::text_format::yaml;
 
@@ -61,7 +61,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
 
 fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Result<()> {
     let mut object = without_managed_fields(object.clone());
-    object.remove(&["metadata", "annotations", merge::LAST_APPLIED]);
+    object.remove(&["metadata", "annotations", LAST_APPLIED]);
     if object
         .get(&["metadata", "annotations"])
         .and_then(Value::as_object)

@@ -5,13 +5,10 @@
 //! merge item by item if their schema has a merge key; other lists are replaced.
 
 use serde_json::{Map, Value};
-use xebec_api::object::Object;
+use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_schema::schema_table::{self, FieldSchema, ListType, Shape, TypeSchema};
 
 use crate::manifest::server_fields::without_server_fields;
-
-/// The annotation that stores the last applied manifest.
-pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The value of the annotation for a manifest.
 pub(crate) fn last_applied_value(manifest: &Object) -> String {

@@ -27,7 +27,7 @@ const KUBECTL_ALTERNATIVES: &[(&str, &str)] = &[
         "argument '--record'",
         "omit it, and record the cause with `xctl annotate TYPE/NAME kubernetes.io/change-cause=TEXT`",
     ),
-    ("argument '--server-side'", "omit it: only client-side apply is supported so far"),
+    ("argument '--server-side'", "only `xctl apply` supports it"),
     ("argument '--template'", "only `xctl get` supports it; try -o go-template=…"),
     ("argument '--raw'", "use curl with the kubeconfig's certificate: see `With curl` in docs/api.md"),
     ("argument '--validate'", "omit it: the server always validates objects"),
@@ -83,6 +83,9 @@ fn hint_for(error: &ApiError) -> Option<String> {
             Some(format!("`xctl get {}` lists the existing ones", detail("kind")))
         }
         Reason::AlreadyExists => Some("use `xctl apply` to update an existing object".to_owned()),
+        Reason::Conflict if error.causes.iter().any(|cause| cause.reason == "FieldManagerConflict") => {
+            Some("remove these fields from the manifest, or take them with --force-conflicts".to_owned())
+        }
         Reason::Unauthorized => {
             Some("use a kubeconfig for this cluster with a valid certificate or token".to_owned())
         }

@@ -15,7 +15,7 @@ use crate::session::{Session, certificate_expiry};
 const SYSTEM_KUBECONFIG: &str = "/etc/xebec/admin.kubeconfig";
 
 /// The field manager of all writes. It is kubectl's, so that both tools can change the same objects.
-const FIELD_MANAGER: &str = "kubectl-client-side-apply";
+pub(crate) const FIELD_MANAGER: &str = "kubectl-client-side-apply";
 
 /// Opens a session. The first request connects.
 pub(crate) fn open_session(global: &GlobalArgs) -> Result<Session> {

@@ -4,10 +4,9 @@
 //! They are used only where a patch is ambiguous, see [`super::shared_keys`].
 
 use serde_json::{Map, Value};
+use xebec_api::object::LAST_APPLIED;
 
 use super::item_identity::ItemIdentity;
-
-const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The previous and the current manifest, read from the object and the patch.
 #[derive(Default)]
@@ -29,7 +28,7 @@ impl AppliedManifests {
     /// Reads the manifests. Only patches by `kubectl apply` have them.
     pub(super) fn read(object: &Map<String, Value>, patch: &Map<String, Value>) -> Self {
         let read = |map: &Map<String, Value>| {
-            let text = map.get("metadata")?.get("annotations")?.get(ANNOTATION)?.as_str()?;
+            let text = map.get("metadata")?.get("annotations")?.get(LAST_APPLIED)?.as_str()?;
             serde_json::from_str(text).ok()
         };
         let current: Option<Value> = read(patch);

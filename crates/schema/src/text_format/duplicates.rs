@@ -1,8 +1,11 @@
 //! Records fields that occur twice in a document. There can be many thousands, so only the first
 //! few get a path.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 
+use serde_json::Value;
+
+use super::ParsedValue;
 use crate::field_path::FieldPath;
 
 /// The maximum number of recorded fields.
@@ -13,6 +16,7 @@ pub(super) const MAX_RECORDED: usize = 32;
 pub(super) struct DuplicateFields {
     recorded: Cell<usize>,
     paths: RefCell<Vec<String>>,
+    first: OnceCell<(usize, String)>,
 }
 
 impl DuplicateFields {
@@ -29,7 +33,12 @@ impl DuplicateFields {
         }
     }
 
-    pub(super) fn into_paths(self) -> Vec<String> {
-        self.paths.into_inner()
+    /// Records where a duplicate is, if it is the first.
+    pub(super) fn record_line(&self, line: usize, key: &str) {
+        self.first.get_or_init(|| (line, key.to_owned()));
+    }
+
+    pub(super) fn with_value(self, value: Value) -> ParsedValue {
+        ParsedValue { value, duplicates: self.paths.into_inner(), first_duplicate: self.first.into_inner() }
     }
 }

@@ -35,7 +35,7 @@ impl<'de> serde::Deserialize<'de> for ParsedValue {
         let duplicates = DuplicateFields::default();
         let value =
             ValueReader { path: FieldPath::ROOT, duplicates: &duplicates }.deserialize(deserializer)?;
-        Ok(Self { value, duplicates: duplicates.into_paths() })
+        Ok(duplicates.with_value(value))
     }
 }
 

@@ -64,10 +64,7 @@ async fn undecodable_bodies_have_specific_errors() {
         assert!(output.starts_with(expected), "{output}");
     }
     for (content_type, expected) in [
-        (
-            "application/apply-patch+yaml",
-            "415 UnsupportedMediaType: server-side apply: not supported here yet",
-        ),
+        ("application/apply-patch+cbor", "415 UnsupportedMediaType: the body of the request"),
         ("application/json", "415 UnsupportedMediaType: the body of the request was in an unknown format"),
     ] {
         let patch = TestRequest::new("PATCH", &format!("{MAPS}/a")).body(content_type, "{}");

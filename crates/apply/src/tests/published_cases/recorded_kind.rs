@@ -18,7 +18,8 @@ pub(super) struct RecordedKind<'a> {
 
 impl<'a> RecordedKind<'a> {
     pub(super) fn new(call: &'a Value) -> Self {
-        let scopes = entries(&call["ignored"]).map(|(version, set)| (version.as_str(), WriteScope::Except(field_set(set))));
+        let scopes = entries(&call["ignored"])
+            .map(|(version, set)| (version.as_str(), WriteScope::Except(field_set(set))));
         Self { call, scopes: scopes.collect() }
     }
 }
@@ -35,7 +36,8 @@ impl KindVersions for RecordedKind<'_> {
     fn convert<'a>(&'a self, given: Object, _: &'a str, to: &'a str) -> Conversion<'a> {
         let mut conversions = self.call["conversions"].as_array().into_iter().flatten();
         let found = conversions.find(|known| known["version"] == to && object(&known["object"]) == given);
-        let unknown = || ApiError::new(Reason::NotFound, format!("the library never converts {given:?} to {to}"));
+        let unknown =
+            || ApiError::new(Reason::NotFound, format!("the library never converts {given:?} to {to}"));
         Box::pin(ready(found.map(|known| object(&known["result"])).ok_or_else(unknown)))
     }
 }
@@ -60,18 +62,23 @@ struct RecordedTypes<'a> {
 impl RecordedTypes<'_> {
     fn reference(&self, index: &Value) -> Option<TypeRef> {
         let index = index.as_u64()? as usize;
-        Some(TypeRef { index: self.offset + index, is_atomic_map: self.types[index]["map"]["relationship"] == "atomic" })
+        Some(TypeRef {
+            index: self.offset + index,
+            is_atomic_map: self.types[index]["map"]["relationship"] == "atomic",
+        })
     }
 
     fn map_type(&self, map: &Value) -> MapType {
-        let fields = entries(&map["fields"]).filter_map(|(name, field)| Some((name.clone().into(), self.reference(&field["type"])?)));
+        let fields = entries(&map["fields"])
+            .filter_map(|(name, field)| Some((name.clone().into(), self.reference(&field["type"])?)));
         MapType { fields: fields.collect(), additional: self.reference(&map["additional"]) }
     }
 
     fn list_type(&self, list: &Value) -> ListType {
         let item = self.reference(&list["item"]).expect("an item type");
         let fields = &self.types[item.index - self.offset]["map"]["fields"];
-        let with_default = |key| (text(key), Some(fields[text(key)]["default"].clone()).filter(|value| !value.is_null()));
+        let with_default =
+            |key| (text(key), Some(fields[text(key)]["default"].clone()).filter(|value| !value.is_null()));
         let identity = match list["keys"].as_array() {
             Some(keys) => ItemIdentity::Keys(keys.iter().map(with_default).collect()),
             None => ItemIdentity::Value,

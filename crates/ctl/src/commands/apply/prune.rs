@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_client::{DeleteParams, ListParams, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
 use crate::cli::dry_run::DryRunArgs;
-use crate::manifest::merge::LAST_APPLIED;
 use crate::output::warning;
 use crate::session::Session;
 

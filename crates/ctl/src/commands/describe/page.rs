@@ -1,9 +1,8 @@
 //! The text of a description: aligned fields, indented sections and tables.
 
 use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::object::{LAST_APPLIED, Object};
 
-use crate::manifest::merge::LAST_APPLIED;
 use crate::output::printable::printable;
 use crate::output::text_table;
 

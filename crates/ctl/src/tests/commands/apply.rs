@@ -3,7 +3,7 @@
 use expect_test::expect;
 use xebec_client::fake::FakeMaster;
 
-use crate::tests::test_cluster::start_api_server;
+use crate::tests::test_cluster::{TestCluster, start_api_server};
 use crate::tests::{run_xctl, xctl};
 
 const MANIFEST: &str = "
@@ -96,4 +96,24 @@ metadata: {name: fine, namespace: nowhere}
         error: configmap/fine: namespaces "nowhere" not found; `xctl get namespaces` lists the existing ones
         [failed]
     "#]].assert_eq(&output);
+}
+
+#[tokio::test]
+async fn server_side_apply_follows_client_side_apply_and_reports_conflicts() {
+    let cluster = TestCluster::start().await;
+    for (name, data) in [("three", "a: x, b: x, c: x"), ("two", "a: z, b: x"), ("one", "a: x")] {
+        let manifest = format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: m}}\ndata: {{{data}}}");
+        cluster.write(&format!("{name}.yaml"), &manifest);
+    }
+    let lines = "
+        apply -f DIR/three.yaml
+        label configmap m by=hand
+        apply -f DIR/two.yaml --server-side
+        apply -f DIR/one.yaml --server-side --field-manager ci
+        apply -f DIR/one.yaml --server-side --field-manager ci --force-conflicts
+        apply -f DIR/one.yaml --server-side
+        apply -f DIR/three.yaml --server-side --dry-run=server
+        apply -f DIR/three.yaml --server-side --dry-run=client
+        get configmap m -o jsonpath={.data}{.metadata.labels}";
+    expect![[""]].assert_eq(&cluster.transcript(lines).await);
 }

@@ -33,7 +33,7 @@ pub(super) fn to_json(
         &FieldPath::ROOT,
         object_type.map_or(ExpectedType::Anything, ExpectedType::Fields),
     )?;
-    Ok(ParsedValue { value, duplicates: duplicates.into_paths() })
+    Ok(duplicates.with_value(value))
 }
 
 /// The expected type of a value.
@@ -159,6 +159,7 @@ impl Converter<'_> {
             let child = path.child(PathSegment::Field(&entry.key));
             if map.contains_key(&entry.key) {
                 self.duplicates.record(&child);
+                self.duplicates.record_line(entry.line, &entry.key);
             }
             self.add(map, entry, &child, expected)?;
         }

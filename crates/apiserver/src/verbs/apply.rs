@@ -1,0 +1,149 @@
+//! Server-side apply: merges a configuration into the stored object, or creates the object from it.
+//!
+//! The merge happens in the version of the request. Its result then takes the way of any create or
+//! update. An apply is authorized as a patch, and also as a create if it is one.
+
+use serde_json::Value;
+use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
+use xebec_apply::{MANAGED_FIELDS, WriteScope};
+
+use super::{create, method_not_allowed, read_converted, scale, stored_form, subresource, update};
+use crate::object_rules::depth;
+use crate::object_rules::managed_fields::{FieldOwners, WrittenKind};
+use crate::object_rules::metadata::NewIdentity;
+use crate::pipeline::decode::{self, BodyKind};
+use crate::pipeline::{AdmissionContext, Selectors, WriteDecision};
+use crate::request::option_parsing;
+use crate::{ApiServer, RequestContext, Target, Verb};
+
+/// The result of an apply.
+pub(crate) struct AppliedObject {
+    pub(crate) object: Object,
+    pub(crate) is_created: bool,
+}
+
+impl ApiServer {
+    /// Applies the configuration in `body` for the context's manager, which the client must have named.
+    /// With `force`, the manager takes the fields that others own.
+    pub(crate) async fn apply_from(
+        &self,
+        ctx: &RequestContext,
+        target: &Target,
+        force: bool,
+        body: impl Future<Output = Result<Object, ApiError>>,
+    ) -> Result<AppliedObject, ApiError> {
+        let body = async {
+            target.check_scope(true)?;
+            target.check_name()?;
+            if ctx.field_manager.is_empty() {
+                return Err(option_parsing::invalid(
+                    "fieldManager",
+                    "Required value: is required for apply patch",
+                ));
+            }
+            body.await
+        };
+        let handler = move |body| Box::pin(self.apply_configuration(ctx, target, force, body));
+        self.run_with_body(ctx, Verb::Patch, target, Selectors::default(), body, handler).await
+    }
+
+    async fn apply_configuration(
+        &self,
+        ctx: &RequestContext,
+        target: &Target,
+        force: bool,
+        body: Object,
+    ) -> Result<AppliedObject, ApiError> {
+        let scope = subresource::write_scope(target).ok_or_else(|| method_not_allowed(target, "patch"))?;
+        let configuration = read_configuration(target, body)?;
+        let identity = NewIdentity::generate(&*self.settings().ids, &configuration);
+        let request = &ApplyRequest { target, configuration, scope, force, identity };
+        let stored = &target.stored();
+        let decide =
+            |state| async move { request.decide(&AdmissionContext::new(self, ctx, stored, &state)).await };
+        let applied = self.commit(ctx, decide).await?;
+        Ok(AppliedObject { object: stored_form::decode(target, applied.object), ..applied })
+    }
+}
+
+/// The configuration of the object that a body stands for.
+fn read_configuration(target: &Target, mut body: Object) -> Result<Object, ApiError> {
+    depth::check(&body)?;
+    if body.api_version().is_empty() || body.kind().is_empty() {
+        let message = "invalid object type: an applied configuration needs apiVersion and kind";
+        return Err(ApiError::new(Reason::BadRequest, message));
+    }
+    if target.subresource != "scale" {
+        decode::check_identity(&mut body, target)?;
+        return Ok(body);
+    }
+    // The replicas of a Scale are those of its object, and have the same owners.
+    scale::check(&mut body, target)?;
+    let mut parent = Object::default();
+    if body.get(&["spec", "replicas"]).is_some() {
+        parent = scale::apply(&target.row, &parent, &body);
+    }
+    parent.set(&["metadata"], body.remove(&["metadata"]).unwrap_or(Value::Null));
+    Ok(parent)
+}
+
+/// What stays the same when an apply is decided again.
+struct ApplyRequest<'a> {
+    /// The target in the version of the request.
+    target: &'a Target,
+    configuration: Object,
+    scope: WriteScope,
+    force: bool,
+    identity: NewIdentity,
+}
+
+impl ApplyRequest<'_> {
+    async fn decide(
+        &self,
+        admission: &AdmissionContext<'_>,
+    ) -> Result<WriteDecision<AppliedObject>, ApiError> {
+        let is_created =
+            self.target.subresource.is_empty() && admission.state.get(&admission.target.key()).is_none();
+        let decision = if is_created { self.create(admission).await } else { self.update(admission).await };
+        let WriteDecision { transaction, finish } = decision?;
+        let finish = move |revisions: &[u64]| AppliedObject { object: finish(revisions), is_created };
+        Ok(WriteDecision { transaction, finish: Box::new(finish) })
+    }
+
+    async fn create(&self, admission: &AdmissionContext<'_>) -> Result<WriteDecision<Object>, ApiError> {
+        admission
+            .server
+            .authorize_request(admission.ctx, Verb::Create, self.target, Selectors::default())
+            .await?;
+        let uid = self.configuration.uid();
+        if !uid.is_empty() {
+            return Err(self.target.conflict(&format!(
+                "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
+            )));
+        }
+        let (new, owners) = self.merge(admission, None).await?;
+        create::decide(admission, new, &self.identity, owners).await
+    }
+
+    async fn update(&self, admission: &AdmissionContext<'_>) -> Result<WriteDecision<Object>, ApiError> {
+        let old = read_converted(admission.server, admission.state, admission.target).await?;
+        let (new, owners) = self.merge(admission, Some(&old)).await?;
+        update::decide(admission, update::response(admission, new), &old, owners).await
+    }
+
+    /// The merged object in its stored form, and its owners.
+    async fn merge(
+        &self,
+        admission: &AdmissionContext<'_>,
+        old: Option<&Object>,
+    ) -> Result<(Object, FieldOwners), ApiError> {
+        let live = old.map(|old| stored_form::decode(self.target, old.clone()));
+        let kind = WrittenKind::new(admission, &self.target.row, &self.scope);
+        let mut new = kind.manager().apply(live, &self.configuration, self.force).await?;
+        // The entries count toward the size limit, which thus bounds the number of appliers.
+        decode::run(admission.ctx, &mut new, self.target, BodyKind::Patch)?;
+        let owners = FieldOwners::Applied(new.remove(MANAGED_FIELDS));
+        Ok((stored_form::encode(self.target, new, old)?, owners))
+    }
+}
