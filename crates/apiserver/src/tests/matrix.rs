@@ -29,7 +29,10 @@ impl KindCase {
     }
 
     async fn create(&self) -> Object {
-        let created = self.api.0.create(&admin(), &self.collection(), sample(self.row, "first")).await;
+        let mut object = sample(self.row, "first");
+        // Owners are tracked only for an object whose creator owns a field.
+        object.set(&["metadata", "annotations", "owned"], "yes");
+        let created = self.api.0.create(&admin(), &self.collection(), object).await;
         created.unwrap_or_else(|error| panic!("create {}: {error}", self.row.kind()))
     }
 

@@ -68,7 +68,10 @@ fn read_token(text: &str) -> Option<(TokenKind, usize)> {
     }
     let kind = match word {
         "" => {
-            return Some((TokenKind::Symbol, SYMBOLS.iter().find(|symbol| text.starts_with(**symbol))?.len()));
+            return Some((
+                TokenKind::Symbol,
+                SYMBOLS.iter().find(|symbol| text.starts_with(**symbol))?.len(),
+            ));
         }
         "true" | "false" => TokenKind::Literal(Value::Bool(word == "true")),
         "null" => TokenKind::Literal(Value::Null),

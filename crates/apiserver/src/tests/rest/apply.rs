@@ -71,10 +71,9 @@ fn deployment(container: Value) -> Value {
 async fn every_kind_is_created_and_a_repeated_apply_writes_nothing() {
     let fixture = FakeApiServer::new().await;
     let rest = serve(&fixture);
-    for (index, row) in resource_table::all().iter().enumerate() {
-        let mut body = sample(row, &format!("sample{index}"));
-        body.set(&["apiVersion"], row.api_version());
-        body.set(&["kind"], row.kind());
+    for row in resource_table::all() {
+        // Both kinds of Events share their names.
+        let mut body = sample(row, if row.stored_as.is_some() { "second" } else { "first" });
         body.set(&["metadata", "labels", "applied"], "yes");
         // The server undoes this change at every apply.
         body.set(&["metadata", "creationTimestamp"], Value::Null);
@@ -98,11 +97,20 @@ async fn managers_share_conflict_force_and_give_up_fields() {
     merge(rest, MAP, "editor", json!({"data": {"d": "1"}})).await;
     let second = config_map(json!({"a": "1", "b": "2", "d": "2"}));
     let refused = rest.call(request(MAP, "two", &second)).await;
-    expect![[""]].assert_eq(&refused.failure());
+    expect![[r#"
+        409 Conflict: Apply failed with 2 conflicts: conflicts with "editor" using v1:
+        - .data.d
+        conflicts with "one":
+        - .data.b"#]]
+    .assert_eq(&refused.failure());
     let cause =
         json!({"reason": "FieldManagerConflict", "field": ".data.b", "message": "conflict with \"one\""});
     assert_eq!(refused.json()["details"]["causes"][1], cause);
-    expect![[""]].assert_eq(&owners(&apply(rest, MAP, "two&force=true", &second).await));
+    expect![[r#"
+        one Apply v1 {"f:data":{"f:a":{},"f:c":{}}}
+        two Apply v1 {"f:data":{"f:a":{},"f:b":{},"f:d":{}}}
+    "#]]
+    .assert_eq(&owners(&apply(rest, MAP, "two&force=true", &second).await));
     let left = apply(rest, MAP, "one", "apiVersion: v1\nkind: ConfigMap").await;
     assert_eq!(left["data"], second["data"], "only the field that nobody shares is removed");
 }
@@ -130,15 +138,20 @@ async fn each_subresource_writes_and_owns_only_its_part() {
     body["spec"]["replicas"] = 9.into();
     assert_eq!(apply(rest, status, "controller", &body).await["spec"]["replicas"], 2);
     let five = json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": 5}});
-    expect![[""]].assert_eq(&refusal(rest, scale, "scaler", &five).await);
+    expect![[r#"409 Conflict: Apply failed with 1 conflict: conflict with "one": .spec.replicas"#]]
+        .assert_eq(&refusal(rest, scale, "scaler", &five).await);
     let scaled = apply(rest, scale, "scaler&force=true", &five).await;
     assert_eq!(
         (&scaled["kind"], &scaled["spec"], &scaled["status"]["replicas"]),
         (&five["kind"], &five["spec"], &json!(7))
     );
-    expect![[""]].assert_eq(&owners(&rest.get(DEPLOYMENT).await.json()));
+    expect![[r#"
+        controller Apply apps/v1 status {"f:status":{"f:replicas":{}}}
+        one Apply apps/v1 {"f:spec":{"f:selector":{},"f:template":{"f:metadata":{"f:labels":{"f:app":{}}},"f:spec":{"f:containers":{"k:{\"name\":\"a\"}":{".":{},"f:image":{},"f:name":{}}}}}}}
+        scaler Apply apps/v1 scale {"f:spec":{"f:replicas":{}}}
+    "#]].assert_eq(&owners(&rest.get(DEPLOYMENT).await.json()));
     merge(rest, scale, "hand", json!({"spec": {"replicas": 6}})).await;
-    expect![[""]].assert_eq(&refusal(rest, DEPLOYMENT, "one", &body).await);
+    expect![[r#"409 Conflict: Apply failed with 1 conflict: conflict with "hand" with subresource "scale" using apps/v1: .spec.replicas"#]].assert_eq(&refusal(rest, DEPLOYMENT, "one", &body).await);
 }
 
 #[tokio::test]
@@ -164,7 +177,7 @@ async fn fields_keep_their_owners_across_versions() {
     apply(rest, v1, "old", autoscaler("v1", "targetCPUUtilizationPercentage", json!(50))).await;
     let cpu = json!({"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 60}});
     let changed = autoscaler("v2", "metrics", json!([{"type": "Resource", "resource": cpu}]));
-    expect![[""]].assert_eq(&refusal(rest, v2, "new", &changed).await);
+    expect![[r#"409 Conflict: Apply failed with 1 conflict: conflict with "old": .spec.targetCPUUtilizationPercentage"#]].assert_eq(&refusal(rest, v2, "new", &changed).await);
     apply(rest, v2, "old", autoscaler("v2", "minReplicas", json!(2))).await;
     assert_ne!(rest.get(v1).await.json()["spec"]["targetCPUUtilizationPercentage"], 50);
 }
@@ -176,10 +189,26 @@ async fn update_entries_are_bounded_and_can_be_reset() {
     for name in ('a'..='l').map(String::from) {
         object = merge(rest, MAP, &name, json!({"data": {&name: "1"}})).await;
     }
-    expect![[""]].assert_eq(&owners(&object));
+    expect![[r#"
+        one Apply v1 {"f:data":{"f:z":{}}}
+        ancient-changes Update v1 {"f:data":{"f:a":{},"f:b":{},"f:c":{}}}
+        d Update v1 {"f:data":{"f:d":{}}}
+        e Update v1 {"f:data":{"f:e":{}}}
+        f Update v1 {"f:data":{"f:f":{}}}
+        g Update v1 {"f:data":{"f:g":{}}}
+        h Update v1 {"f:data":{"f:h":{}}}
+        i Update v1 {"f:data":{"f:i":{}}}
+        j Update v1 {"f:data":{"f:j":{}}}
+        k Update v1 {"f:data":{"f:k":{}}}
+        l Update v1 {"f:data":{"f:l":{}}}
+    "#]]
+    .assert_eq(&owners(&object));
     let entries = |entries: Value| json!({"metadata": {"managedFields": entries}});
     assert_eq!(merge(rest, MAP, "x", entries(json!([{"manager": "malformed"}]))).await, object);
     assert_eq!(merge(rest, MAP, "x", entries(Value::Null)).await, object);
     assert_eq!(owners(&merge(rest, MAP, "x", entries(json!([{}]))).await), "");
-    expect![[""]].assert_eq(&refusal(rest, MAP, "one", config_map(json!({"z": "2"}))).await);
+    expect![[
+        r#"409 Conflict: Apply failed with 1 conflict: conflict with "before-first-apply" using v1: .data.z"#
+    ]]
+    .assert_eq(&refusal(rest, MAP, "one", config_map(json!({"z": "2"}))).await);
 }

@@ -106,7 +106,7 @@ async fn server_side_apply_follows_client_side_apply_and_reports_conflicts() {
         cluster.write(&format!("{name}.yaml"), &manifest);
     }
     let lines = "
-        apply -f DIR/three.yaml
+        apply -f DIR/three.yaml --field-manager kubectl-client-side-apply
         label configmap m by=hand
         apply -f DIR/two.yaml --server-side
         apply -f DIR/one.yaml --server-side --field-manager ci
@@ -115,5 +115,25 @@ async fn server_side_apply_follows_client_side_apply_and_reports_conflicts() {
         apply -f DIR/three.yaml --server-side --dry-run=server
         apply -f DIR/three.yaml --server-side --dry-run=client
         get configmap m -o jsonpath={.data}{.metadata.labels}";
-    expect![[""]].assert_eq(&cluster.transcript(lines).await);
+    expect![[r#"
+        $ xctl apply -f DIR/three.yaml --field-manager kubectl-client-side-apply
+        configmap/m created
+        $ xctl label configmap m by=hand
+        configmap/m labeled
+        $ xctl apply -f DIR/two.yaml --server-side
+        configmap/m serverside-applied
+        $ xctl apply -f DIR/one.yaml --server-side --field-manager ci
+        error: configmap/m: Apply failed with 1 conflict: conflict with "kubectl": .data.a; remove these fields from the manifest, or take them with --force-conflicts
+        [failed]
+        $ xctl apply -f DIR/one.yaml --server-side --field-manager ci --force-conflicts
+        configmap/m serverside-applied
+        $ xctl apply -f DIR/one.yaml --server-side
+        configmap/m serverside-applied
+        $ xctl apply -f DIR/three.yaml --server-side --dry-run=server
+        configmap/m serverside-applied (server dry run)
+        $ xctl apply -f DIR/three.yaml --server-side --dry-run=client
+        error: --dry-run=client does not work with --server-side: use --dry-run=server
+        [failed]
+        $ xctl get configmap m -o jsonpath={.data}{.metadata.labels}
+        {"a":"x"}{"by":"hand"}"#]].assert_eq(&cluster.transcript(lines).await);
 }

@@ -45,19 +45,34 @@ async fn list_and_map_types_decide_the_merge_in_every_version() {
     let rest = &serve_boats().await;
     let spec = |word: &str| json!({"flags": [word], "route": [word], "sails": [{"name": word}], "paint": {word: "red"}});
     apply(rest, V1, "one", boat("v1", spec("a"))).await;
-    expect![[""]].assert_eq(&refusal(rest, V2, "two", boat("v2", spec("b"))).await);
+    expect![[r#"
+        409 Conflict: Apply failed with 2 conflicts: conflicts with "one":
+        - .spec.paint
+        - .spec.route"#]]
+    .assert_eq(&refusal(rest, V2, "two", boat("v2", spec("b"))).await);
     let forced = apply(rest, V2, "two&force=true", boat("v2", spec("b"))).await;
-    expect![[""]].assert_eq(&forced["spec"].to_string());
+    expect![[r#"{"flags":["a","b"],"paint":{"b":"red"},"route":["b"],"sails":[{"mast":1,"name":"a"},{"mast":1,"name":"b"}]}"#]]
+        .assert_eq(&forced["spec"].to_string());
     assert_eq!(apply(rest, V2, "two", boat("v2", spec("b"))).await, forced, "nothing is written");
     let scale = json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": 5}});
     apply(rest, &format!("{V1}/scale"), "scaler", scale).await;
     let pruned = apply(rest, V1, "two", boat("v1", json!({"flags": ["b"]}))).await;
-    expect![[""]].assert_eq(&format!("{}\n{}", pruned["spec"], owners(&pruned)));
+    expect![[r#"
+        {"crew":5,"flags":["a","b"],"sails":[{"mast":1,"name":"a"}]}
+        one Apply a.io/v1 {"f:spec":{"f:flags":{"v:\"a\"":{}},"f:sails":{"k:{\"mast\":1,\"name\":\"a\"}":{".":{},"f:name":{}}}}}
+        scaler Apply a.io/v1 scale {"f:spec":{"f:crew":{}}}
+        two Apply a.io/v1 {"f:spec":{"f:flags":{"v:\"b\"":{}}}}
+    "#]].assert_eq(&format!("{}\n{}", pruned["spec"], owners(&pruned)));
 }
 
 #[tokio::test]
 async fn undeclared_fields_are_refused_unless_they_are_preserved() {
     let mut body = boat("v1", json!({"cargo": {"preserved": 1, "metadata": {"inner": 1}}}));
     (body["root"], body["metadata"]) = (json!(1), json!({"outer": 1}));
-    expect![[""]].assert_eq(&refusal(&serve_boats().await, V1, "one", body).await);
+    expect![[r#"
+        400 BadRequest: failed to create typed patch object (/a; a.io/v1, Kind=Boat): errors:
+          .metadata.outer: field not declared in schema
+          .root: field not declared in schema
+          .spec.cargo.metadata.inner: field not declared in schema"#]]
+    .assert_eq(&refusal(&serve_boats().await, V1, "one", body).await);
 }

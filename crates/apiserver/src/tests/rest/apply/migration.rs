@@ -29,7 +29,8 @@ async fn kubectl_may_change_what_client_side_apply_left() {
     created["metadata"]["annotations"] = json!({LAST_APPLIED: created.to_string()});
     accepted(&rest.send("POST", "/api/v1/namespaces/default/configmaps", &created).await);
     merge(rest, MAP, "editor", json!({"data": {"b": "edited"}})).await;
-    expect![[""]].assert_eq(&refusal(rest, MAP, "kubectl", config_map(json!({"a": "2", "b": "2"}))).await);
+    expect![[r#"409 Conflict: Apply failed with 1 conflict: conflict with "editor" using v1: .data.b"#]]
+        .assert_eq(&refusal(rest, MAP, "kubectl", config_map(json!({"a": "2", "b": "2"}))).await);
     let changed = config_map(json!({"a": "2"}));
     assert_eq!(rest.call(request(MAP, "other", &changed)).await.code, 409);
     let applied = object(apply(rest, MAP, "kubectl", &changed).await);

@@ -26,7 +26,21 @@ async fn bad_configurations_are_explained() {
     }
     let forced = request(MAP, "one&force=true", "{}").header("content-type", "application/merge-patch+json");
     errors.push(rest.call(forced).await.failure());
-    expect![[""]].assert_eq(&errors.join("\n"));
+    expect![[r#"
+        422 Invalid: Options.meta.k8s.io "" is invalid: fieldManager: Required value: is required for apply patch
+        400 BadRequest: the request body is not an object
+        400 BadRequest: invalid object type: an applied configuration needs apiVersion and kind
+        400 BadRequest: the object provided is unrecognized: kind is "Secret", but configmaps takes "ConfigMap"
+        400 BadRequest: the name of the object (b) does not match the name on the request (a)
+        409 Conflict: Operation cannot be fulfilled on configmaps "a": uid mismatch: the provided object specified uid u, and no existing object was found
+        400 BadRequest: metadata.managedFields must be nil: remove it from the configuration
+        400 BadRequest: failed to create typed patch object (default/a; v1, Kind=ConfigMap): errors:
+          .metadata.color: field not declared in schema
+          .metadata.finalizers: duplicate entries for key [="a/b"]
+          .metadata.ownerReferences: element 0 omits all key fields ["uid"]
+        400 BadRequest: failed to create typed patch object (default/a; v1, Kind=ConfigMap): .data.a: expected string, got list
+        400 BadRequest: error strict decoding patch: line 6: key "a" already set in map
+        422 Invalid: Options.meta.k8s.io "" is invalid: force: Forbidden: may not be specified for non-apply patch"#]].assert_eq(&errors.join("\n"));
     assert_eq!(rest.api.0.state().revision(), revision);
 }
 
