@@ -5,14 +5,14 @@ const MAX_PATH_BYTES: usize = 256;
 
 /// A position in a JSON value: a linked list on the stack, from the leaf to the root.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FieldPath<'a> {
+pub struct FieldPath<'a> {
     parent: Option<&'a FieldPath<'a>>,
     segment: PathSegment<'a>,
 }
 
 /// One segment of a path.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum PathSegment<'a> {
+pub enum PathSegment<'a> {
     /// A field of a type.
     Field(&'a str),
     /// A map entry with a user-defined key.
@@ -25,18 +25,18 @@ pub(crate) enum PathSegment<'a> {
 
 impl<'a> FieldPath<'a> {
     /// The object itself.
-    pub(crate) const ROOT: Self = Self { parent: None, segment: PathSegment::Root };
+    pub const ROOT: Self = Self { parent: None, segment: PathSegment::Root };
 
     /// The path of a child value.
     #[must_use]
-    pub(crate) fn child(&'a self, segment: PathSegment<'a>) -> Self {
+    pub fn child(&'a self, segment: PathSegment<'a>) -> Self {
         Self { parent: Some(self), segment }
     }
 
     /// The path in the form `spec.containers[0].resources.limits[cpu]`. A long path is truncated and
     /// ends in `…`.
     #[must_use]
-    pub(crate) fn to_text(self) -> String {
+    pub fn to_text(self) -> String {
         let mut path = String::new();
         self.write(&mut path);
         if path.len() > MAX_PATH_BYTES {

@@ -6,7 +6,7 @@
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
 pub mod equality;
-mod field_path;
+pub mod field_path;
 pub mod openapi_schemas;
 pub mod protobuf;
 pub mod schema_table;
