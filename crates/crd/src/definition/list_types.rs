@@ -1,0 +1,94 @@
+//! Checks `x-kubernetes-list-type`: every item of a set or a map list must have an identity.
+
+use std::collections::HashSet;
+
+use serde_json::Value;
+use xebec_schema::field_path::FieldPath;
+use xebec_schema::field_path::PathSegment::{Field, Key};
+
+use super::{SchemaChecker, is_set};
+use crate::schema_node::{LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, array, text};
+
+const IN_MAP_LIST: &str = "if parent array's x-kubernetes-list-type is map";
+const IS_KEY: &str = "this property is in x-kubernetes-list-map-keys";
+
+impl SchemaChecker {
+    pub(super) fn check_list_type(&mut self, schema: &Value, path: &FieldPath<'_>) {
+        let list_type = text(&schema[LIST_TYPE]);
+        if !list_type.is_empty() {
+            self.check_choice(schema, LIST_TYPE, path, &["atomic", "set", "map"]);
+            self.require_type(schema, "array", path, "if x-kubernetes-list-type is specified");
+        }
+        if is_set(&schema[LIST_MAP_KEYS]) && list_type != "map" {
+            self.reject(schema, LIST_TYPE, path, "must be map if x-kubernetes-list-map-keys is non-empty");
+        }
+        let (items, items_path) = (&schema["items"], path.child(Field("items")));
+        match list_type {
+            "set" => self.check_set_items(items, &items_path),
+            "map" => self.check_map_keys(schema, path),
+            _ => return,
+        }
+        self.forbid(
+            items,
+            "nullable",
+            &items_path,
+            &format!("cannot be nullable when {LIST_TYPE} is {list_type}"),
+        );
+    }
+
+    fn check_set_items(&mut self, items: &Value, path: &FieldPath<'_>) {
+        let keyword = match text(&items["type"]) {
+            "object" => MAP_TYPE,
+            "array" if is_set(&items[LIST_TYPE]) => LIST_TYPE,
+            _ => return,
+        };
+        if items[keyword] != "atomic" {
+            self.reject(
+                items,
+                keyword,
+                path,
+                "must be atomic as item of a list with x-kubernetes-list-type=set",
+            );
+        }
+    }
+
+    fn check_map_keys(&mut self, schema: &Value, path: &FieldPath<'_>) {
+        let (items, keys) = (&schema["items"], array(&schema[LIST_MAP_KEYS]));
+        self.require_type(items, "object", &path.child(Field("items")), IN_MAP_LIST);
+        if keys.is_empty() {
+            self.reject(schema, LIST_MAP_KEYS, path, "must not be empty if x-kubernetes-list-type is map");
+        }
+        let required: HashSet<_> = array(&items["required"]).iter().map(text).collect();
+        let mut seen = HashSet::new();
+        for key in keys.iter().map(text) {
+            match items["properties"].get(key) {
+                _ if !seen.insert(key) => {
+                    self.reject(schema, LIST_MAP_KEYS, path, "must not contain duplicate entries")
+                }
+                None => {
+                    self.reject(schema, LIST_MAP_KEYS, path, "entries must all be names of item properties")
+                }
+                Some(field) => self.check_key_field(
+                    field,
+                    required.contains(key),
+                    &path.child(Field("items.properties")).child(Key(key)),
+                ),
+            }
+        }
+    }
+
+    fn check_key_field(&mut self, field: &Value, is_required: bool, path: &FieldPath<'_>) {
+        if matches!(text(&field["type"]), "array" | "object") {
+            self.reject(field, "type", path, &format!("must be a scalar type {IN_MAP_LIST}"));
+        }
+        if !is_required && field["default"].is_null() {
+            self.reject(
+                field,
+                "default",
+                path,
+                &format!("{IS_KEY}, so it must have a default or be a required property"),
+            );
+        }
+        self.forbid(field, "nullable", path, &format!("{IS_KEY}, so it cannot be nullable"));
+    }
+}

@@ -1,0 +1,19 @@
+//! Tests of the whole crate, with schemas and objects in YAML.
+
+mod definitions;
+mod objects;
+
+use serde_json::{Value, json};
+use xebec_api::error::FieldError;
+
+fn yaml(text: &str) -> Value {
+    xebec_schema::text_format::yaml::parse(text, None, 1 << 20).expect("valid YAML").value
+}
+
+fn with_properties(properties: &str) -> Value {
+    json!({"type": "object", "properties": yaml(properties)})
+}
+
+fn lines(errors: Vec<FieldError>) -> String {
+    errors.iter().map(|error| format!("{}: {}\n", error.field, error.message)).collect()
+}
