@@ -23,6 +23,7 @@ pub mod grpc;
 pub mod metrics;
 mod monitoring;
 mod object_rules;
+mod outbound;
 mod pagination;
 mod pipeline;
 pub mod pod_streams;

@@ -25,7 +25,7 @@ use crate::{ApiServer, RequestContext};
 
 use permission::{input_until, responses_until};
 pub use ports::{PodPorts, PortResponseStream};
-use requests::RequestStream;
+pub(crate) use requests::RequestStream;
 
 /// Connects to node agents.
 #[tonic::async_trait]
@@ -162,12 +162,17 @@ impl ApiServer {
         &self,
         pod: &xebec_api::object::Object,
     ) -> Result<NodeClient<Channel>, ApiError> {
-        let unavailable = |detail: String| ApiError::new(Reason::ServiceUnavailable, detail);
         let node = xebec_api::pod::node_name(pod).ok_or_else(|| {
             let name = pod.name();
             let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
             ApiError::new(Reason::BadRequest, detail)
         })?;
+        self.node_client(node).await
+    }
+
+    /// A client for the agent of a node, over a new tunnel.
+    pub(crate) async fn node_client(&self, node: &str) -> Result<NodeClient<Channel>, ApiError> {
+        let unavailable = |detail: String| ApiError::new(Reason::ServiceUnavailable, detail);
         let dialer = self.dialer_slot().get();
         let dialer =
             dialer.ok_or_else(|| unavailable("this server has no connection to the nodes".into()))?;

@@ -31,6 +31,7 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 /// The paths of all methods with a client stream, such as `/xebec.v1.Pods/Exec`.
 pub const CLIENT_STREAMING: &[&str] = include!(concat!(env!("OUT_DIR"), "/client_streaming.rs"));
 
+pub mod bundle_verifier;
 pub mod error;
 pub mod object;
 pub mod pinned;

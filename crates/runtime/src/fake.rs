@@ -10,6 +10,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -282,7 +283,12 @@ impl Runtime for FakeRuntime {
     }
 
     /// All pods share the loopback interface of the test.
-    async fn connect(&self, pod_uid: &str, port: u16) -> Result<TcpStream, RuntimeError> {
+    async fn connect(
+        &self,
+        pod_uid: &str,
+        _ip: Option<IpAddr>,
+        port: u16,
+    ) -> Result<TcpStream, RuntimeError> {
         if !self.current_state().sandboxes.contains_key(pod_uid) {
             return Err(RuntimeError::NoSandbox { pod_uid: pod_uid.into() });
         }

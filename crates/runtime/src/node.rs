@@ -16,6 +16,7 @@ mod sandboxes;
 mod teardown;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -279,9 +280,9 @@ impl Runtime for NodeRuntime {
         self.attach_streams(pod_uid, id, stdin).await
     }
 
-    async fn connect(&self, pod_uid: &str, port: u16) -> Result<TcpStream, RuntimeError> {
+    async fn connect(&self, pod_uid: &str, ip: Option<IpAddr>, port: u16) -> Result<TcpStream, RuntimeError> {
         self.require_sandbox(pod_uid)?;
-        self.connect_inside(pod_uid, port).await
+        self.connect_inside(pod_uid, ip, port).await
     }
 
     async fn list(&self) -> Result<Vec<Sandbox>, RuntimeError> {

@@ -55,8 +55,8 @@ pub trait Runtime: Send + Sync + 'static {
     /// also its input, if it has one. Dropping the handle does not affect the container.
     async fn attach(&self, pod_uid: &str, id: &str, stdin: bool) -> Result<ExecHandle, RuntimeError>;
 
-    /// Connects to a port in the pod through its loopback interface.
-    async fn connect(&self, pod_uid: &str, port: u16) -> Result<TcpStream, RuntimeError>;
+    /// Connects to a port from inside the pod: at `ip`, or else at its loopback address.
+    async fn connect(&self, pod_uid: &str, ip: Option<IpAddr>, port: u16) -> Result<TcpStream, RuntimeError>;
 
     /// All sandboxes on this node, sorted by uid.
     async fn list(&self) -> Result<Vec<Sandbox>, RuntimeError>;

@@ -26,7 +26,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("netlink", &["api"]),
     ("backup", &["state"]),
     ("raft", &["rpc", "state"]),
-    ("runtime", &["api", "netlink"]),
+    ("runtime", &["api", "netlink", "rpc"]),
     ("apiserver", &["admission", "api", "apply", "crd", "kinds", "rpc", "schema", "state"]),
     ("master", &["api", "apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
     ("agent", &["api", "client", "kinds", "netlink", "rpc", "runtime"]),

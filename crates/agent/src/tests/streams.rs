@@ -84,7 +84,7 @@ async fn pods_of_the_same_name_are_distinguished() {
         ..v1::LogsRequest::default()
     };
     assert_eq!(node.clone().logs(request).await.expect_err("the UID does not match").message(), not_started);
-    let start = port_forward_request::Start { namespace, pod, port: 80, pod_uid };
+    let start = port_forward_request::Start { namespace, pod, port: 80, pod_uid, ip: String::new() };
     let request = v1::PortForwardRequest { message: Some(port_forward_request::Message::Start(start)) };
     let refused = node
         .clone()

@@ -67,7 +67,7 @@ impl PodPorts {
             return Err(refusal);
         }
         let (namespace, pod, pod_uid) = (self.namespace.clone(), self.pod.clone(), self.uid.clone());
-        let start = port_forward_request::Start { namespace, pod, port, pod_uid };
+        let start = port_forward_request::Start { namespace, pod, port, pod_uid, ip: String::new() };
         let message = |message| v1::PortForwardRequest { message: Some(message) };
         let input = input_until(&self.lost, input);
         let requests = RequestStream::new(port_forward_request::Message::Start(start), input, message);

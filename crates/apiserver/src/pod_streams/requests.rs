@@ -9,10 +9,10 @@ use std::task::{Context, Poll};
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 
-pub(super) struct RequestStream<T>(BoxStream<'static, T>);
+pub(crate) struct RequestStream<T>(BoxStream<'static, T>);
 
 impl<T: 'static> RequestStream<T> {
-    pub(super) fn new<M: Send + 'static>(
+    pub(crate) fn new<M: Send + 'static>(
         first: M,
         input: BoxStream<'static, M>,
         request: impl Fn(M) -> T + Send + 'static,

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use serde_json::json;
+use tokio::io::AsyncWriteExt;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
@@ -33,6 +34,10 @@ pub(super) struct FakeAgent {
 impl FakeAgent {
     fn note(&self, what: String) {
         self.requests.lock().expect("lock is not poisoned").push(what);
+    }
+
+    pub(super) fn take_requests(&self) -> Vec<String> {
+        std::mem::take(&mut *self.requests.lock().expect("lock is not poisoned"))
     }
 
     /// Records the uid of the requested pod.
@@ -120,7 +125,8 @@ impl Node for FakeAgent {
         &self,
         request: Request<Streaming<v1::PortForwardRequest>>,
     ) -> Result<Response<Self::PortForwardStream>, Status> {
-        let first = request.into_inner().message().await?.and_then(|it| it.message);
+        let mut requests = request.into_inner();
+        let first = requests.message().await?.and_then(|it| it.message);
         let Some(port_forward_request::Message::Start(start)) = first else {
             return Err(Status::invalid_argument("no start"));
         };
@@ -130,11 +136,36 @@ impl Node for FakeAgent {
         }
         let connected = port_forward_response::Message::Connected(true);
         let response = stream::iter([Ok(v1::PortForwardResponse { message: Some(connected) })]);
+        if start.port >= FIRST_RELAYED_PORT {
+            self.note(format!("connect to {:?} at {}", start.pod, start.ip));
+            return Ok(Response::new(response.chain(relay(start.port, requests).await?).boxed()));
+        }
         if start.port == 82 {
             return Ok(Response::new(response.chain(stream::pending()).boxed()));
         }
         Ok(Response::new(response.boxed()))
     }
+}
+
+/// From this port on, the agent connects to a server of the test on loopback.
+const FIRST_RELAYED_PORT: u32 = 1024;
+
+async fn relay(
+    port: u32,
+    mut requests: Streaming<v1::PortForwardRequest>,
+) -> Result<ResponseStream<v1::PortForwardResponse>, Status> {
+    let (reader, mut writer) =
+        tokio::net::TcpStream::connect(format!("127.0.0.1:{port}")).await?.into_split();
+    tokio::spawn(async move {
+        while let Ok(Some(request)) = requests.message().await
+            && let Some(port_forward_request::Message::Data(data)) = request.message
+            && writer.write_all(&data).await.is_ok()
+        {}
+    });
+    let responses = tokio_util::io::ReaderStream::new(reader).map(|data| {
+        Ok(v1::PortForwardResponse { message: Some(port_forward_response::Message::Data(data?)) })
+    });
+    Ok(responses.boxed())
 }
 
 struct OneNode(Channel);
@@ -153,7 +184,7 @@ pub(super) async fn cluster() -> (TestServer, FakeAgent) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = format!("http://{}", listener.local_addr().expect("bound"));
     let server = Server::builder().add_service(NodeServer::new(agent.clone()));
-    tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener)));
+    tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
     let channel = Endpoint::from_shared(address).expect("an address").connect_lazy();
     api.0.set_dialer(Arc::new(OneNode(channel)));
     for (name, node) in [("web", "n1"), ("lost", "n2"), ("new", "")] {

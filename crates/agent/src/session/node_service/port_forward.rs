@@ -1,13 +1,17 @@
-//! Port-forward: one connection to a port of a pod. Each direction closes independently, as in TCP.
+//! Port-forward: one connection to a port of a pod or of the node. Each direction closes independently,
+//! as in TCP.
+
+use std::net::IpAddr;
 
 use bytes::BytesMut;
 use futures::StreamExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
-use xebec_rpc::v1::port_forward_request::Message as Incoming;
+use xebec_rpc::v1::port_forward_request::{Message as Incoming, Start};
 use xebec_rpc::v1::port_forward_response::Message as Outgoing;
 use xebec_rpc::v1::{PortForwardRequest, PortForwardResponse};
 
@@ -27,18 +31,32 @@ impl NodeService {
         let Some(Incoming::Start(start)) = first else {
             return Err(bad_request("the first port-forward message must be `start`".to_owned()));
         };
-        let port = u16::try_from(start.port).ok().filter(|port| *port > 0);
-        let port =
-            port.ok_or_else(|| bad_request(format!("port: {} must be between 1 and 65535", start.port)))?;
-        let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
-        let sandbox = self.sandbox(pod).await?;
-        let stream = self.runtime.connect(&sandbox.pod_uid, port).await;
-        let (reader, writer) = stream.map_err(|error| runtime_status(&error))?.into_split();
+        let (reader, writer) = self.connect(&start).await?.into_split();
         let (responses, receiver) = mpsc::channel(STREAM_BUFFER);
         responses.try_send(Ok(response(Outgoing::Connected(true)))).expect("the channel is empty");
         tokio::spawn(copy_from_pod(reader, responses.clone()));
         tokio::spawn(copy_to_pod(requests, writer, responses));
         Ok(ReceiverStream::new(receiver).boxed())
+    }
+
+    async fn connect(&self, start: &Start) -> Result<TcpStream, Status> {
+        let port = u16::try_from(start.port).ok().filter(|port| *port > 0);
+        let port =
+            port.ok_or_else(|| bad_request(format!("port: {} must be between 1 and 65535", start.port)))?;
+        let ip = (!start.ip.is_empty()).then(|| start.ip.parse::<IpAddr>()).transpose();
+        let ip = ip.map_err(|_| bad_request(format!("ip: {:?} must be an IP address", start.ip)))?;
+        if let Some(ip) = ip.filter(|_| start.pod.is_empty()) {
+            let stream = TcpStream::connect((ip, port)).await;
+            return stream
+                .map_err(|error| bad_request(format!("connecting to port {port} of the node: {error}")));
+        }
+        let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
+        let sandbox = self.sandbox(pod).await?;
+        // A pod on the host's network has no addresses of its own.
+        if let Some(ip) = ip.filter(|ip| !sandbox.ips.is_empty() && !sandbox.ips.contains(ip)) {
+            return Err(bad_request(format!("pod {:?} does not have the address {ip}", start.pod)));
+        }
+        self.runtime.connect(&sandbox.pod_uid, ip, port).await.map_err(|error| runtime_status(&error))
     }
 }
 

@@ -115,14 +115,19 @@ pub(super) async fn connect() {
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     let server = node.container("a-0", "exec httpd -f -p 127.0.0.1:8080 -h /etc");
     node.runtime.start_container("u1", server).await.expect("starts");
-    let mut stream = eventually(async || node.runtime.connect("u1", 8080).await.ok()).await;
+    let mut stream = eventually(async || node.runtime.connect("u1", None, 8080).await.ok()).await;
     stream.write_all(b"GET /passwd HTTP/1.0\r\n\r\n").await.expect("writes");
     let mut response = String::new();
     stream.read_to_string(&mut response).await.expect("reads");
     assert!(response.ends_with("web:x:33:34::/var/www:/bin/sh\n"), "{response}");
-    let error = node.runtime.connect("u1", 8081).await.expect_err("nobody listens");
+    let error = node.runtime.connect("u1", None, 8081).await.expect_err("nobody listens");
     assert_eq!(error.to_string(), "connecting to port 8081 in the pod: Connection refused (os error 111)");
-    let error = node.runtime.connect("u2", 8080).await.expect_err("no pod");
+    let ip = node.runtime.list().await.expect("lists")[0].ips[0];
+    node.runtime.connect("u1", Some(ip), 8080).await.expect_err("the server listens only on loopback");
+    let server = node.container("b-0", &format!("exec httpd -f -p {ip}:8081 -h /etc"));
+    node.runtime.start_container("u1", server).await.expect("starts");
+    eventually(async || node.runtime.connect("u1", Some(ip), 8081).await.ok()).await;
+    let error = node.runtime.connect("u2", None, 8080).await.expect_err("no pod");
     assert_eq!(error.to_string(), "no sandbox for pod u2");
     node.runtime.remove_sandbox("u1").await.expect("removes");
 }

@@ -1,0 +1,111 @@
+//! Resolves a port of a Service to one of its ready endpoints. This module is pure.
+
+use serde_json::Value;
+use xebec_api::object::{Object, list};
+use xebec_api::well_known::SERVICE_NAME;
+use xebec_state::State;
+
+use super::destination::routable;
+use super::{Destination, stored_object};
+use crate::store::codec;
+
+const SLICES: &str = "discovery.k8s.io/endpointslices";
+
+/// A port of a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ServiceReference {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    /// The number or the name of the port; `""` for a port without a name.
+    pub(crate) port: String,
+}
+
+/// Why a Service has no destination.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum EndpointError {
+    #[error("service {0:?} not found")]
+    ServiceNotFound(String),
+    #[error("no service port {port:?} found for service {name:?}")]
+    UnknownPort { name: String, port: String },
+    #[error("no endpoints available for service {0:?}")]
+    MissingEndpoints(String),
+}
+
+impl ServiceReference {
+    /// Reads the `service` field of a webhook or an APIService.
+    pub(crate) fn from_field(service: &Value) -> Self {
+        let text = |key: &str| service[key].as_str().unwrap_or_default().to_owned();
+        let port = service["port"].as_i64().unwrap_or(443).to_string();
+        Self { namespace: text("namespace"), name: text("name"), port }
+    }
+
+    /// The name that the server's certificate must have.
+    pub(crate) fn host(&self) -> String {
+        format!("{}.{}.svc", self.name, self.namespace)
+    }
+
+    /// The host and the port, as in a URL.
+    pub(crate) fn authority(&self) -> String {
+        format!("{}:{}", self.host(), self.port)
+    }
+
+    /// Picks a ready endpoint by `random`. External names and endpoints without a pod are direct
+    /// destinations.
+    pub(crate) fn resolve(&self, state: &State, random: u32) -> Result<Destination, EndpointError> {
+        let service = stored_object(state, "services", &self.namespace, &self.name)
+            .ok_or_else(|| EndpointError::ServiceNotFound(self.name.clone()))?;
+        let unknown_port = || EndpointError::UnknownPort { name: self.name.clone(), port: self.port.clone() };
+        if service.text(&["spec", "type"]) == "ExternalName" {
+            let host = service.text(&["spec", "externalName"]).to_owned();
+            return Ok(Destination::Direct { host, port: self.port.parse().map_err(|_| unknown_port())? });
+        }
+        let port =
+            list(&service, &["spec", "ports"]).find(|port| self.selects(port)).ok_or_else(unknown_port)?;
+        let slices = self.slices(state);
+        let mut endpoints: Vec<_> =
+            slices.iter().flat_map(|slice| ready_endpoints(slice, port_name(port))).collect();
+        let first = (random as usize).checked_rem(endpoints.len()).unwrap_or_default();
+        endpoints.rotate_left(first);
+        let found =
+            endpoints.into_iter().find_map(|(endpoint, port)| self.destination(state, endpoint, port));
+        found.ok_or_else(|| EndpointError::MissingEndpoints(self.name.clone()))
+    }
+
+    fn selects(&self, port: &Value) -> bool {
+        let has_number = self.port.parse::<u16>().is_ok_and(|number| port["port"] == number);
+        port["protocol"] == "TCP" && (has_number || port_name(port) == self.port)
+    }
+
+    fn slices(&self, state: &State) -> Vec<Object> {
+        // Searching the text is far cheaper than parsing the slices of other Services.
+        let quoted_name = format!("\"{}\"", self.name);
+        let entries = state.list(SLICES, Some(&self.namespace)).map(|(_, _, entry)| entry);
+        entries
+            .filter(|entry| str::from_utf8(&entry.value).is_ok_and(|json| json.contains(&quoted_name)))
+            .filter_map(|entry| codec::decode(entry).ok())
+            .filter(|slice| slice.text(&["metadata", "labels", SERVICE_NAME]) == self.name)
+            .collect()
+    }
+
+    /// Only pods of the Service's own namespace count, whatever the slice claims.
+    fn destination(&self, state: &State, endpoint: &Value, port: u16) -> Option<Destination> {
+        let (address, target) = (endpoint["addresses"][0].as_str()?, &endpoint["targetRef"]);
+        if target["kind"] != "Pod" {
+            return Some(Destination::Direct { host: routable(address)?, port });
+        }
+        let pod = stored_object(state, "pods", &self.namespace, target["name"].as_str()?)?;
+        Destination::from_pod(&pod, port).filter(|_| pod.text(&["status", "podIP"]) == address)
+    }
+}
+
+fn port_name(port: &Value) -> &str {
+    port["name"].as_str().unwrap_or_default()
+}
+
+/// The ready endpoints of a slice, each with the number of the named port.
+fn ready_endpoints<'a>(slice: &'a Object, name: &str) -> impl Iterator<Item = (&'a Value, u16)> + use<'a> {
+    let port = list(slice, &["ports"]).find(|port| port_name(port) == name);
+    let number = port.and_then(|port| u16::try_from(port["port"].as_u64()?).ok());
+    let ready = list(slice, &["endpoints"]).filter(|endpoint| endpoint["conditions"]["ready"] != false);
+    ready.filter_map(move |endpoint| Some((endpoint, number?)))
+}
