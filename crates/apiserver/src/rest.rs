@@ -5,7 +5,7 @@
 //!                          │                                                  │
 //!                          ├─► discovery, health, version                     ├─► a verb of ApiServer
 //!                          ├─► metrics                                        │
-//!                          └─► openapi                                        └─► streams (log, exec, …)
+//!                          └─► openapi                                        └─► streams (log, exec, …), proxy
 //!                                   response: reply (JSON, YAML) ◄─ represent (Table, metadata only)
 //! ```
 //!
@@ -16,6 +16,7 @@ mod caller;
 mod cell_type;
 mod compression;
 mod discovery;
+mod forward;
 mod health;
 mod list_body;
 mod metrics;
@@ -23,6 +24,7 @@ mod negotiate;
 mod openapi;
 mod options;
 mod path;
+mod proxy;
 mod query;
 mod reply;
 mod represent;
@@ -50,12 +52,13 @@ use crate::ApiServer;
 /// The state that the handlers share.
 pub(crate) struct RestApi {
     pub(crate) server: Arc<ApiServer>,
+    proxy_pools: proxy::ProxyPools,
 }
 
 /// The REST API of a server. As for gRPC, requests must have the client certificate of their connection
 /// in their extensions.
 pub fn router(server: Arc<ApiServer>) -> Router {
-    let api = Arc::new(RestApi { server });
+    let api = Arc::new(RestApi { server, proxy_pools: proxy::ProxyPools::default() });
     Router::new()
         .route("/version", get(version::serve))
         .route("/version/", get(version::serve))

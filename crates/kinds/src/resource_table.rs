@@ -60,7 +60,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(core::v1::Event, "event", ["ev"], NAMESPACED, [], Event),
         row!(core::v1::LimitRange, "limitrange", ["limits"], NAMESPACED, [], LimitRange),
         row!(core::v1::Namespace, "namespace", ["ns"], CLUSTER, ["status", "finalize"], Namespace),
-        row!(core::v1::Node, "node", ["no"], CLUSTER, ["status"], Node),
+        row!(core::v1::Node, "node", ["no"], CLUSTER, ["status", "proxy"], Node),
         row!(core::v1::PersistentVolume, "persistentvolume", ["pv"], CLUSTER, ["status"], PersistentVolume),
         row!(
             core::v1::PersistentVolumeClaim,
@@ -75,7 +75,17 @@ static TABLE: SharedRows = LazyLock::new(|| {
             "pod",
             ["po"],
             NAMESPACED,
-            ["status", "binding", "eviction", "log", "exec", "attach", "portforward", "ephemeralcontainers"],
+            [
+                "status",
+                "binding",
+                "eviction",
+                "log",
+                "exec",
+                "attach",
+                "portforward",
+                "proxy",
+                "ephemeralcontainers"
+            ],
             Pod
         ),
         row!(core::v1::PodTemplate, "podtemplate", [], NAMESPACED, [], PodTemplate),
@@ -89,7 +99,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
         ),
         row!(core::v1::ResourceQuota, "resourcequota", ["quota"], NAMESPACED, ["status"], ResourceQuota),
         row!(core::v1::Secret, "secret", [], NAMESPACED, [], Secret),
-        row!(core::v1::Service, "service", ["svc"], NAMESPACED, ["status"], Service),
+        row!(core::v1::Service, "service", ["svc"], NAMESPACED, ["status", "proxy"], Service),
         row!(core::v1::ServiceAccount, "serviceaccount", ["sa"], NAMESPACED, ["token"], ServiceAccount),
         row!(apps::v1::ControllerRevision, "controllerrevision", [], NAMESPACED, [], ControllerRevision),
         row!(apps::v1::DaemonSet, "daemonset", ["ds"], NAMESPACED, ["status"], DaemonSet),

@@ -54,7 +54,7 @@ fn target(kinds: &KindRegistry, group: &str, version: &str, rest: &[&str]) -> Op
 }
 
 /// Decodes a path segment. Rejects an encoded slash, which other components could read as a separator.
-fn decoded(segment: &str) -> Result<String, ApiError> {
+pub(super) fn decoded(segment: &str) -> Result<String, ApiError> {
     let text = percent_decode_str(segment).decode_utf8().map_err(|_| no_such_resource())?;
     if text.contains(['/', '%', '\0']) || matches!(text.as_ref(), "." | "..") {
         return Err(no_such_resource());

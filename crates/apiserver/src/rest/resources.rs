@@ -15,6 +15,7 @@ use xebec_kinds::resource_table;
 use super::body::{self, RawBody, unsupported};
 use super::list_body::ListBody;
 use super::path::{self, ResourcePath};
+use super::proxy::{self, ProxyPath};
 use super::represent::Representation;
 use super::streams::{self, StreamRequest};
 use super::table_response::IncludeObject;
@@ -67,6 +68,9 @@ async fn dispatch(
     request: Request,
 ) -> Result<Response, ApiError> {
     let path = request.uri().path();
+    if let Some(path) = ProxyPath::parse(path) {
+        return Box::pin(proxy::serve(api, &ctx, path, request)).await;
+    }
     let ResourcePath { target, watch } = api.server.find_target(|kinds| path::parse(kinds, path)).await?;
     let query = Query::from_uri(request.uri());
     if target.row.storage_name() == "pods" && streams::SUBRESOURCES.contains(&target.subresource.as_str()) {

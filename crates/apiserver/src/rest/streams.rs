@@ -1,16 +1,17 @@
-//! Pod streams over REST: `log` is a plain response; `exec`, `attach` and `portforward` are
-//! WebSockets.
+//! Pod streams over REST: `log` is a plain response or a WebSocket; `exec`, `attach` and `portforward`
+//! are WebSockets or SPDY.
 //!
 //! [`crate::pod_streams`] authorizes the user and finds the node. The stream is opened before the
-//! response is sent, so that a refusal has an HTTP code and a `Status`. The older SPDY upgrade is
-//! not supported: clients since 1.31 request a WebSocket first.
+//! response is sent, so that a refusal has an HTTP code and a `Status`.
 
 mod channels;
 mod log;
+mod message_encoding;
 mod port_forward;
 mod process;
 mod socket;
 mod spdy;
+mod spdy_channels;
 
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ pub(super) struct StreamRequest {
     pub(super) query: Query,
     /// How to encode errors.
     pub(super) reply: Reply,
-    /// The request, for the WebSocket upgrade.
+    /// The request, for the upgrade.
     pub(super) request: Request<Body>,
 }
 

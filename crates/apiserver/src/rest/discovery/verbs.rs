@@ -10,6 +10,7 @@ const STORED_WITHOUT_DELETECOLLECTION: &[&str] =
 const READ: &[&str] = &["get", "list"];
 const READ_AND_UPDATE: &[&str] = &["get", "patch", "update"];
 const CREATE_ONLY: &[&str] = &["create"];
+const PROXY: &[&str] = &["create", "delete", "get", "patch", "update"];
 const STREAM: &[&str] = &["create", "get"];
 
 /// The category `all`, for `kubectl get all`.
@@ -82,6 +83,9 @@ pub(super) fn subresources(row: &Resource) -> impl Iterator<Item = SubresourceVe
             "exec" => (("", "v1", "PodExecOptions"), STREAM),
             "attach" => (("", "v1", "PodAttachOptions"), STREAM),
             "portforward" => (("", "v1", "PodPortForwardOptions"), STREAM),
+            "proxy" if row.kind() == "Node" => (("", "v1", "NodeProxyOptions"), PROXY),
+            "proxy" if row.kind() == "Service" => (("", "v1", "ServiceProxyOptions"), PROXY),
+            "proxy" => (("", "v1", "PodProxyOptions"), PROXY),
             _ => return None,
         };
         Some(SubresourceVerbs { name, group, version, kind, verbs })

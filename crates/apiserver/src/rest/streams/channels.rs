@@ -1,25 +1,59 @@
-//! The messages of `v4.channel.k8s.io` and `v5.channel.k8s.io`.
+//! The messages of `channel.k8s.io` and its later versions.
 //!
 //! The first byte of a message is its channel. Version 5 adds a message that closes a channel;
 //! without it a command never sees the end of its input.
 
 use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
-use xebec_api::error::ApiError;
 use xebec_rpc::v1::TerminalSize;
 
-use super::super::reply::status;
+use super::socket::StreamProtocols;
 
-const STDIN: u8 = 0;
+pub(super) const STDIN: u8 = 0;
 const STDOUT: u8 = 1;
 const STDERR: u8 = 2;
 const ERROR: u8 = 3;
-const RESIZE: u8 = 4;
+pub(super) const RESIZE: u8 = 4;
 /// The close channel of version 5. The next byte is the channel that ends.
-const CLOSE: u8 = 255;
+pub(super) const CLOSE: u8 = 255;
 
-/// The subprotocols for exec and attach, the preferred one first.
-pub(super) const PROTOCOLS: [&str; 2] = ["v5.channel.k8s.io", "v4.channel.k8s.io"];
+/// The subprotocols for exec and attach.
+pub(super) const PROTOCOLS: StreamProtocols = StreamProtocols {
+    websocket: &[
+        "v5.channel.k8s.io",
+        "v4.channel.k8s.io",
+        "v4.base64.channel.k8s.io",
+        "channel.k8s.io",
+        "base64.channel.k8s.io",
+    ],
+    spdy: &["v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io"],
+};
+
+/// The version of one of the [`PROTOCOLS`].
+#[derive(Clone, Copy)]
+pub(super) struct ChannelVersion(u8);
+
+impl ChannelVersion {
+    pub(super) fn from_protocol(protocol: &str) -> Self {
+        match protocol.as_bytes() {
+            [b'v', digit @ b'2'..=b'9', ..] => Self(digit - b'0'),
+            _ => Self(1),
+        }
+    }
+
+    /// Whether a SPDY client opens a stream for the size of its terminal.
+    pub(super) fn has_resize_stream(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// The final message. Before version 4 it is the text of a failure, and success has none.
+    pub(super) fn outcome(self, status: &Value) -> Option<Bytes> {
+        if self.0 >= 4 {
+            return Some(message(ERROR, status.to_string().as_bytes()));
+        }
+        status["message"].as_str().map(|text| message(ERROR, text.as_bytes()))
+    }
+}
 
 /// A message of the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,9 +108,9 @@ pub(super) fn opened(stdout: bool, stderr: bool) -> Bytes {
     )
 }
 
-/// The final message with the exit code, as a `Status`.
-pub(super) fn ended(code: Option<i32>) -> Bytes {
-    let status = match code {
+/// The `Status` for an exit code.
+pub(super) fn exit_status(code: Option<i32>) -> Value {
+    match code {
         None | Some(0) => json!({"metadata": {}, "status": "Success"}),
         Some(code) => json!({
             "metadata": {},
@@ -85,16 +119,11 @@ pub(super) fn ended(code: Option<i32>) -> Bytes {
             "message": format!("command terminated with non-zero exit code: exit status {code}"),
             "details": {"causes": [{"reason": "ExitCode", "message": code.to_string()}]},
         }),
-    };
-    message(ERROR, status.to_string().as_bytes())
+    }
 }
 
-/// The final message with an error, as a `Status`.
-pub(super) fn failed(error: &ApiError) -> Bytes {
-    message(ERROR, status(error).to_string().as_bytes())
-}
-
-fn message(channel: u8, bytes: &[u8]) -> Bytes {
+/// A message on a channel.
+pub(super) fn message(channel: u8, bytes: &[u8]) -> Bytes {
     let mut message = BytesMut::with_capacity(bytes.len() + 1);
     message.extend_from_slice(&[channel]);
     message.extend_from_slice(bytes);
@@ -123,6 +152,8 @@ mod tests {
 
     #[test]
     fn exit_status_matches_kubernetes() {
+        assert_eq!(ChannelVersion::from_protocol("channel.k8s.io").outcome(&exit_status(Some(0))), None);
+        let ended = |code| ChannelVersion(4).outcome(&exit_status(code)).expect("a status");
         let text = |message: Bytes| String::from_utf8(message.to_vec()).expect("text");
         assert_eq!(text(ended(Some(0))), "\u{3}{\"metadata\":{},\"status\":\"Success\"}");
         assert_eq!(text(ended(None)), text(ended(Some(0))));

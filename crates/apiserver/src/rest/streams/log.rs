@@ -1,27 +1,51 @@
-//! `log`: the output of a container as plain text, sent in chunks as it arrives.
+//! `log`: the output of a container as plain text or over a WebSocket, sent in chunks as it arrives.
 
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use futures::{Stream, StreamExt, stream};
+use futures::{FutureExt, Stream, StreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
+use tokio::sync::mpsc;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1;
 
+use super::socket::{self, SocketReader, StreamProtocols};
 use super::{StreamRequest, bad_request};
 use crate::ApiServer;
+use crate::pod_streams::LogStream;
 use crate::request::option_parsing::invalid;
+
+const PROTOCOLS: StreamProtocols =
+    StreamProtocols { websocket: &["binary.k8s.io", "base64.binary.k8s.io"], spdy: &[] };
 
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     if stream.request.method() != http::Method::GET {
         return Err(bad_request("logs require the GET method"));
     }
     let logs = server.pod_logs(&stream.context, options(&stream)?).await?;
+    if socket::requests(&stream.request, "websocket") {
+        let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await?;
+        return Ok(upgrade.open(|incoming, outgoing| send_messages(logs, incoming, outgoing).boxed()));
+    }
     let mut response = Response::new(Body::from_stream(logs.flat_map(body_chunks)));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
     Ok(response)
+}
+
+/// Sends the log until it ends or the client disconnects. An empty message says that it is open.
+async fn send_messages(logs: LogStream, mut incoming: SocketReader, outgoing: mpsc::Sender<Bytes>) {
+    let mut chunks = stream::iter([Ok(Bytes::new())]).chain(logs.flat_map(body_chunks)).boxed();
+    let sending = async {
+        while let Some(Ok(chunk)) = chunks.next().await
+            && outgoing.send(chunk).await.is_ok()
+        {}
+    };
+    tokio::select! {
+        () = sending => {}
+        () = async { while incoming.recv().await.is_some() {} } => {}
+    }
 }
 
 /// An error after the response has started truncates the body. A refusal is sent as the last line.

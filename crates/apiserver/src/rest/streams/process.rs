@@ -1,21 +1,21 @@
-//! `exec` and `attach` over a WebSocket, with one channel for each standard stream.
+//! `exec` and `attach`, with one channel for each standard stream.
 
 use std::sync::Arc;
 
 use axum::response::Response;
 use bytes::Bytes;
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
-use super::channels::{self, ClientInput, PROTOCOLS};
+use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS};
 use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
-use super::{StreamRequest, bad_request};
-use crate::ApiServer;
+use super::{StreamRequest, bad_request, spdy_channels};
 use crate::pod_streams::ProcessOutputStream;
-use crate::rest::Query;
+use crate::rest::{Query, reply};
+use crate::{ApiServer, RequestContext, Target};
 
 /// The standard streams that the client requests.
 #[derive(Clone, Copy)]
@@ -37,46 +37,70 @@ impl StreamSelection {
         }
         Ok(selection)
     }
+
+    /// The number of streams that a SPDY client opens. One is for errors.
+    fn spdy_streams(self, version: ChannelVersion) -> usize {
+        let optional = [self.stdin, self.stdout, self.stderr, self.tty && version.has_resize_stream()];
+        1 + optional.into_iter().map(usize::from).sum::<usize>()
+    }
 }
 
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     let selection = StreamSelection::from_query(&stream.query)?;
     let (ctx, target) = (&stream.context, &stream.target);
-    let container = stream.query.get("container").to_owned();
+    // The pod's status explains a failure better than the agent or a missing header does.
+    let container = stream.query.get("container");
+    let explained =
+        |error| async move { server.check_pod_stream(ctx, target, container).await.err().unwrap_or(error) };
     let upgrade = match socket::upgrade(stream.request, &PROTOCOLS).await {
         Ok(upgrade) => upgrade,
-        // Problems with the pod are reported first. Otherwise the client would retry with another
-        // protocol.
-        Err(error) => {
-            return Err(server.check_pod_stream(ctx, target, &container).await.err().unwrap_or(error));
-        }
+        Err(error) => return Err(explained(error).await),
     };
     let (sender, input) = mpsc::channel(CHANNEL_CAPACITY);
-    let (namespace, pod) = (target.namespace.clone(), target.name.clone());
-    let outputs = if target.subresource == "exec" {
-        let command = stream.query.all("command").map(str::to_owned).collect();
-        let start = exec_request::Start {
-            namespace,
-            pod,
-            container,
-            command,
-            stdin: selection.stdin,
-            tty: selection.tty,
-            ..exec_request::Start::default()
-        };
-        server.pod_exec(ctx, start, ReceiverStream::new(input).map(exec_message).boxed()).await?
-    } else {
-        let stdin = selection.stdin;
-        let start = attach_request::Start { namespace, pod, container, stdin, ..Default::default() };
-        server.pod_attach(ctx, start, ReceiverStream::new(input).map(attach_message).boxed()).await?
-    };
-    let sends_exit_code = target.subresource == "exec";
-    Ok(socket::open(upgrade, move |incoming, outgoing| async move {
-        tokio::select! {
-            () = forward_input(selection, incoming, sender) => {}
-            () = forward_output(selection, sends_exit_code, outputs, outgoing) => {}
+    let outputs = match start(server, ctx, target, &stream.query, selection, input).await {
+        // Clients try SPDY last, and show that error.
+        Err(error) if upgrade.is_spdy() && error.reason == Reason::BadRequest => {
+            return Err(explained(error).await);
         }
+        outputs => outputs?,
+    };
+    let (version, sends_exit_code) =
+        (ChannelVersion::from_protocol(upgrade.protocol), target.subresource == "exec");
+    let session = move |incoming, outgoing| {
+        let forwarding = async move {
+            tokio::select! {
+                () = forward_input(selection, incoming, sender) => {}
+                _ = forward_output(selection, version, sends_exit_code, outputs, outgoing) => {}
+            }
+        };
+        forwarding.boxed()
+    };
+    if !upgrade.is_spdy() {
+        return Ok(upgrade.open(session));
+    }
+    let expected = selection.spdy_streams(version);
+    Ok(upgrade.open(|incoming, outgoing| {
+        spdy_channels::run(expected, incoming, outgoing, Box::new(session)).boxed()
     }))
+}
+
+async fn start(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    target: &Target,
+    query: &Query,
+    StreamSelection { stdin, tty, .. }: StreamSelection,
+    input: mpsc::Receiver<ClientInput>,
+) -> Result<ProcessOutputStream, ApiError> {
+    let (namespace, pod) = (target.namespace.clone(), target.name.clone());
+    let (container, input) = (query.get("container").to_owned(), ReceiverStream::new(input));
+    if target.subresource == "attach" {
+        let start = attach_request::Start { namespace, pod, container, stdin, ..Default::default() };
+        return server.pod_attach(ctx, start, input.map(attach_message).boxed()).await;
+    }
+    let command = query.all("command").map(str::to_owned).collect();
+    let start = exec_request::Start { namespace, pod, container, command, stdin, tty, ..Default::default() };
+    server.pod_exec(ctx, start, input.map(exec_message).boxed()).await
 }
 
 fn exec_message(input: ClientInput) -> exec_request::Message {
@@ -101,7 +125,7 @@ async fn forward_input(
     mut incoming: SocketReader,
     input: mpsc::Sender<ClientInput>,
 ) {
-    while let Some(message) = incoming.next().await {
+    while let Some(message) = incoming.recv().await {
         let Some(decoded) = channels::decode(message) else { continue };
         let is_enabled = selection.stdin || matches!(decoded, ClientInput::Resize(_));
         if is_enabled && input.send(decoded).await.is_err() {
@@ -115,36 +139,27 @@ async fn forward_input(
 /// exit code from the pod's status and treat a code other than 0 as a failure to attach.
 async fn forward_output(
     selection: StreamSelection,
+    version: ChannelVersion,
     sends_exit_code: bool,
     mut outputs: ProcessOutputStream,
     outgoing: mpsc::Sender<Bytes>,
-) {
-    let (mut code, mut message) = (None, Some(channels::opened(selection.stdout, selection.stderr)));
-    loop {
-        if let Some(message) = message.take()
-            && outgoing.send(message).await.is_err()
-        {
-            return;
+) -> Option<()> {
+    use exec_response::Message::{ExitCode, Stderr, Stdout};
+    outgoing.send(channels::opened(selection.stdout, selection.stderr)).await.ok()?;
+    let mut code = None;
+    let status = loop {
+        match outputs.next().await {
+            Some(Ok(Stdout(bytes))) if selection.stdout => {
+                outgoing.send(channels::stdout(&bytes)).await.ok()?
+            }
+            Some(Ok(Stderr(bytes))) if selection.stderr => {
+                outgoing.send(channels::stderr(&bytes)).await.ok()?
+            }
+            Some(Ok(ExitCode(exit))) if sends_exit_code => code = Some(exit),
+            Some(Ok(_)) => {}
+            Some(Err(error)) => break reply::status(&error),
+            None => break channels::exit_status(code),
         }
-        message = match outputs.next().await {
-            Some(Ok(exec_response::Message::Stdout(bytes))) => {
-                selection.stdout.then(|| channels::stdout(&bytes))
-            }
-            Some(Ok(exec_response::Message::Stderr(bytes))) => {
-                selection.stderr.then(|| channels::stderr(&bytes))
-            }
-            Some(Ok(exec_response::Message::ExitCode(exit))) => {
-                code = Some(exit).filter(|_| sends_exit_code);
-                None
-            }
-            Some(Err(error)) => {
-                // The client may have disconnected.
-                let _ = outgoing.send(channels::failed(&error)).await;
-                return;
-            }
-            None => break,
-        };
-    }
-    // The client may have disconnected.
-    let _ = outgoing.send(channels::ended(code)).await;
+    };
+    outgoing.send(version.outcome(&status)?).await.ok()
 }

@@ -1,6 +1,6 @@
-//! The SPDY/3.1 frames that port-forwarding uses (SPDY Protocol, draft 3.1, section 2).
+//! The SPDY/3.1 frames that pod streams use (SPDY Protocol, draft 3.1, section 2).
 //!
-//! This codec is pure and keeps no connection state. It skips frames that port-forwarding does not
+//! This codec is pure and keeps no connection state. It skips frames that pod streams do not
 //! need. An oversized or malformed frame is an error that ends the connection.
 
 mod headers;
@@ -18,7 +18,7 @@ const VERSION: u16 = 3;
 const FLAG_FIN: u8 = 1;
 const CONTROL: u32 = 1 << 31;
 
-/// The frames that port-forwarding uses.
+/// The frames that pod streams use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Frame {
     /// Opens a stream. The headers are compressed.

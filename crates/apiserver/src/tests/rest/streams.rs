@@ -11,24 +11,29 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 use super::*;
 use crate::tests::streams::cluster;
 
-const EXEC: &str = "/api/v1/namespaces/default/pods/web/exec?container=a&command=ls&stdin=true&stdout=true";
+pub(super) const EXEC: &str =
+    "/api/v1/namespaces/default/pods/web/exec?container=a&command=ls&stdin=true&stdout=true";
 
-async fn rest() -> RestFixture {
+pub(super) async fn rest() -> RestFixture {
     let (api, _) = cluster().await;
     let router = router(api.0.clone());
     RestFixture { api, router }
 }
 
-/// Opens a WebSocket as the administrator.
-async fn open(rest: &RestFixture, path: &str, protocol: &str) -> WebSocketStream<TcpStream> {
+/// Opens a connection as the administrator.
+pub(super) async fn connect(rest: &RestFixture) -> TcpStream {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
     let router = rest.router.clone().layer(axum::Extension(certificate("admin", "system:masters")));
     tokio::spawn(async move { axum::serve(listener, router).await });
-    let mut request = format!("ws://{address}{path}").into_client_request().expect("a request");
+    TcpStream::connect(address).await.expect("connects")
+}
+
+/// Opens a WebSocket as the administrator.
+pub(super) async fn open(rest: &RestFixture, path: &str, protocol: &str) -> WebSocketStream<TcpStream> {
+    let mut request = format!("ws://localhost{path}").into_client_request().expect("a request");
     request.headers_mut().insert("sec-websocket-protocol", protocol.parse().expect("a header"));
-    let stream = TcpStream::connect(address).await.expect("connects");
-    let (socket, response) = client_async(request, stream).await.expect("upgraded");
+    let (socket, response) = client_async(request, connect(rest).await).await.expect("upgraded");
     assert_eq!(response.headers()["sec-websocket-protocol"], protocol);
     socket
 }

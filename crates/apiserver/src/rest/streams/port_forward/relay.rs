@@ -26,30 +26,34 @@ pub(super) async fn serve(
     input: mpsc::Receiver<Outgoing>,
 ) -> [u32; 2] {
     let ForwardedConnection { data, errors, port, outgoing } = &connection;
-    let detail = match relay(&connection, &ports, input).await {
-        Ok(()) => String::new(),
-        Err(error) => format!("error forwarding port {port} to {}: {}", ports.pod(), error.message),
-    };
+    let relayed = relay(&ports, *port, input, outgoing, |bytes| spdy::data(*data, bytes, false)).await;
+    let detail = relayed.err().unwrap_or_default();
     // If the client has disconnected, there is nobody to notify.
     let _ = outgoing.send(spdy::data(*errors, detail.as_bytes(), true)).await;
     let _ = outgoing.send(spdy::data(*data, &[], true)).await;
     [*data, *errors]
 }
 
-async fn relay(
-    connection: &ForwardedConnection,
+/// Connects, and sends the pod's data as `encode` frames it. The error is a message for the client.
+pub(super) async fn relay(
     ports: &PodPorts,
+    port: u16,
     input: mpsc::Receiver<Outgoing>,
-) -> Result<(), ApiError> {
-    let mut responses = ports.connect(connection.port.into(), ReceiverStream::new(input).boxed()).await?;
+    outgoing: &mpsc::Sender<Bytes>,
+    encode: impl Fn(&[u8]) -> Bytes,
+) -> Result<(), String> {
+    let failure =
+        |error: ApiError| format!("error forwarding port {port} to {}: {}", ports.pod(), error.message);
+    let mut responses =
+        ports.connect(port.into(), ReceiverStream::new(input).boxed()).await.map_err(failure)?;
     while let Some(response) = responses.next().await {
-        let frame = match response? {
-            PortResponse::Data(bytes) => spdy::data(connection.data, &bytes, false),
+        let frame = match response.map_err(failure)? {
+            PortResponse::Data(bytes) => encode(&bytes),
             // Clients treat the end of the data as the end of the connection.
             PortResponse::Closed(_) => return Ok(()),
             PortResponse::Connected(_) => continue,
         };
-        if connection.outgoing.send(frame).await.is_err() {
+        if outgoing.send(frame).await.is_err() {
             return Ok(());
         }
     }

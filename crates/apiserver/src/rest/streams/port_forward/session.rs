@@ -1,6 +1,6 @@
-//! The streams of one port-forward WebSocket.
+//! The SPDY streams of one port-forward.
 //!
-//! The session ends when the WebSocket closes, when a frame is malformed, or when the user loses
+//! The session ends when the client leaves, when a frame is malformed, or when the user loses
 //! the permission to connect.
 
 use std::collections::HashMap;
@@ -57,7 +57,7 @@ pub(super) async fn run(ports: PodPorts, mut incoming: SocketReader, outgoing: m
     let mut buffer = BytesMut::new();
     loop {
         let message = tokio::select! {
-            message = incoming.next() => message,
+            message = incoming.recv() => message,
             Some(ended) = session.connections.join_next() => {
                 for stream in ended.into_iter().flatten() {
                     session.streams.remove(&stream);

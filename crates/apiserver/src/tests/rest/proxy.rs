@@ -1,0 +1,107 @@
+//! The `proxy` subresources, through an agent to servers on loopback.
+
+use axum::extract::WebSocketUpgrade;
+use axum::response::{Html, Redirect, Response};
+use axum::routing::any;
+use futures::SinkExt;
+use serde_json::json;
+use tokio_tungstenite::tungstenite::Message;
+
+use super::streams::{open, rest};
+use super::*;
+use crate::tests::object;
+use crate::tests::outbound::{echo, expose};
+use crate::tests::tls_server::TlsServer;
+
+const NAMESPACE: &str = "/api/v1/namespaces/default";
+
+async fn echo_socket(upgrade: WebSocketUpgrade) -> Response {
+    upgrade.protocols(["chat"]).on_upgrade(async |mut socket| {
+        while let Some(Ok(message)) = socket.recv().await
+            && socket.send(message).await.is_ok()
+        {}
+    })
+}
+
+/// A cluster whose pod and Service `web` lead to a web server, and that server's port.
+async fn web_cluster() -> (RestFixture, u16) {
+    let site = Router::new()
+        .route("/page", any(async || Html("<a href=\"/next\">test</a>")))
+        .route("/moved", any(async || Redirect::temporary("/page")))
+        .route("/socket", any(echo_socket))
+        .fallback(echo);
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let (rest, port) = (rest().await, listener.local_addr().expect("bound").port());
+    tokio::spawn(async move { axum::serve(listener, site).await });
+    expose(&rest.api, port).await;
+    let addresses =
+        json!([{"type": "Hostname", "address": "n1"}, {"type": "InternalIP", "address": "192.0.2.1"}]);
+    let node = json!({"metadata": {"name": "n1"}, "status": {"addresses": addresses}});
+    rest.api.create("nodes", object(node.clone())).await;
+    rest.send("PUT", "/api/v1/nodes/n1/status", &node).await;
+    (rest, port)
+}
+
+#[tokio::test]
+async fn every_method_reaches_pods_services_and_nodes() {
+    let ((rest, port), secure) = (web_cluster().await, TlsServer::start(Router::new().fallback(echo)).await);
+    for object in [
+        format!("{NAMESPACE}/pods/web:{port}"),
+        format!("{NAMESPACE}/pods/https:web:{}", secure.port()),
+        format!("{NAMESPACE}/services/http:web:main"),
+        format!("{NAMESPACE}/services/web:443"),
+        format!("/api/v1/nodes/n1:{port}"),
+    ] {
+        for method in ["DELETE", "OPTIONS", "PATCH", "POST", "PUT"] {
+            let request =
+                TestRequest::new(method, &format!("{object}/proxy?a=b")).header("x-remote-user", "root");
+            assert_eq!(rest.call(request.body("", "data")).await.text(), format!("{method} /?a=b [data]"));
+        }
+        assert_eq!(rest.get(&format!("{object}/proxy/a%2Fb//c/")).await.text(), "GET /a%2Fb//c/ []");
+        assert_eq!(rest.call(TestRequest::new("HEAD", &format!("{object}/proxy/"))).await.code, 200);
+    }
+}
+
+#[tokio::test]
+async fn redirects_links_and_upgrades_lead_through_the_proxy() {
+    let ((rest, _), proxy) = (web_cluster().await, format!("{NAMESPACE}/services/web:main/proxy"));
+    let root = rest.get(&format!("{proxy}?a=b")).await;
+    assert_eq!((root.code, root.header("location")), (301, &*format!("{proxy}/?a=b")));
+    assert_eq!(rest.get(&format!("{proxy}/moved")).await.header("location"), format!("{proxy}/page"));
+    assert_eq!(rest.get(&format!("{proxy}/page")).await.text(), format!("<a href=\"{proxy}/next\">test</a>"));
+    let mut socket = open(&rest, &format!("{proxy}/socket"), "chat").await;
+    socket.send(Message::text("hello")).await.expect("sent");
+    assert_eq!(socket.next().await.expect("open").expect("a message"), Message::text("hello"));
+}
+
+#[tokio::test]
+async fn the_master_answers_for_the_kubelet() {
+    let (rest, _) = web_cluster().await;
+    assert_eq!(rest.get("/api/v1/nodes/n1/proxy/healthz").await.text(), "ok");
+    let pods = rest.get("/api/v1/nodes/n1:10250/proxy/pods").await.json();
+    assert_eq!((&pods["items"][0]["metadata"]["name"], &pods["items"][1]), (&json!("web"), &Value::Null));
+    assert_eq!(rest.get("/api/v1/nodes/n1/proxy/configz").await.code, 404);
+}
+
+#[tokio::test]
+async fn refusals_say_why() {
+    let (rest, port) = web_cluster().await;
+    let external =
+        json!({"metadata": {"name": "out"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
+    rest.api.create("services", object(external)).await;
+    for (object, expected) in [
+        ("pods/none", "404 NotFound: pods \"none\" not found"),
+        ("pods/new", "400 BadRequest: address not allowed: Pod \"new\" has no routable IP address"),
+        ("pods/web:http", "400 BadRequest: port: \"http\" must be 1 to 65535"),
+        ("pods/ftp:web:21", "400 BadRequest: name: \"ftp:web:21\" must be NAME,"),
+        ("pods/web:81", "error trying to reach service: dial tcp 192.0.2.7:81: connection refused"),
+        ("services/web:1", "503 ServiceUnavailable: no service port \"1\" found for service \"web\""),
+        (&format!("services/out:{port}"), "the proxy reaches only pods"),
+    ] {
+        let failure = rest.get(&format!("{NAMESPACE}/{object}/proxy/")).await.failure();
+        assert!(failure.contains(expected), "{failure}");
+    }
+    let stranger = TestRequest::new("POST", &format!("{NAMESPACE}/pods/web/proxy/")).by("eve", "people");
+    let failure = rest.call(stranger).await.failure();
+    assert!(failure.contains("User \"eve\" cannot create resource \"pods/proxy\""), "{failure}");
+}
