@@ -12,6 +12,7 @@
 //! preconditions. `pipeline/propose.rs` proposes it and decides again if the state changed in
 //! between. A read waits for a barrier and then reads a snapshot.
 
+mod aggregation;
 pub mod authentication;
 mod authorizer;
 pub mod clock;
@@ -37,6 +38,7 @@ pub mod system_objects;
 mod verbs;
 mod watch_hub;
 
+pub use aggregation::FrontProxy;
 pub use authentication::request_identity::IdentityObserver;
 pub use authentication::{node_key, service_account};
 pub use authorizer::{AccessRequest, Authorizer};

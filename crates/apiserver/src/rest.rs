@@ -11,6 +11,7 @@
 //!
 //! This module decides nothing: the verbs authorize requests and decide what a write does.
 
+mod aggregated_api;
 mod body;
 mod caller;
 mod cell_type;
@@ -44,6 +45,7 @@ use axum::response::Response;
 use axum::routing::{any, get};
 use xebec_api::error::{ApiError, Reason};
 
+pub(crate) use discovery::catalog::ExternalVersion;
 pub use query::Query;
 pub use reply::Reply;
 

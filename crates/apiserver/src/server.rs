@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use xebec_kinds::registry::KindRegistry;
 use xebec_state::State;
 
+use crate::aggregation::ApiAggregator;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::compiled::Compiled;
@@ -28,6 +29,7 @@ pub struct ApiServer {
     history: RevisionHistory,
     watch_hub: WatchHub,
     monitoring: ServerMetrics,
+    aggregator: ApiAggregator,
     usage_cache: UsageCache,
     token_keys: ArcSwapOption<TokenKeys>,
     dialer: OnceLock<Arc<dyn NodeDialer>>,
@@ -58,6 +60,7 @@ impl ApiServer {
             authorizer,
             flow,
             history,
+            aggregator: ApiAggregator::default(),
             usage_cache,
             token_keys,
             dialer,
@@ -119,6 +122,10 @@ impl ApiServer {
 
     pub(crate) fn monitoring(&self) -> &ServerMetrics {
         &self.monitoring
+    }
+
+    pub(crate) fn aggregator(&self) -> &ApiAggregator {
+        &self.aggregator
     }
 
     pub(crate) fn usage_cache(&self) -> &UsageCache {

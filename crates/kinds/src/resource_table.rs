@@ -332,6 +332,12 @@ pub fn served() -> impl Iterator<Item = &'static Arc<Resource>> {
     all_versions().chain(reviews()).chain(metrics())
 }
 
+/// Whether a group version is built in.
+#[must_use]
+pub fn serves_version(group: &str, version: &str) -> bool {
+    served().any(|row| row.group() == group && row.version() == version)
+}
+
 /// A kind by group, version and plural. Without a version, the preferred one.
 #[must_use]
 pub fn find_version(group: &str, version: &str, plural: &str) -> Option<&'static Arc<Resource>> {

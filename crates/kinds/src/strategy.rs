@@ -2,6 +2,7 @@
 //! Kubernetes, so that its clients and documentation apply.
 
 mod admission_registration;
+mod api_service;
 mod cell_format;
 mod certificate_signing_request;
 mod columns_only;
@@ -51,9 +52,10 @@ pub(crate) use admission_registration::{
     MutatingWebhookConfiguration, ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding,
     ValidatingWebhookConfiguration,
 };
+pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;
 pub(crate) use columns_only::{
-    ApiService, ControllerRevision, CsiDriver, IpAddress, Lease, PersistentVolume, RuntimeClass, ServiceCidr,
+    ControllerRevision, CsiDriver, IpAddress, Lease, PersistentVolume, RuntimeClass, ServiceCidr,
     VolumeAttachment,
 };
 pub(crate) use config_map::ConfigMap;

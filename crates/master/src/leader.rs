@@ -10,6 +10,7 @@
 //!        └──────────────── API server, fenced by the term ◄─ execute ◄──────┘
 //! ```
 
+mod api_services;
 mod driver;
 mod event_aggregator;
 mod event_expiry;
@@ -183,6 +184,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     loops.spawn(driver::run(term.clone(), xebec_controllers::all()));
     loops.spawn(scheduling::run(term.clone()));
+    loops.spawn(api_services::run(term.clone()));
     loops.spawn(hash_check::run(term.clone()));
     loops.spawn(event_expiry::run(term.clone()));
     loops

@@ -3,6 +3,7 @@
 mod authority;
 mod cluster_keys;
 mod files;
+mod front_proxy;
 mod sealing_key;
 mod serving;
 
@@ -10,5 +11,6 @@ pub(crate) use authority::certificate_der;
 pub(crate) use authority::{CertificateAuthority, CertificatePurpose, generate_key_and_csr, requested_key};
 pub(crate) use cluster_keys::{ClusterKeys, set_cluster_id};
 pub(crate) use files::{PkiFiles, create_private_folder, write_private};
+pub(crate) use front_proxy::issue_front_proxy;
 pub(crate) use sealing_key::SealingKey;
 pub(crate) use serving::ServingCertificate;

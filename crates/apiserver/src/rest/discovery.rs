@@ -20,8 +20,8 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
 use self::catalog::{Catalog, CatalogGroup};
-use super::{Reply, RestApi, negotiate, no_such_resource};
-use crate::ApiServer;
+use super::{Reply, RestApi, aggregated_api, negotiate, no_such_resource};
+use crate::{ApiServer, RequestContext};
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new()
@@ -47,7 +47,8 @@ async fn core(request: Request) -> Response {
 }
 
 async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
-    let catalog = catalog(&api.server, &api.server.kinds(&api.server.state()));
+    let external = api.server.external_versions().await;
+    let catalog = Catalog::new(&api.server.kinds(&api.server.state()), external);
     let groups = catalog.named_groups();
     let plain = || {
         let groups: Vec<Value> = groups.iter().map(|(name, group)| describe(name, group)).collect();
@@ -57,9 +58,10 @@ async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
 }
 
 async fn group(State(api): State<Arc<RestApi>>, Path(name): Path<String>, request: Request) -> Response {
+    let external = api.server.external_versions().await;
     serve_found(&api.server, Reply::for_request(&request), &|kinds| {
         let mut group =
-            describe(&name, catalog(&api.server, kinds).group(&name).filter(|_| !name.is_empty())?);
+            describe(&name, Catalog::new(kinds, external.clone()).group(&name).filter(|_| !name.is_empty())?);
         group["kind"] = "APIGroup".into();
         group["apiVersion"] = "v1".into();
         Some(group)
@@ -80,12 +82,14 @@ async fn resources(
     Path((group, version)): Path<(String, String)>,
     request: Request,
 ) -> Response {
-    serve_found(&api.server, Reply::for_request(&request), &|kinds| resource_list(kinds, &group, &version))
-        .await
-}
-
-fn catalog(_server: &ApiServer, kinds: &KindRegistry) -> Catalog {
-    Catalog::new(kinds, Vec::new())
+    let reply = Reply::for_request(&request);
+    if let Some(remote) = api.server.remote_api(request.uri().path())
+        && let Some(ctx) = request.extensions().get::<RequestContext>().cloned()
+    {
+        let answer = aggregated_api::serve(&api.server, &ctx, &remote, request).await;
+        return answer.unwrap_or_else(|error| reply.fail(&error));
+    }
+    serve_found(&api.server, reply, &|kinds| resource_list(kinds, &group, &version)).await
 }
 
 /// Answers with a document that exists only if the cluster has its group.

@@ -36,12 +36,7 @@ pub(super) fn parse(kinds: &KindRegistry, path: &str) -> Result<ResourcePath, Ap
 }
 
 fn target(kinds: &KindRegistry, group: &str, version: &str, rest: &[&str]) -> Option<Target> {
-    let (namespace, rest) = match rest {
-        ["namespaces", namespace, resource, ..] if !matches!(*resource, "status" | "finalize") => {
-            (*namespace, &rest[2..])
-        }
-        rest => ("", rest),
-    };
+    let (namespace, rest) = split_namespace(rest);
     let (plural, name, subresource) = match rest {
         [plural] => (*plural, "", ""),
         [plural, name] => (*plural, *name, ""),
@@ -51,6 +46,16 @@ fn target(kinds: &KindRegistry, group: &str, version: &str, rest: &[&str]) -> Op
     let target = Target::in_registry(kinds, group, version, plural, namespace, name, subresource).ok()?;
     let complete = name.is_empty() || target.check_scope(true).is_ok();
     complete.then_some(target)
+}
+
+/// The namespace that a path begins with, or `""`, and the segments after it.
+pub(super) fn split_namespace<'a>(rest: &'a [&'a str]) -> (&'a str, &'a [&'a str]) {
+    match rest {
+        ["namespaces", namespace, resource, ..] if !matches!(*resource, "status" | "finalize") => {
+            (*namespace, &rest[2..])
+        }
+        rest => ("", rest),
+    }
 }
 
 /// Decodes a path segment. Rejects an encoded slash, which other components could read as a separator.

@@ -20,7 +20,7 @@ use super::represent::Representation;
 use super::streams::{self, StreamRequest};
 use super::table_response::IncludeObject;
 use super::watch::EventEncoder;
-use super::{Query, Reply, RestApi, negotiate, options, reply};
+use super::{Query, Reply, RestApi, aggregated_api, negotiate, options, reply};
 use crate::pipeline::decode;
 use crate::request::option_parsing;
 use crate::{ApiServer, DeleteOptions, FieldValidation, Patch, RequestContext, Target, Verb};
@@ -70,6 +70,9 @@ async fn dispatch(
     let path = request.uri().path();
     if let Some(path) = ProxyPath::parse(path) {
         return Box::pin(proxy::serve(api, &ctx, path, request)).await;
+    }
+    if let Some(remote) = api.server.remote_api(path) {
+        return Box::pin(aggregated_api::serve(&api.server, &ctx, &remote, request)).await;
     }
     let ResourcePath { target, watch } = api.server.find_target(|kinds| path::parse(kinds, path)).await?;
     let query = Query::from_uri(request.uri());

@@ -1,6 +1,7 @@
 //! The REST API on an in-memory store, called as hyper calls it.
 
 mod access;
+mod aggregation;
 mod apply;
 mod bodies;
 mod discovery;

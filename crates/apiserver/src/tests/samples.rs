@@ -12,6 +12,13 @@ pub(super) fn sample(row: &Resource, name: &str) -> Object {
     object.set(&["apiVersion"], row.api_version());
     object.set(&["kind"], row.kind());
     object.set(&["metadata", "name"], name_for(row, name));
+    if row.kind() == "APIService" {
+        let group = format!("{name}.example.com");
+        object.set(
+            &["spec"],
+            json!({"group": group, "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}),
+        );
+    }
     if row.namespaced {
         object.set(&["metadata", "namespace"], "default");
     }

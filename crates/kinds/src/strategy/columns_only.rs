@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
+use super::defaults::{set_default, set_default_if_empty, spec};
 use super::persistent_volume;
 use crate::resource::{Column, Strategy};
 
@@ -61,18 +61,6 @@ columns_only!(
     /// The strategy of ControllerRevisions.
     ControllerRevision { "CONTROLLER": ["metadata", "ownerReferences", "name"], "REVISION": ["revision"] }
 );
-
-columns_only!(
-    /// The strategy of APIServices.
-    ApiService { "SERVICE": ["spec", "service", "name"], "VERSION": ["spec", "version"] },
-    default_fields: default_service_port
-);
-
-fn default_service_port(object: &mut Object) {
-    if let Some(service) = spec(object).and_then(|spec| map_mut(spec, "service")) {
-        set_default(service, "port", 443);
-    }
-}
 
 columns_only!(
     /// The strategy of VolumeAttachments.

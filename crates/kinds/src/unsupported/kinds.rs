@@ -18,7 +18,6 @@ pub(super) const IGNORED: &[(&str, &str)] = &[
     ("StatefulSet Job", "no pods are created from it"),
     ("CronJob", "no Jobs are created from it"),
     ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
-    ("APIService", "its API is not served"),
     ("MutatingWebhookConfiguration ValidatingWebhookConfiguration", "its webhooks are not called"),
     ("ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding", "requests are not validated against it"),
     ("PersistentVolumeClaim", "it gets no volume, and pods that mount it wait"),

@@ -7,6 +7,7 @@ use xebec_api::well_known::INGRESS_CLASS;
 
 use super::{address_form, byte_fractions, deprecated_labels};
 use crate::field_ref::FieldRef;
+use crate::resource_table::serves_version;
 
 const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const MOUNT_OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
@@ -28,6 +29,12 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
                 "use separate namespaces to isolate Secrets",
                 warnings,
             );
+        }
+        "APIService"
+            if spec.key("service").is_set()
+                && serves_version(spec.text_of("group"), spec.text_of("version")) =>
+        {
+            warnings.push("spec.service: has no effect: the masters serve this API themselves".to_owned());
         }
         "ResourceQuota" => check_quota(&spec.key("hard"), warnings),
         "PersistentVolumeClaim" => {

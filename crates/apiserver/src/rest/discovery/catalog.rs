@@ -16,6 +16,7 @@ const CUSTOM_GROUP_PRIORITY: i64 = 1000;
 const LOCAL_VERSION_PRIORITY: i64 = 100;
 
 /// A group version that another server serves. It replaces a local one of the same name.
+#[derive(Clone)]
 pub(crate) struct ExternalVersion {
     pub(crate) group: String,
     pub(crate) version: String,

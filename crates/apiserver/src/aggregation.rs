@@ -1,0 +1,82 @@
+//! Aggregated APIs: an APIService with a Service hands one group version to another API server.
+//!
+//! Every master passes requests on, in `rest/aggregated_api.rs`. The leader probes the servers and writes
+//! their `Available` condition. A built-in group version is never handed over, so no APIService can break the
+//! cluster's own API or `kubectl top`.
+
+mod availability;
+mod front_proxy;
+mod local_services;
+mod registration;
+mod remote_api;
+mod resource_list;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use futures::future::join_all;
+use xebec_api::object::Object;
+use xebec_state::State;
+
+pub use front_proxy::FrontProxy;
+pub(crate) use front_proxy::add_identity;
+pub(crate) use remote_api::RemoteApi;
+
+use crate::ApiServer;
+use crate::compiled::Compiled;
+use crate::rest::ExternalVersion;
+use crate::store::codec;
+
+const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
+
+/// The remote APIs by the name of their APIService, `VERSION.GROUP`.
+type RemoteApis = BTreeMap<String, Arc<RemoteApi>>;
+
+/// What a server keeps for aggregated APIs.
+#[derive(Default)]
+pub(crate) struct ApiAggregator {
+    front_proxy: OnceLock<FrontProxy>,
+    remotes: Compiled<RemoteApis>,
+}
+
+impl ApiServer {
+    /// Sets the identity of this master toward aggregated API servers. Call it before the first request.
+    pub fn set_front_proxy(&self, front_proxy: FrontProxy) {
+        // Only the first call has an effect: connections keep the identity that they began with.
+        let _ = self.aggregator().front_proxy.set(front_proxy);
+    }
+
+    /// The remote API that serves a path: `/apis/GROUP/VERSION` and everything below it.
+    pub(crate) fn remote_api(&self, path: &str) -> Option<Arc<RemoteApi>> {
+        let mut segments = path.strip_prefix("/apis/")?.split('/');
+        let (group, version) = (segments.next()?, segments.next()?);
+        let remotes = self.remote_apis(&self.state());
+        remotes.values().find(|remote| remote.group == group && remote.version == version).cloned()
+    }
+
+    /// The group versions of all remote APIs, for discovery.
+    pub(crate) async fn external_versions(&self) -> Vec<ExternalVersion> {
+        let remotes = self.remote_apis(&self.state());
+        join_all(remotes.values().map(|remote| remote.describe(self))).await
+    }
+
+    fn remote_apis(&self, state: &State) -> Arc<RemoteApis> {
+        let aggregator = self.aggregator();
+        aggregator.remotes.get(state, &[API_SERVICES], |previous| {
+            let compile = |service: Object| {
+                let known = previous.and_then(|previous| previous.get(service.name()));
+                let remote = match known.filter(|known| known.resource_version == service.resource_version())
+                {
+                    Some(unchanged) => unchanged.clone(),
+                    None => Arc::new(RemoteApi::from_service(&service, aggregator.front_proxy.get())?),
+                };
+                Some((service.name().to_owned(), remote))
+            };
+            api_services(state).filter_map(compile).collect()
+        })
+    }
+}
+
+fn api_services(state: &State) -> impl Iterator<Item = Object> {
+    state.list(API_SERVICES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok())
+}
