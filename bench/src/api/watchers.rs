@@ -25,13 +25,15 @@ pub(super) struct WatcherGroup {
 }
 
 impl WatcherGroup {
-    /// Opens one watch of an empty collection on each connection.
-    pub(super) async fn open(connections: Vec<ApiConnection>, collection: &'static str) -> Result<Self> {
+    /// Opens one watch on each connection, after the existing objects.
+    pub(super) async fn open(mut connections: Vec<ApiConnection>, collection: &'static str) -> Result<Self> {
+        let list = connections[0].open(ApiRequest::get(collection.into())).await?.collect().await?;
+        let start = resource_version(&serde_json::from_slice(&list.to_bytes())?)?;
         let mut group = Self::default();
         let watch =
             move |version: &str| ApiRequest::get(format!("{collection}?watch=1&resourceVersion={version}"));
         for mut connection in connections {
-            let (mut body, delivered) = (connection.open(watch("0")).await?, group.delivered.clone());
+            let (mut body, delivered) = (connection.open(watch(&start)).await?, group.delivered.clone());
             group.tasks.spawn(async move {
                 loop {
                     let version = count_events(body, &delivered).await?;
@@ -68,6 +70,10 @@ async fn count_events(mut body: Incoming, delivered: &AtomicUsize) -> Result<Str
         tail.drain(..before_last_line.unwrap_or(0));
     }
     let last: Value = serde_json::from_slice(&tail).context("a watch ended without an event")?;
-    let version = last["object"]["metadata"]["resourceVersion"].as_str();
-    version.map(str::to_owned).with_context(|| format!("a watch ended with {last}"))
+    resource_version(&last["object"])
+}
+
+fn resource_version(object: &Value) -> Result<String> {
+    let version = object["metadata"]["resourceVersion"].as_str();
+    version.map(str::to_owned).with_context(|| format!("no resourceVersion in {object}"))
 }
