@@ -189,7 +189,7 @@ async fn metrics_show_the_work_of_the_leader() {
     let cluster = TestCluster::start().await;
     let value = |series: &str| {
         let text = cluster.api.scrape_metrics();
-        text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse::<u32>().ok())
+        text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse::<usize>().ok())
     };
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.join_node("n1", "200m").await;
@@ -197,7 +197,10 @@ async fn metrics_show_the_work_of_the_leader() {
     cluster.settle().await;
     let pending = r#"scheduler_pending_pods{queue="unschedulable"}"#;
     let scheduled = r#"scheduler_schedule_attempts_total{profile="default-scheduler",result="scheduled"}"#;
-    assert_eq!([pending, scheduled].map(value), [Some(1), Some(2)]);
+    let pods = ["default", "kube-system"].map(|namespace| cluster.list("pods", namespace)).concat();
+    let bound = pods.iter().filter_map(xebec_api::pod::node_name).count();
+    assert!(0 < bound && bound < pods.len());
+    assert_eq!([pending, scheduled].map(value), [Some(pods.len() - bound), Some(bound)]);
     let queue = |metric: &str| value(&format!(r#"workqueue_{metric}{{name="deployment"}}"#));
     assert!(queue("adds_total") > Some(0));
     assert_eq!(["depth", "work_duration_seconds_count"].map(queue), [Some(0), queue("adds_total")]);
