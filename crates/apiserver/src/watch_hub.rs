@@ -12,10 +12,10 @@ mod event_history;
 pub(crate) mod shared_results;
 mod subscribers;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_kinds::custom::DEFINITIONS;
@@ -49,7 +49,11 @@ impl WatchHub {
     pub(crate) fn start(store: Arc<dyn Store>) -> Self {
         let (history, subscribers) = Default::default();
         let feed = SharedFeed(Arc::new(Mutex::new(EventFeed { state: store.state(), history, subscribers })));
-        let dispatcher = AbortOnDropHandle::new(tokio::spawn(dispatch(store, feed.clone())));
+        let dispatcher = AbortOnDropHandle::new(tokio::spawn(dispatch(
+            Arc::downgrade(&store),
+            store.revisions(),
+            feed.clone(),
+        )));
         Self { feed, results: ResultRegistry::default(), _dispatcher: dispatcher }
     }
 
@@ -184,13 +188,14 @@ impl SharedFeed {
 }
 
 /// Follows the store. It goes on reading during a pause, because the state's rings are short.
-async fn dispatch(store: Arc<dyn Store>, feed: SharedFeed) {
-    let mut revisions = store.revisions();
+///
+/// An aborted task is dropped some time later, and must not keep the store open until then.
+async fn dispatch(store: Weak<dyn Store>, mut revisions: watch::Receiver<u64>, feed: SharedFeed) {
     let mut expiry = tokio::time::interval(EXPIRY_INTERVAL);
     let mut pause = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
     let mut is_paused = false;
-    loop {
-        drop(feed.at_least(store.state()));
+    while let Some(state) = store.upgrade().map(|store| store.state()) {
+        drop(feed.at_least(state));
         if !is_paused {
             let wakeups = feed.lock().subscribers.take_wakeups();
             wakeups.iter().for_each(|wakeup| wakeup.notify_one());
