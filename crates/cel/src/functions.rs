@@ -8,6 +8,7 @@ mod operators;
 mod optionals;
 mod strings;
 mod time;
+pub(crate) mod urls;
 
 use crate::cost::CostBudget;
 use crate::error::EvalResult;
@@ -22,9 +23,16 @@ pub(crate) fn call<'a>(
     args: &[Value<'a>],
     budget: &mut CostBudget,
 ) -> EvalResult<Value<'a>> {
-    for family in
-        [operators::call, strings::call, optionals::call, lists::call, conversions::call, time::call]
-    {
+    let families = [
+        operators::call,
+        strings::call,
+        optionals::call,
+        lists::call,
+        conversions::call,
+        time::call,
+        urls::call,
+    ];
+    for family in families {
         if let Some(result) = family(&call.name, args, budget)? {
             return Ok(result);
         }

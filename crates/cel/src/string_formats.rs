@@ -5,6 +5,8 @@ use base64::engine::general_purpose::{GeneralPurpose, PAD};
 use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime};
 
+use crate::functions::urls::UrlParts;
+
 pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 /// The units of a duration: Go's symbols, other symbols, the start of the word, and nanoseconds.
 const DURATION_UNITS: [(&[&str], &[&str], &str, i64); 8] = [
@@ -24,6 +26,12 @@ pub fn parse_bytes(text: &str) -> Option<Vec<u8>> {
     const DECODER: GeneralPurpose =
         GeneralPurpose::new(&base64::alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
     DECODER.decode(text.replace(['\r', '\n'], "")).ok()
+}
+
+/// The format `uri`: an absolute URI or an absolute path.
+#[must_use]
+pub fn is_uri(text: &str) -> bool {
+    UrlParts::parse(text).is_some()
 }
 
 /// The format `date`, as its midnight.

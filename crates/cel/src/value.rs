@@ -39,7 +39,8 @@ pub(crate) enum Value<'a> {
     Map(MapValue<'a>),
     Optional(Option<Arc<Value<'a>>>),
     Type(Arc<str>),
-    /// A quantity, URL, address or the like, and the length of the text that it was made from.
+    Url(SharedText<'a>),
+    /// A quantity, address or the like, and the length of the text that it was made from.
     Opaque(Arc<cel::Value>, usize),
     Check(Arc<AccessCheck>),
     Decision(Arc<AccessDecision>),
@@ -107,7 +108,7 @@ impl<'a> Value<'a> {
     /// The length of the text that a scalar holds.
     pub(crate) fn text_bytes(&self) -> usize {
         match self {
-            Self::String(text) => text.len(),
+            Self::String(text) | Self::Url(text) => text.len(),
             Self::Bytes(bytes) => bytes.len(),
             Self::Opaque(_, bytes) => *bytes,
             _ => 0,
@@ -129,6 +130,7 @@ impl<'a> Value<'a> {
             Self::Map(_) => "map",
             Self::Optional(_) => "optional_type",
             Self::Type(_) => "type",
+            Self::Url(_) => "kubernetes.URL",
             Self::Opaque(value, _) => {
                 if let cel::Value::Opaque(opaque) = &**value {
                     opaque.runtime_type_name()

@@ -1,4 +1,4 @@
-//! Calls into `cel` and `kube-cel`: numeric conversions, strings, quantities, URLs, addresses, versions
+//! Calls into `cel` and `kube-cel`: numeric conversions, strings, quantities, addresses, versions
 //! and named formats.
 //!
 //! They know no budget, so a call pays for its arguments and for its worst growth before it starts.
@@ -18,7 +18,6 @@ use crate::checker::signatures;
 use crate::cost::CostBudget;
 use crate::error::{EvalError, EvalResult};
 use crate::value::Value;
-use crate::value::map::MapValue;
 
 const ARGUMENT_NAMES: [&str; 4] = ["a", "b", "c", "d"];
 /// The library converts arguments recursively, with large stack frames.
@@ -91,7 +90,6 @@ fn growth_bytes(name: &str, args: &[Value<'_>]) -> usize {
         ("indexOf" | "lastIndexOf", [text, part, ..]) => {
             text.text_bytes().saturating_mul(part.text_bytes() / PART_BYTES)
         }
-        ("getQuery", [url]) => url.text_bytes() * PART_BYTES,
         ("format", [Value::String(template), _]) => {
             let precisions = template
                 .split("%.")
@@ -146,7 +144,7 @@ fn export(value: &Value<'_>, depth: usize, budget: &mut CostBudget) -> EvalResul
 }
 
 fn import<'a>(output: &cel::Value, input_bytes: usize, budget: &mut CostBudget) -> EvalResult<Value<'a>> {
-    let mut import_part = |part: &cel::Value| import(part, input_bytes, budget);
+    let import_part = |part: &cel::Value| import(part, input_bytes, budget);
     match output {
         cel::Value::Bool(value) => Ok(Value::Bool(*value)),
         cel::Value::Int(number) => Ok(Value::Int(*number)),
@@ -157,11 +155,6 @@ fn import<'a>(output: &cel::Value, input_bytes: usize, budget: &mut CostBudget) 
         }
         cel::Value::Bytes(bytes) => Ok(Value::Bytes(bytes.as_slice().into())),
         cel::Value::List(items) => Value::list(items.iter().map(import_part).collect::<EvalResult<_>>()?),
-        cel::Value::Map(map) => {
-            let entries =
-                map.map.iter().map(|(key, item)| Ok((import_part(&key.into())?, import_part(item)?)));
-            MapValue::new(entries.collect::<EvalResult<_>>()?, budget).map(Value::Map)
-        }
         cel::Value::Opaque(opaque) => match opaque.downcast_ref::<OptionalValue>() {
             Some(optional) => Value::optional(optional.value().map(import_part).transpose()?),
             None => Ok(Value::Opaque(Arc::new(output.clone()), input_bytes)),

@@ -1,6 +1,7 @@
 //! The functions of optional values.
 
-use super::CallResult;
+use super::{CallResult, library};
+use crate::checker::signatures;
 use crate::cost::CostBudget;
 use crate::error::{EvalError, EvalResult};
 use crate::value::Value;
@@ -10,6 +11,7 @@ pub(super) fn call<'a>(name: &str, args: &[Value<'a>], budget: &mut CostBudget) 
         ("optional.none", []) => Value::optional(None),
         ("optional.of", [value]) => Value::optional(Some(value.clone())),
         ("optional.ofNonZeroValue", [value]) => Value::optional((!is_zero(value)).then(|| value.clone())),
+        ("format.named", [Value::String(name)]) => Value::optional(find_format(name, budget)?),
         ("hasValue", [optional]) => Ok(Value::Bool(optional.to_option()?.is_some())),
         ("value", [optional]) => {
             optional.to_option()?.ok_or_else(|| EvalError::failed("optional.none() dereference"))
@@ -22,6 +24,13 @@ pub(super) fn call<'a>(name: &str, args: &[Value<'a>], budget: &mut CostBudget) 
         _ => return Ok(None),
     }
     .map(Some)
+}
+
+/// The library's own `format.named` returns no optional.
+fn find_format<'a>(name: &str, budget: &mut CostBudget) -> CallResult<'a> {
+    budget.charge_bytes(name.len())?;
+    let function = format!("format.{name}");
+    signatures::accepts(&function, false, 0).then(|| library::call(&function, false, &[], budget)).transpose()
 }
 
 fn is_zero(value: &Value<'_>) -> bool {

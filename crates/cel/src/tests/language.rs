@@ -50,6 +50,9 @@ fn libraries() {
         quantity('1n').isLessThan(quantity('2n')) && !isQuantity('1x') && sign(quantity('-1')) == -1
         !isQuantity('1e200') || quantity('1e200').isGreaterThan(quantity('1n'))
         url('https://example.com:81/?a=b').getQuery() == {'a': ['b']} && !isURL('a')
+        url('https://u:p@[::1]:443').getPort() == '443' && url('https://[::1]').getHostname() == '::1'
+        url('/a b').getScheme() == '' && url('/a b#c').getEscapedPath() == '/a%20b' && !isURL('http://a:b')
+        format.named('uuid').value().validate('a').hasValue() && !format.named('named').hasValue()
         cidr('10.0.0.0/8').containsIP(ip('10.1.1.1')) && ip.isCanonical('::1') && string(ip('::1')) == '::1'
         semver('v1.2', true).isLessThan(semver('1.10.0')) && format.dns1123Label().validate('A').hasValue()
         timestamp('2024-02-28T23:00:00-01:00') + duration('24h') == timestamp('2024-03-01T00:00:00Z')

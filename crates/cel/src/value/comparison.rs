@@ -14,6 +14,7 @@ pub(crate) fn equals<'a>(left: &Value<'a>, right: &Value<'a>, budget: &mut CostB
         (Value::Optional(Some(left)), Value::Optional(Some(right))) => equals(left, right, budget),
         (Value::List(left), Value::List(right)) => left.equals(right, budget),
         (Value::Map(left), Value::Map(right)) => left.equals(right, budget),
+        (Value::Url(left), Value::Url(right)) => Ok(**left == **right),
         (Value::Type(left), Value::Type(right)) => Ok(left == right),
         (Value::Opaque(left, _), Value::Opaque(right, _)) => library::catch_panic(|| left == right),
         _ => Ok(order(left, right) == Some(Ordering::Equal)),

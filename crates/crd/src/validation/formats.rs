@@ -20,7 +20,7 @@ pub(super) fn find(format: &str) -> Option<FormatCheck> {
         "cidr" => is_cidr,
         "mac" => is_mac,
         "hostname" => is_hostname,
-        "uri" => is_uri,
+        "uri" => string_formats::is_uri,
         "email" => {
             |text| text.rsplit_once('@').is_some_and(|(user, host)| !user.is_empty() && !host.is_empty())
         }
@@ -75,13 +75,6 @@ fn is_hostname(text: &str) -> bool {
         (1..=63).contains(&label.len()) && !label.starts_with('-') && label.chars().all(is_allowed)
     };
     text.len() <= 255 && text.split('.').all(is_label)
-}
-
-/// An absolute URI or an absolute path.
-fn is_uri(text: &str) -> bool {
-    let after_scheme = text.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "+-.".contains(c));
-    let has_scheme = text.starts_with(|c: char| c.is_ascii_alphabetic()) && after_scheme.starts_with(':');
-    (has_scheme || text.starts_with('/') || text == "*") && !text.contains(|c: char| c.is_ascii_control())
 }
 
 fn uuid_version(text: &str) -> Option<u8> {
