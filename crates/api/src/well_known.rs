@@ -24,3 +24,12 @@ pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";
 /// The tag of the image that each node makes from its own binary. It stays that of the first release, so that
 /// nodes of every release have the image that the masters ask for.
 pub const SYSTEM_IMAGE_TAG: &str = "0.1.0";
+
+/// The ConfigMap with the cluster's CA, in every namespace.
+pub const ROOT_CA_CONFIG_MAP: &str = "kube-root-ca.crt";
+/// How the name of a pod's token volume starts.
+pub const TOKEN_VOLUME_PREFIX: &str = "kube-api-access-";
+/// Where containers find that volume.
+pub const TOKEN_MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// The life of its token as in Kubernetes: an hour, plus a few seconds that mark these tokens.
+pub const TOKEN_SECONDS: i64 = 3607;

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Container, Volume};
+use xebec_api::well_known::TOKEN_MOUNT_PATH;
 use xebec_client::Client;
 use xebec_runtime::{Mount, Runtime};
 
@@ -54,7 +55,8 @@ impl VolumeStore {
         let writer = Arc::new(SandboxWriter::new(data_dir.clone(), runtime, clock));
         let service_account =
             ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens.clone(), writer.clone());
-        Self { data_dir, contents: ApiContents { sources, tokens, resources }, service_account, writer }
+        let contents = ApiContents { sources, tokens, resources, ca_certificate: data_dir.ca_certificate() };
+        Self { data_dir, contents, service_account, writer }
     }
 
     /// Creates what must exist before the sandbox.
@@ -131,7 +133,7 @@ impl VolumeStore {
         let mut mounts = mounts::volume_mounts(&self.data_dir, bound, container, env)?;
         if self.service_account.is_mounted(bound, container) {
             let source = self.data_dir.volume(bound.object.uid(), service_account::VOLUME_NAME);
-            mounts.push(Mount::bind(source, service_account::MOUNT_PATH, true));
+            mounts.push(Mount::bind(source, TOKEN_MOUNT_PATH, true));
         }
         Ok(mounts)
     }

@@ -156,6 +156,18 @@ async fn tokens_are_renewed_at_four_fifths_of_their_life() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn token_volume_needs_no_config_map() {
+    let cluster = TestCluster::start().await;
+    let mut spec =
+        spec_with_volume(json!({"projected": {"sources": [{"configMap": {"name": "kube-root-ca.crt"}}]}}));
+    spec["volumes"][0]["name"] = "kube-api-access-bbbbb".into();
+    spec["containers"][0]["volumeMounts"][0]["name"] = "kube-api-access-bbbbb".into();
+    let uid = run_pod(&cluster, spec).await;
+    assert_eq!(listing(&source(&cluster, &uid, "/v")), ["ca.crt 644 the CA"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn empty_dir_lives_as_long_as_its_pod() {
     let cluster = TestCluster::start().await;
     let uid = run_pod(&cluster, spec_with_volume(json!({"emptyDir": {}}))).await;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{
     DownwardAPIVolumeFile, KeyToPath, ServiceAccountTokenProjection, Volume, VolumeProjection,
 };
+use xebec_api::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
 
 use super::atomic_writer::{VolumeFile, VolumeFiles};
 use super::token::{self, TokenCache};
@@ -23,6 +24,7 @@ pub(super) struct ApiContents {
     pub(super) sources: Arc<SourceCache>,
     pub(super) tokens: Arc<TokenCache>,
     pub(super) resources: CapacityReader,
+    pub(super) ca_certificate: PathBuf,
 }
 
 impl ApiContents {
@@ -83,9 +85,20 @@ impl ContentsReader<'_> {
     ) -> Result<VolumeFiles, String> {
         let optional = optional.unwrap_or(false);
         let reference = SourceRef { plural, namespace: self.bound.object.namespace(), name, optional };
-        let entries = self.api.sources.entries(reference, self.freshness).await?;
+        let entries = self.entries(reference).await?;
         let files = select_items(entries, items, default_mode, optional);
         files.map_err(|cause| format!("volume {:?}: {plural} {name:?}: {cause}", self.volume))
+    }
+
+    /// The token volume takes the CA from this node's disk, so that containers restart without a master.
+    async fn entries(&self, reference: SourceRef<'_>) -> Result<SourceEntries, String> {
+        let is_root_ca = (reference.plural, reference.name) == ("configmaps", ROOT_CA_CONFIG_MAP);
+        if !is_root_ca || !self.volume.starts_with(TOKEN_VOLUME_PREFIX) {
+            return self.api.sources.entries(reference, self.freshness).await;
+        }
+        let path = &self.api.ca_certificate;
+        let ca = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        Ok(SourceEntries::from([("ca.crt".to_owned(), ca)]))
     }
 
     fn fields(&self, items: &[DownwardAPIVolumeFile], default_mode: u32) -> Result<VolumeFiles, String> {

@@ -1,10 +1,12 @@
-//! The folder with `token`, `ca.crt` and `namespace` that Kubernetes mounts into every pod.
+//! The folder with `token`, `ca.crt` and `namespace` for pods that earlier masters created. Today's
+//! masters put a projected volume into the pod's spec instead.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use k8s_openapi::api::core::v1::Container;
+use xebec_api::well_known::{TOKEN_MOUNT_PATH, TOKEN_SECONDS};
 use xebec_client::Client;
 use xebec_kinds::resource_table;
 
@@ -13,12 +15,8 @@ use super::sandbox_writer::SandboxWriter;
 use super::token::{self, TokenCache};
 use crate::pod::model::BoundPod;
 
-/// The path in containers.
-pub(super) const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// A user's volume cannot have this name.
 pub(super) const VOLUME_NAME: &str = ".kube-api-access";
-/// The token's life as in Kubernetes: an hour, plus a few seconds that mark these tokens.
-const TOKEN_SECONDS: i64 = 3607;
 
 /// Provides the ServiceAccount folder of each pod.
 pub(super) struct ServiceAccountVolume {
@@ -48,7 +46,7 @@ impl ServiceAccountVolume {
     /// The ServiceAccount cannot be read.
     pub(super) async fn should_mount(&self, bound: &BoundPod, container: &Container) -> Result<bool, String> {
         let mut mounts = container.volume_mounts.iter().flatten();
-        if mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(MOUNT_PATH)) {
+        if mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(TOKEN_MOUNT_PATH)) {
             return Ok(false);
         }
         if let Some(setting) = bound.pod.spec.as_ref().and_then(|spec| spec.automount_service_account_token) {
@@ -77,7 +75,7 @@ impl ServiceAccountVolume {
     pub(super) fn is_mounted(&self, bound: &BoundPod, container: &Container) -> bool {
         let mut mounts = container.volume_mounts.iter().flatten();
         self.writer.is_written(bound, VOLUME_NAME)
-            && !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(MOUNT_PATH))
+            && !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(TOKEN_MOUNT_PATH))
     }
 
     /// Writes the folder with a valid token.
