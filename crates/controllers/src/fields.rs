@@ -27,6 +27,7 @@ macro_rules! fields {
 mod field;
 mod typed;
 
+pub(crate) mod cluster_role;
 pub(crate) mod condition;
 pub(crate) mod container;
 pub(crate) mod controller_revision;
@@ -37,6 +38,7 @@ pub(crate) mod endpoint;
 pub(crate) mod endpoint_slice;
 pub(crate) mod endpoints;
 pub(crate) mod event;
+pub(crate) mod flow_schema;
 pub(crate) mod ingress;
 pub(crate) mod namespace;
 pub(crate) mod node;

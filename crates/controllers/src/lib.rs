@@ -25,6 +25,7 @@ mod endpoint_slice;
 mod endpoints;
 mod ensure;
 mod fields;
+mod flow_schema_status;
 mod garbage_collector;
 mod hash;
 mod host_ports;
@@ -42,6 +43,7 @@ mod replica_set;
 mod replication_controller;
 mod resource_quota;
 mod resources;
+mod role_aggregation;
 mod service_accounts;
 mod system_components;
 mod taint_eviction;
@@ -61,6 +63,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(system_components::SystemComponents),
         Box::new(service_accounts::ServiceAccounts),
         Box::new(account_secrets::AccountSecrets),
+        Box::new(role_aggregation::RoleAggregation),
+        Box::new(flow_schema_status::FlowSchemaStatus),
         Box::new(node_ipam::NodeIpam),
         Box::new(node_lifecycle::NodeLifecycle),
         Box::new(taint_eviction::TaintEviction),

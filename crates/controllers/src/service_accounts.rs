@@ -4,6 +4,7 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_api::well_known::ROOT_CA_CONFIG_MAP as ROOT_CA;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::{self, object};
@@ -12,7 +13,6 @@ use crate::resources::{CONFIG_MAPS, NAMESPACES, SERVICE_ACCOUNTS};
 use crate::view::ClusterView;
 
 const ACCOUNT: &str = "default";
-const ROOT_CA: &str = "kube-root-ca.crt";
 
 /// The ServiceAccount controller.
 pub(crate) struct ServiceAccounts;

@@ -17,6 +17,7 @@ pub mod openapi;
 pub mod registry;
 pub mod resource;
 pub mod resource_table;
+pub mod role_aggregation;
 mod strategy;
 pub mod table_view;
 pub mod unsupported;

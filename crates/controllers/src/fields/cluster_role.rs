@@ -1,0 +1,7 @@
+//! Fields of ClusterRoles.
+
+fields! {
+    Object ["rbac.v1.ClusterRole"] {
+        RULES: List = rules;
+    }
+}

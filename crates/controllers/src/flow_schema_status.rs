@@ -1,0 +1,54 @@
+//! Reports in the condition `Dangling` whether a FlowSchema lacks its priority level.
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+
+use crate::conditions::{self, Condition};
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::flow_schema;
+use crate::plan::Plan;
+use crate::view::ClusterView;
+
+const SCHEMAS: &str = "flowcontrol.apiserver.k8s.io/flowschemas";
+const LEVELS: &str = "flowcontrol.apiserver.k8s.io/prioritylevelconfigurations";
+
+/// The controller of the status of FlowSchemas.
+pub(crate) struct FlowSchemaStatus;
+
+impl Controller for FlowSchemaStatus {
+    fn name(&self) -> &'static str {
+        "flowschema"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        match resource {
+            SCHEMAS => vec![ObjectKey::from_object(SCHEMAS, object)],
+            LEVELS => self.initial_keys(view),
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let Some(schema) = view.get(SCHEMAS, "", &key.name) else { return plan };
+        let level = flow_schema::PRIORITY_LEVEL.get(&schema);
+        let (status, reason, ending) = match view.get(LEVELS, "", level) {
+            Some(_) => ("False", "Found", "and it exists"),
+            None => ("True", "NotFound", "but there is no such object"),
+        };
+        let message = format!(
+            "This FlowSchema references the PriorityLevelConfiguration object named {level:?} {ending}"
+        );
+        let mut new = schema.clone();
+        conditions::replace(&mut new, &Condition { kind: "Dangling", status, reason, message }, now);
+        plan.update_status(&schema, new);
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.list(SCHEMAS, None).iter().map(|schema| ObjectKey::from_object(SCHEMAS, schema)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;

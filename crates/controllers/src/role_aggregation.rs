@@ -1,0 +1,45 @@
+//! Copies into an aggregated ClusterRole the rules of the roles that it selects.
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_kinds::role_aggregation::{COPIED_RULES, effective_rules, is_pure_aggregate};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{cluster_role, object};
+use crate::plan::Plan;
+use crate::view::ClusterView;
+
+const CLUSTER_ROLES: &str = "rbac.authorization.k8s.io/clusterroles";
+
+/// The controller of aggregated ClusterRoles. Any role can affect any other, so one key stands for all.
+pub(crate) struct RoleAggregation;
+
+impl Controller for RoleAggregation {
+    fn name(&self) -> &'static str {
+        "clusterrole-aggregation"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, _object: &Object) -> Vec<ObjectKey> {
+        if resource == CLUSTER_ROLES { self.initial_keys(view) } else { Vec::new() }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
+        let (mut plan, roles) = (Plan::empty(), view.list(CLUSTER_ROLES, None));
+        for (role, rules) in effective_rules(&roles).filter(|(role, _)| is_pure_aggregate(role)) {
+            if !cluster_role::RULES.get(role).iter().eq(rules.iter().copied()) {
+                let mut new = role.clone();
+                object::ANNOTATIONS.insert(&mut new, COPIED_RULES, "true");
+                cluster_role::RULES.set_or_omit(&mut new, rules.into_iter().cloned().collect());
+                plan.update(role, new);
+            }
+        }
+        plan
+    }
+
+    fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
+        vec![ObjectKey::new(CLUSTER_ROLES, "", "")]
+    }
+}
+
+#[cfg(test)]
+mod tests;
