@@ -1,9 +1,10 @@
-//! Authenticates a request by the CN and O of its client certificate, or by a ServiceAccount token.
+//! Authenticates a request by the CN and O of its client certificate, or by a bearer token.
 //!
 //! There are no anonymous users. TLS has already verified that the cluster's CA issued the
 //! certificate.
 
 pub(crate) mod impersonation;
+pub mod login;
 pub mod node_key;
 pub(crate) mod request_identity;
 pub(crate) mod secret_token;
@@ -12,7 +13,10 @@ pub mod service_account;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::Timestamp;
+use serde_json::Value;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
 use xebec_state::{Key, State};
@@ -73,10 +77,9 @@ impl Authenticator<'_> {
     }
 
     fn authenticate_header(&self, header: &str, state: &State) -> Result<User, ApiError> {
-        let token = header.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-        let (_, token) =
-            token.ok_or_else(|| unauthorized("the authorization header must be `Bearer TOKEN`"))?;
-        self.authenticate_token(token.trim(), &[self.issuer], state).map(|(user, _)| user)
+        let token = bearer_token(header)
+            .ok_or_else(|| unauthorized("the authorization header must be `Bearer TOKEN`"))?;
+        self.authenticate_token(token, &[self.issuer], state).map(|(user, _)| user)
     }
 
     /// The user of a token, and which of the audiences the token is valid for.
@@ -91,7 +94,7 @@ impl Authenticator<'_> {
     ) -> Result<(User, Vec<String>), ApiError> {
         let keys = self.keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
         let refused = |detail: String| unauthorized(format!("invalid bearer token: {detail}"));
-        if secret_token::is_secret_token(token) {
+        if claimed_issuer(token).as_deref() == Some(secret_token::ISSUER) {
             let (claims, secret_uid) = secret_token::verify(keys, token, state).map_err(refused)?;
             if !audiences.contains(&self.issuer) {
                 return Err(refused("it is only valid for this API server".to_owned()));
@@ -103,6 +106,18 @@ impl Authenticator<'_> {
         claims.audiences.retain(|audience| audiences.contains(&audience.as_str()));
         Ok((account_user(&claims), claims.audiences))
     }
+}
+
+/// The token in an `authorization` header.
+pub(crate) fn bearer_token(header: &str) -> Option<&str> {
+    let (scheme, token) = header.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// The issuer that a JWT names. This does not verify it.
+fn claimed_issuer(token: &str) -> Option<String> {
+    let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+    serde_json::from_slice::<Value>(&claims).ok()?["iss"].as_str().map(str::to_owned)
 }
 
 /// The error for a request that could not be authenticated.
@@ -175,11 +190,13 @@ pub(crate) fn account_name(user: &str) -> Option<(&str, &str)> {
 
 /// The [`User::extra`] fields of a token.
 fn extra(claims: &TokenClaims) -> BTreeMap<String, Vec<String>> {
-    let pod = claims.pod.as_ref();
+    let (pod, node) = (claims.pod.as_ref(), claims.node.as_ref());
     let fields = [
         ("credential-id", Some(format!("JTI={}", claims.id))),
         (POD_NAME, pod.map(|pod| pod.name.clone())),
         (POD_UID, pod.map(|pod| pod.uid.clone())),
+        ("node-name", node.map(|node| node.name.clone())),
+        ("node-uid", node.map(|node| node.uid.clone()).filter(|uid| !uid.is_empty())),
     ];
     let fields = fields.into_iter().filter_map(|(key, value)| Some((key, value?)));
     fields.map(|(key, value)| (extra_key(key), vec![value])).collect()
@@ -203,12 +220,17 @@ fn account_user(claims: &TokenClaims) -> User {
 fn user(namespace: &str, name: &str, uid: &str, extra: BTreeMap<String, Vec<String>>) -> User {
     User {
         name: format!("{ACCOUNT_USER_PREFIX}{namespace}:{name}"),
-        groups: vec![
-            "system:serviceaccounts".into(),
-            format!("system:serviceaccounts:{namespace}"),
-            AUTHENTICATED_GROUP.into(),
-        ],
+        groups: account_groups(namespace),
         uid: uid.to_owned(),
         extra,
     }
+}
+
+/// The groups of the ServiceAccounts in a namespace.
+fn account_groups(namespace: &str) -> Vec<String> {
+    vec![
+        "system:serviceaccounts".into(),
+        format!("system:serviceaccounts:{namespace}"),
+        AUTHENTICATED_GROUP.into(),
+    ]
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
-pub(crate) use rbac::PolicyRule;
+pub(crate) use rbac::{PolicyRule, contains_or_wildcard, matches_path, matches_resource};
 use rbac::{RESOURCES, SubjectGrants};
 
 use crate::compiled::Compiled;
@@ -52,6 +52,13 @@ impl<'a> AccessRequest<'a> {
     #[must_use]
     pub fn for_path(verb: &'a str, path: &'a str) -> Self {
         Self { verb, path, ..Self::default() }
+    }
+
+    /// Whether the response is a stream without a deadline.
+    pub(crate) fn is_long_running(&self) -> bool {
+        let subresource = self.resource.split_once('/').map(|(_, subresource)| subresource);
+        self.verb == "watch"
+            || matches!(subresource, Some("attach" | "exec" | "log" | "portforward" | "proxy"))
     }
 
     /// The value that the field selector requires of a field.

@@ -13,11 +13,14 @@
 //! between. A read waits for a barrier and then reads a snapshot.
 
 mod aggregation;
+pub mod audit;
 pub mod authentication;
 mod authorizer;
+pub mod certificate_request;
 pub mod clock;
 mod compiled;
 mod custom_kinds;
+mod fairness;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod grpc;

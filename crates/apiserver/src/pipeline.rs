@@ -34,7 +34,7 @@ pub(crate) use propose::WriteDecision;
 
 use self::plugins::{
     external_ips, ingress_class, limits, node_restriction, pod_security, pull_secrets, requestor,
-    runtime_class,
+    runtime_class, signer_access, signing_request,
 };
 use crate::{ApiServer, ApiServerSettings, RequestContext, Target, Verb};
 
@@ -93,6 +93,8 @@ pub(crate) async fn admit_subresource(
     old: &Object,
 ) -> Result<(), ApiError> {
     node_restriction::run(admission, new, Some(old))?;
+    signer_access::check(admission, new, Some(old))?;
+    signing_request::admit_status(admission, new, old)?;
     validation::check_subresource(admission, new, old)
 }
 
@@ -141,7 +143,10 @@ impl ApiServer {
             if resource_table::is_review(&target.row) && verb != Verb::Create {
                 return Err(never_stored_error(target, verb));
             }
-            self.authorize_request(ctx, verb, target, selectors).await?;
+            let resource = target.resource();
+            let attributes = authorization::attributes(verb.as_str(), target, &resource, selectors);
+            ctx.audit.record_target(&attributes, target.row.version());
+            self.check_access(ctx, &attributes).await?;
             if let Some(detail) = deprecated_version(&target.row).filter(|_| ctx.wants_warnings()) {
                 ctx.warnings.add(detail);
             }
@@ -150,8 +155,9 @@ impl ApiServer {
             }
             let body_slot = self.flow().acquire_body_slot(ctx, verb).await?;
             let body = body.await?;
-            let _request_slot = self.flow().acquire_request_slot(ctx, verb).await?;
+            // The queue of the priority level bounds the request from here on.
             drop(body_slot);
+            let _seat = self.acquire_seat(ctx, &attributes).await?;
             handler(body).await
         };
         let timer = self.monitoring().requests.start(verb);

@@ -19,6 +19,7 @@ mod compression;
 mod discovery;
 mod forward;
 mod health;
+mod issuer_discovery;
 mod list_body;
 mod metrics;
 mod negotiate;
@@ -29,6 +30,7 @@ mod proxy;
 mod query;
 mod reply;
 mod represent;
+mod request_info;
 mod resources;
 mod scrape;
 mod streams;
@@ -66,6 +68,7 @@ pub fn router(server: Arc<ApiServer>) -> Router {
         .route("/version/", get(version::serve))
         .route("/metrics", get(scrape::serve))
         .merge(health::routes())
+        .merge(issuer_discovery::routes())
         .merge(discovery::routes())
         .merge(openapi::routes())
         .merge(metrics::routes())

@@ -5,12 +5,15 @@ pub(crate) mod pod_security_defaults;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::Arc;
 
 use ipnet::{IpAdd as _, IpNet, Ipv4Net};
 use tokio_util::sync::CancellationToken;
 
 use crate::PodSecurityDefaults;
+use crate::audit::AuditLog;
+use crate::authentication::login::{OidcProvider, TokenWebhook};
 use crate::authentication::service_account::TokenKeys;
 use crate::clock::{Clock, IdGenerator, RandomIds, SystemClock};
 
@@ -38,9 +41,16 @@ pub struct ApiServerSettings {
     pub ids: Arc<dyn IdGenerator>,
     /// The keys that sign and verify ServiceAccount tokens, if they are known at start.
     pub token_keys: Option<TokenKeys>,
-    /// The maximum number of concurrent reads. The same limit applies separately to writes, to bodies
-    /// that are being received, and to refusals that are decided again. More requests wait and are then
-    /// refused.
+    /// The OpenID provider whose tokens log in.
+    pub oidc: Option<OidcProvider>,
+    /// The webhook that authenticates all other foreign tokens.
+    pub token_webhook: Option<TokenWebhook>,
+    /// The audit log.
+    pub audit_log: Option<Arc<AuditLog>>,
+    /// The number of concurrent requests that the priority levels share.
+    pub seats: usize,
+    /// The maximum number of bodies that are being received, and separately of refusals that are decided
+    /// again. More requests wait and are then refused.
     pub max_in_flight: usize,
     /// Ends every watch.
     pub shutdown: CancellationToken,
@@ -68,10 +78,20 @@ impl Default for ApiServerSettings {
             clock: Arc::new(SystemClock),
             ids: Arc::new(RandomIds),
             token_keys: None,
+            oidc: None,
+            token_webhook: None,
+            audit_log: None,
+            seats: 800,
             max_in_flight: 400,
             shutdown: CancellationToken::new(),
         }
     }
+}
+
+/// Reads the text file that a key of the configuration names.
+pub(crate) fn read_configured_file(key: &str, path: &Path) -> Result<String, String> {
+    let bytes = std::fs::read(path).map_err(|error| format!("{key} = {path:?}: {error}"))?;
+    xebec_api::text_file::decode(bytes).map_err(|error| format!("{key} = {path:?}: {error}"))
 }
 
 /// An IPv4 or IPv6 network.

@@ -1,16 +1,20 @@
-//! Impersonation through the headers `Impersonate-User` and `Impersonate-Group`, for both APIs. The
-//! user needs the verb `impersonate` for each name.
+//! Impersonation through the headers `Impersonate-User`, `-Group`, `-Uid` and `-Extra-KEY`, for both
+//! APIs. The sender needs the verb `impersonate` for each value.
 
 use http::{HeaderMap, HeaderName};
+use percent_encoding::percent_decode_str;
 use xebec_api::error::{ApiError, Reason};
 
-use crate::authentication::account_name;
+use crate::authentication::node_key::NODE_KEY;
+use crate::authentication::{account_groups, account_name};
 use crate::{AUTHENTICATED_GROUP, AccessRequest, ApiServer, RequestContext, User};
 
-const USER: &str = "impersonate-user";
-const GROUP: &str = "impersonate-group";
-/// The maximum number of groups in a request.
-const MAX_GROUPS: usize = 64;
+const EXTRA_PREFIX: &str = "impersonate-extra-";
+const AUTHENTICATION_API: &str = "authentication.k8s.io";
+const ANONYMOUS_USER: &str = "system:anonymous";
+const UNAUTHENTICATED_GROUP: &str = "system:unauthenticated";
+/// The maximum number of impersonation headers in a request.
+const MAX_HEADERS: usize = 512;
 
 /// Whether a request has impersonation headers.
 pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
@@ -24,64 +28,84 @@ fn is_impersonation_header(name: &HeaderName) -> bool {
 /// The context of the impersonated user, or the same context if there are no impersonation headers.
 ///
 /// # Errors
-/// `Forbidden`, or an error for invalid headers.
+/// `Forbidden`, or `BadRequest` for invalid headers.
 pub(crate) async fn impersonate(
     server: &ApiServer,
     context: RequestContext,
     headers: &HeaderMap,
 ) -> Result<RequestContext, ApiError> {
-    let Some(requested_user) = requested_user(headers)? else { return Ok(context) };
-    let authorize = |group, resource, namespace, name| {
-        let attributes = AccessRequest::new("impersonate", group, resource, namespace, name);
-        let context = &context;
-        async move { server.check_access(context, &attributes).await }
-    };
-    let account = account_name(&requested_user.name);
-    match account {
-        Some((namespace, name)) => authorize("", "serviceaccounts", namespace, name).await?,
-        None => authorize("", "users", "", &requested_user.name).await?,
+    if !is_requested(headers) {
+        return Ok(context);
     }
-    for group in &requested_user.groups {
-        authorize("", "groups", "", group).await?;
-    }
-    let mut groups = requested_user.groups.clone();
-    if let (Some((namespace, _)), true) = (account, groups.is_empty()) {
-        groups.extend(["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")]);
-    }
-    if !groups.iter().any(|group| group == AUTHENTICATED_GROUP) {
-        groups.push(AUTHENTICATED_GROUP.to_owned());
-    }
-    let user = User { name: requested_user.name, groups, ..User::default() };
+    let mut user = requested_user(headers).map_err(|message| ApiError::new(Reason::BadRequest, message))?;
+    authorize(server, &context, &user).await?;
+    add_implied_groups(&mut user);
     tracing::info!(
         by = context.user.name,
         user = user.name,
         audit_id = context.audit_id,
         "impersonating a user"
     );
+    context.audit.record_impersonation(&user);
     Ok(RequestContext { user, ..context })
 }
 
-fn requested_user(headers: &HeaderMap) -> Result<Option<User>, ApiError> {
-    let bad_request = |message: &str| Err(ApiError::new(Reason::BadRequest, message));
-    let names = headers.keys().filter(|name| is_impersonation_header(name));
-    if let Some(other) = names.map(HeaderName::as_str).find(|name| ![USER, GROUP].contains(name)) {
-        let message = format!("{other}: only a user and groups can be impersonated here");
-        return Err(ApiError::new(Reason::NotImplemented, message));
+async fn authorize(server: &ApiServer, context: &RequestContext, user: &User) -> Result<(), ApiError> {
+    let extra: Vec<_> =
+        user.extra.iter().map(|(key, values)| (format!("userextras/{key}"), values)).collect();
+    let request = |group, resource, name| AccessRequest::new("impersonate", group, resource, "", name);
+    let mut requests = vec![match account_name(&user.name) {
+        Some((namespace, name)) => AccessRequest { namespace, ..request("", "serviceaccounts", name) },
+        None => request("", "users", &user.name),
+    }];
+    requests.extend(user.groups.iter().map(|group| request("", "groups", group)));
+    requests.extend((!user.uid.is_empty()).then(|| request(AUTHENTICATION_API, "uids", &user.uid)));
+    for (resource, values) in &extra {
+        requests.extend(values.iter().map(|value| request(AUTHENTICATION_API, resource, value)));
     }
-    let texts =
-        |name| headers.get_all(name).iter().map(|value| value.to_str().unwrap_or_default().to_owned());
-    let groups: Vec<String> = texts(GROUP).take(MAX_GROUPS + 1).collect();
-    let name = texts(USER).next().unwrap_or_default();
-    if name.is_empty() {
-        let is_attempted = headers.contains_key(USER) || !groups.is_empty();
-        return if is_attempted {
-            bad_request("impersonate-group: requires impersonate-user")
-        } else {
-            Ok(None)
-        };
+    for request in &requests {
+        server.check_access(context, request).await?;
     }
-    if groups.len() > MAX_GROUPS {
-        return bad_request("impersonate-group: too many groups");
+    Ok(())
+}
+
+fn add_implied_groups(user: &mut User) {
+    if let Some((namespace, _)) = account_name(&user.name).filter(|_| user.groups.is_empty()) {
+        user.groups = account_groups(namespace);
     }
-    Ok(Some(User { name, groups, ..User::default() }))
+    let implied = if user.name == ANONYMOUS_USER { UNAUTHENTICATED_GROUP } else { AUTHENTICATED_GROUP };
+    if !user.is_in(implied) && !user.is_in(UNAUTHENTICATED_GROUP) {
+        user.groups.push(implied.to_owned());
+    }
+}
+
+fn requested_user(headers: &HeaderMap) -> Result<User, String> {
+    let mut user = User::default();
+    for (count, (name, value)) in headers.iter().filter(|(name, _)| is_impersonation_header(name)).enumerate()
+    {
+        if count == MAX_HEADERS {
+            return Err(format!("{name}: send at most {MAX_HEADERS} impersonation headers"));
+        }
+        let value =
+            String::from_utf8(value.as_bytes().to_vec()).map_err(|_| format!("{name}: must be UTF-8"))?;
+        match name.as_str() {
+            "impersonate-user" if user.name.is_empty() => user.name = value,
+            "impersonate-uid" if user.uid.is_empty() => user.uid = value,
+            "impersonate-user" | "impersonate-uid" => {}
+            "impersonate-group" => user.groups.push(value),
+            other => user.extra.entry(extra_key(other)?).or_default().push(value),
+        }
+    }
+    if user.name.is_empty() {
+        return Err("impersonation requires impersonate-user".to_owned());
+    }
+    Ok(user)
+}
+
+fn extra_key(header: &str) -> Result<String, String> {
+    match header.strip_prefix(EXTRA_PREFIX).map(|key| percent_decode_str(key).decode_utf8_lossy()) {
+        Some(key) if key == NODE_KEY => Err(format!("{header}: only a certificate proves a node's key")),
+        Some(key) => Ok(key.into_owned()),
+        None => Err(format!("{header}: use impersonate-user, -group, -uid or -extra-KEY")),
+    }
 }

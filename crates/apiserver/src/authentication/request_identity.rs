@@ -10,8 +10,8 @@ use tonic::transport::CertificateDer;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 use xebec_api::error::ApiError;
 
-use crate::authentication::Credentials;
-use crate::authentication::impersonation;
+use crate::audit::AuditTrail;
+use crate::authentication::{Credentials, bearer_token, impersonation};
 use crate::{ApiServer, RequestContext};
 
 /// The client's certificate chain, as a request extension. Servers that terminate TLS themselves must
@@ -43,8 +43,18 @@ pub(crate) async fn identify(
     extensions: &Extensions,
     headers: &HeaderMap,
     timeout: Option<Duration>,
+    audit: &AuditTrail,
 ) -> Result<RequestContext, ApiError> {
-    let context = authenticate(server, extensions, headers, timeout)?;
+    let login = match headers.get("authorization").and_then(|header| bearer_token(header.to_str().ok()?)) {
+        Some(token) => server.log_in(token).await,
+        None => None,
+    };
+    let mut context = match login {
+        Some(user) => server.open_context(user, &peer_text(extensions), timeout)?,
+        None => authenticate(server, extensions, headers, timeout)?,
+    };
+    audit.record_sender(&context);
+    context.audit = audit.clone();
     if let Some(IdentityObserver(observe)) = extensions.get() {
         observe();
     }
@@ -64,8 +74,11 @@ pub(crate) fn authenticate(
     let chain = certificates(extensions);
     let certificate = chain.as_ref().and_then(|chain| chain.first()).map(AsRef::as_ref);
     let authorization = headers.get("authorization").map(|value| value.to_str().unwrap_or("not ASCII"));
-    let peer = peer(extensions).map(|address| address.to_string()).unwrap_or_default();
-    server.authenticate(&Credentials { certificate, authorization, peer: &peer }, timeout)
+    server.authenticate(&Credentials { certificate, authorization, peer: &peer_text(extensions) }, timeout)
+}
+
+fn peer_text(extensions: &Extensions) -> String {
+    peer(extensions).map(|address| address.to_string()).unwrap_or_default()
 }
 
 /// Whether a request has any credentials.

@@ -4,9 +4,8 @@
 //! They do not expire. A token is valid while its Secret contains it and its ServiceAccount exists.
 
 use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_state::{Key, State};
@@ -15,7 +14,7 @@ use crate::authentication::service_account::TokenKeys;
 use crate::store::codec;
 
 /// The issuer, independent of the cluster's name.
-const ISSUER: &str = "kubernetes/serviceaccount";
+pub(super) const ISSUER: &str = "kubernetes/serviceaccount";
 
 /// The claims of a legacy token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,13 +42,6 @@ pub(crate) fn sign(keys: &TokenKeys, account: &Object, secret: &str) -> Result<S
         account_uid: account.uid().to_owned(),
         secret: secret.to_owned(),
     })
-}
-
-/// Whether a token claims to be a legacy token. This does not verify it.
-pub(crate) fn is_secret_token(token: &str) -> bool {
-    let claims = token.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
-    let claims: Option<Value> = claims.and_then(|json| serde_json::from_slice(&json).ok());
-    claims.is_some_and(|claims| claims.get("iss").and_then(Value::as_str) == Some(ISSUER))
 }
 
 /// Verifies a token and returns its claims and the uid of its Secret.

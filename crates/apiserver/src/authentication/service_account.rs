@@ -8,7 +8,11 @@ use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
+
+/// Where an issuer publishes its OpenID configuration.
+pub(crate) const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 
 /// The issuer of a cluster's tokens.
 #[must_use]
@@ -20,6 +24,8 @@ pub fn issuer(cluster_domain: &str) -> String {
 pub struct TokenKeys {
     id: String,
     signing: EncodingKey,
+    /// The public key as an uncompressed point: the byte 4, then x and y.
+    point: Vec<u8>,
     /// Key ids and keys. The first one is the signing key's.
     verifying: Vec<(String, DecodingKey)>,
 }
@@ -50,7 +56,7 @@ impl TokenKeys {
         let public = pair.public_key().as_ref();
         let id = key_id(public);
         let verifying = vec![(id.clone(), DecodingKey::from_ec_der(public))];
-        Ok(Self { id, signing: EncodingKey::from_ec_der(der), verifying })
+        Ok(Self { id, signing: EncodingKey::from_ec_der(der), point: public.to_vec(), verifying })
     }
 
     /// Reads a PKCS#8 private key and its public key, both PEM, on the curve P-256.
@@ -66,6 +72,12 @@ impl TokenKeys {
             return Err(KeyError("the public key does not match the private key".into()));
         }
         Ok(keys)
+    }
+
+    /// The public key as a JSON Web Key (RFC 7518, section 6.2).
+    pub(crate) fn public_jwk(&self) -> Value {
+        let [x, y] = [1..33, 33..65].map(|coordinate| URL_SAFE_NO_PAD.encode(&self.point[coordinate]));
+        json!({"use": "sig", "kty": "EC", "kid": self.id, "crv": "P-256", "alg": "ES256", "x": x, "y": y})
     }
 
     pub(crate) fn sign(&self, claims: &TokenClaims) -> Result<String, ApiError> {
@@ -152,12 +164,14 @@ pub(crate) struct TokenClaims {
     pub(crate) namespace: String,
     pub(crate) account: String,
     pub(crate) account_uid: String,
-    pub(crate) pod: Option<BoundPod>,
+    pub(crate) pod: Option<ObjectClaim>,
+    /// The node of that pod. It only informs: the token outlives the Node.
+    pub(crate) node: Option<ObjectClaim>,
 }
 
-/// The pod that a token is bound to.
+/// An object that a token names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct BoundPod {
+pub(crate) struct ObjectClaim {
     pub(crate) name: String,
     pub(crate) uid: String,
 }
@@ -178,15 +192,11 @@ struct WireClaims {
 #[derive(Serialize, Deserialize)]
 struct WireKubernetes {
     namespace: String,
-    serviceaccount: WireAccount,
+    serviceaccount: ObjectClaim,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pod: Option<BoundPod>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct WireAccount {
-    name: String,
-    uid: String,
+    pod: Option<ObjectClaim>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<ObjectClaim>,
 }
 
 impl TokenClaims {
@@ -201,8 +211,9 @@ impl TokenClaims {
             sub: format!("system:serviceaccount:{}:{}", self.namespace, self.account),
             kubernetes: WireKubernetes {
                 namespace: self.namespace.clone(),
-                serviceaccount: WireAccount { name: self.account.clone(), uid: self.account_uid.clone() },
+                serviceaccount: ObjectClaim { name: self.account.clone(), uid: self.account_uid.clone() },
                 pod: self.pod.clone(),
+                node: self.node.clone(),
             },
         }
     }
@@ -220,6 +231,7 @@ impl TokenClaims {
             account: wire.kubernetes.serviceaccount.name,
             account_uid: wire.kubernetes.serviceaccount.uid,
             pod: wire.kubernetes.pod,
+            node: wire.kubernetes.node,
         })
     }
 }

@@ -11,11 +11,20 @@ use crate::MASTERS_GROUP;
 use crate::pipeline::AdmissionContext;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
+/// The lists of a rule multiply, so a small role could take hours to check.
+const MAX_CHECKED_PERMISSIONS: usize = 50_000;
 
 /// Checks a role or binding before it is stored. Other objects always pass.
-pub(crate) fn check(admission: &AdmissionContext<'_>, object: &Object) -> Result<(), ApiError> {
+pub(crate) fn check(
+    admission: &AdmissionContext<'_>,
+    object: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
     let user = &admission.ctx.user;
     if admission.target.row.group() != GROUP || user.is_in(MASTERS_GROUP) {
+        return Ok(());
+    }
+    if old.is_some_and(|old| grants_the_same(object, old)) {
         return Ok(());
     }
     let namespace = object.namespace();
@@ -24,7 +33,8 @@ pub(crate) fn check(admission: &AdmissionContext<'_>, object: &Object) -> Result
             if is_allowed(admission, "escalate", plural, namespace, object.name()) {
                 return Ok(());
             }
-            let aggregates = object.get(&["aggregationRule"]).is_some();
+            let aggregates =
+                old.into_iter().chain([object]).any(|role| role.get(&["aggregationRule"]).is_some());
             let rules = PolicyRule::from_role(object);
             if aggregates && !holds_all(admission, namespace) {
                 return refuse(admission, "an aggregation rule selects rules that you may not hold");
@@ -47,6 +57,16 @@ pub(crate) fn check(admission: &AdmissionContext<'_>, object: &Object) -> Result
     }
 }
 
+/// Whoever may update an object may change its owners and finalizers. Labels and annotations count,
+/// because they steer aggregation.
+fn grants_the_same(new: &Object, old: &Object) -> bool {
+    ["rules", "aggregationRule", "roleRef", "subjects"]
+        .iter()
+        .all(|field| new.get(&[field]) == old.get(&[field]))
+        && new.labels().eq(old.labels())
+        && new.annotations().eq(old.annotations())
+}
+
 fn is_allowed(
     admission: &AdmissionContext<'_>,
     verb: &str,
@@ -63,29 +83,22 @@ fn holds_all(admission: &AdmissionContext<'_>, namespace: &str) -> bool {
     admission.server.authorizer().grants(admission.state).allow(&admission.ctx.user, &request)
 }
 
-/// A `*` in a rule is only covered by a `*` in the user's own rules.
 fn check_held(
     admission: &AdmissionContext<'_>,
     rules: &[PolicyRule],
     namespace: &str,
 ) -> Result<(), ApiError> {
     let grants = admission.server.authorizer().grants(admission.state);
-    let any_name = [String::new()];
-    for rule in rules {
-        if !rule.urls.is_empty() && !holds_all(admission, "") {
-            return refuse(admission, "nonResourceURLs");
-        }
-        let names = if rule.names.is_empty() { &any_name[..] } else { &rule.names[..] };
-        for (verb, group) in rule.verbs.iter().flat_map(|v| rule.groups.iter().map(move |g| (v, g))) {
-            for (resource, name) in rule.resources.iter().flat_map(|r| names.iter().map(move |n| (r, n))) {
-                let request = AccessRequest::new(verb, group, resource, namespace, name);
-                if !grants.allow(&admission.ctx.user, &request) {
-                    return refuse(admission, &format!("{verb} {resource} in API group {group:?}"));
-                }
-            }
-        }
+    if rules.iter().map(PolicyRule::count_permissions).fold(0, usize::saturating_add)
+        > MAX_CHECKED_PERMISSIONS
+    {
+        return refuse(admission, "the role has too many permissions to check: split it");
     }
-    Ok(())
+    let held: Vec<&PolicyRule> = grants.rules_for_user(&admission.ctx.user, namespace).collect();
+    rules
+        .iter()
+        .find_map(|rule| rule.find_uncovered(&held))
+        .map_or(Ok(()), |missing| refuse(admission, &missing))
 }
 
 fn refuse(admission: &AdmissionContext<'_>, detail: &str) -> Result<(), ApiError> {

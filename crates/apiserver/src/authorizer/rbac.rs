@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_kinds::role_aggregation::effective_rules;
 use xebec_state::State;
 
 use super::AccessRequest;
@@ -37,7 +37,7 @@ impl PolicyRule {
         rules.into_iter().flatten().map(Self::parse).collect()
     }
 
-    fn parse(rule: &Value) -> Self {
+    pub(crate) fn parse(rule: &Value) -> Self {
         let list = |key: &str| {
             let list = rule.get(key).and_then(Value::as_array);
             list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
@@ -52,30 +52,64 @@ impl PolicyRule {
     }
 
     fn allows(&self, request: &AccessRequest<'_>, name: &str) -> bool {
-        let has = |list: &[String], request: &str| list.iter().any(|found| found == "*" || found == request);
-        if !request.path.is_empty() {
-            return has(&self.verbs, request.verb) && self.has_path(request.path);
+        if !contains_or_wildcard(&self.verbs, request.verb) {
+            return false;
         }
-        has(&self.verbs, request.verb)
-            && has(&self.groups, request.group)
-            && self.has_resource(request.resource)
+        if !request.path.is_empty() {
+            return self.urls.iter().any(|url| matches_path(url, request.path));
+        }
+        contains_or_wildcard(&self.groups, request.group)
+            && self.resources.iter().any(|pattern| matches_resource(pattern, request.resource))
             && (self.names.is_empty() || self.names.iter().any(|found| found == name))
     }
 
-    /// A trailing `*` matches everything below the path.
-    fn has_path(&self, requested: &str) -> bool {
-        self.urls.iter().any(|found| match found.strip_suffix('*') {
-            Some(start) => requested.starts_with(start),
-            None => found == requested,
-        })
+    /// The number of single permissions that this rule combines.
+    pub(crate) fn count_permissions(&self) -> usize {
+        let objects =
+            self.groups.len().saturating_mul(self.resources.len()).saturating_mul(self.names.len().max(1));
+        self.verbs.len().saturating_mul(objects.saturating_add(self.urls.len()))
     }
 
-    /// `*` matches everything; `*/scale` matches this subresource of everything.
-    fn has_resource(&self, requested: &str) -> bool {
-        let wildcard = requested.split_once('/').map(|(_, subresource)| format!("*/{subresource}"));
-        self.resources
-            .iter()
-            .any(|found| found == "*" || found == requested || wildcard.as_deref() == Some(found.as_str()))
+    /// Describes the first permission of this rule that no held rule grants. Only a `*` covers a `*`.
+    pub(crate) fn find_uncovered(&self, held: &[&Self]) -> Option<String> {
+        let lacks = |request: AccessRequest<'_>| {
+            // A rule for some names does not cover all objects, even if one of its names is empty.
+            let applies = |rule: &Self| rule.names.is_empty() || !request.name.is_empty();
+            !held.iter().any(|rule| applies(rule) && rule.allows(&request, request.name))
+        };
+        let any_name = [String::new()];
+        let names = if self.names.is_empty() { &any_name[..] } else { &self.names[..] };
+        for verb in &self.verbs {
+            if let Some(url) = self.urls.iter().find(|url| lacks(AccessRequest::for_path(verb, url))) {
+                return Some(format!("{verb} path {url:?}"));
+            }
+            for group in &self.groups {
+                for resource in &self.resources {
+                    if names.iter().any(|name| lacks(AccessRequest::new(verb, group, resource, "", name))) {
+                        return Some(format!("{verb} {resource} in API group {group:?}"));
+                    }
+                }
+            }
+        }
+        None
+    }
+}
+
+/// Whether a list contains a value or `*`.
+pub(crate) fn contains_or_wildcard(list: &[String], value: &str) -> bool {
+    list.iter().any(|found| found == "*" || found == value)
+}
+
+/// A trailing `*` matches everything below the path.
+pub(crate) fn matches_path(pattern: &str, path: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == path, |start| path.starts_with(start))
+}
+
+/// `*` matches everything; `*/scale` matches this subresource of everything.
+pub(crate) fn matches_resource(pattern: &str, resource: &str) -> bool {
+    match pattern.strip_prefix("*/") {
+        Some(wanted) => resource.split_once('/').is_some_and(|(_, subresource)| subresource == wanted),
+        None => pattern == "*" || pattern == resource,
     }
 }
 
@@ -173,9 +207,8 @@ fn read(state: &State, resource: &str) -> Vec<Object> {
 fn roles(state: &State) -> HashMap<(String, String), Arc<Vec<PolicyRule>>> {
     let cluster_roles = read(state, CLUSTER_ROLES);
     let mut roles = HashMap::new();
-    for role in &cluster_roles {
-        let mut rules = PolicyRule::from_role(role);
-        rules.extend(aggregated(role, &cluster_roles));
+    for (role, rules) in effective_rules(&cluster_roles) {
+        let rules = rules.into_iter().map(PolicyRule::parse).collect();
         roles.insert((String::new(), role.name().to_owned()), Arc::new(rules));
     }
     for role in read(state, ROLES) {
@@ -185,15 +218,4 @@ fn roles(state: &State) -> HashMap<(String, String), Arc<Vec<PolicyRule>>> {
         );
     }
     roles
-}
-
-/// The rules of the ClusterRoles that an aggregated role selects by label.
-fn aggregated(role: &Object, all: &[Object]) -> Vec<PolicyRule> {
-    let selectors = role.get(&["aggregationRule", "clusterRoleSelectors"]).and_then(Value::as_array);
-    let selectors: Vec<LabelSelector> =
-        selectors.into_iter().flatten().map(LabelSelector::from_object).collect();
-    all.iter()
-        .filter(|other| other.name() != role.name() && selectors.iter().any(|s| s.matches(other)))
-        .flat_map(PolicyRule::from_role)
-        .collect()
 }

@@ -12,13 +12,15 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use http::request::Parts;
+use tonic::{Code, Status};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::CLIENT_STREAMING;
-use xebec_rpc::error::to_status;
+use xebec_rpc::error::{from_status, to_status};
 
 use super::anonymous_calls::{AnonymousCall, AnonymousCalls};
 use super::awaited_message::{AwaitedMessage, MessageLimits};
 use super::identity::timeout;
+use crate::audit::AuditTrail;
 use crate::authentication::impersonation;
 use crate::authentication::request_identity;
 use crate::{ApiServer, RequestContext, Verb};
@@ -60,18 +62,25 @@ pub fn guard(router: Router, server: Arc<ApiServer>) -> Router {
 
 async fn admit(State(gate): State<Arc<CallGate>>, request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
+    let audit = AuditTrail::begin(gate.server.settings(), &parts);
     let anonymous = ANONYMOUS.into_iter().find(|method| *method == parts.uri.path());
     let admitted = match anonymous {
         Some(method) => {
             gate.admit_anonymous(method, parts, body).map(|(request, call)| (request, Some(call)))
         }
-        None => gate.admit_user(parts, body).await.map(|request| (request, None)),
+        None => gate.admit_user(parts, body, &audit).await.map(|request| (request, None)),
     };
-    match admitted {
+    let response = match admitted {
         Ok((request, None)) => next.run(request).await,
         Ok((request, Some(call))) => call.hold_during_response(next.run(request).await),
         Err(error) => to_status(&error).into_http(),
+    };
+    if let Some(status) =
+        Status::from_header_map(response.headers()).filter(|status| status.code() != Code::Ok)
+    {
+        audit.record_error(&from_status(&status));
     }
+    audit.finish(response)
 }
 
 impl CallGate {
@@ -88,10 +97,16 @@ impl CallGate {
         Ok((Request::from_parts(parts, Body::new(body)), call))
     }
 
-    async fn admit_user(&self, mut parts: Parts, body: Body) -> Result<Request, ApiError> {
+    async fn admit_user(
+        &self,
+        mut parts: Parts,
+        body: Body,
+        audit: &AuditTrail,
+    ) -> Result<Request, ApiError> {
         let (path, headers) = (parts.uri.path(), &parts.headers);
         let context =
-            request_identity::identify(&self.server, &parts.extensions, headers, timeout(headers)).await?;
+            request_identity::identify(&self.server, &parts.extensions, headers, timeout(headers), audit)
+                .await?;
         if path.starts_with(NODES_SERVICE_PREFIX) && impersonation::is_requested(headers) {
             return Err(ApiError::new(
                 Reason::Forbidden,

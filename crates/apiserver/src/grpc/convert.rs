@@ -87,6 +87,7 @@ pub(super) fn patch(kind: v1::patch_request::Type, body: Option<v1::Object>) -> 
 
 /// The response with an object and the warnings of the request.
 pub(super) fn response(ctx: &RequestContext, object: &Object, encoding: v1::Encoding) -> v1::ObjectResponse {
+    ctx.audit.record_response_object(object);
     v1::ObjectResponse { object: Some(object::encode(object, encoding)), warnings: ctx.warnings.take() }
 }
 

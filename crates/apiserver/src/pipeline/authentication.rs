@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::authentication::{Authenticator, Credentials};
-use crate::{ApiServer, DEFAULT_TIMEOUT, RequestContext};
+use crate::{ApiServer, DEFAULT_TIMEOUT, RequestContext, User};
 use xebec_api::error::ApiError;
 
 /// The maximum deadline of a request.
@@ -25,10 +25,19 @@ impl ApiServer {
         let issuer = crate::authentication::service_account::issuer(&settings.cluster_domain);
         let authenticator =
             Authenticator { keys: keys.as_deref(), issuer: &issuer, now: settings.clock.now() };
-        let user = authenticator.authenticate(credentials, &self.state()).inspect_err(|error| {
-            tracing::warn!(peer = credentials.peer, error = %error, "refused: not authenticated");
-        })?;
-        let context = RequestContext::new(user, settings.ids.uid());
+        self.open_context(authenticator.authenticate(credentials, &self.state()), credentials.peer, timeout)
+    }
+
+    /// Creates the context of an authenticated user, or logs the refusal.
+    pub(crate) fn open_context(
+        &self,
+        user: Result<User, ApiError>,
+        peer: &str,
+        timeout: Option<Duration>,
+    ) -> Result<RequestContext, ApiError> {
+        let user =
+            user.inspect_err(|error| tracing::warn!(peer, error = %error, "refused: not authenticated"))?;
+        let context = RequestContext::new(user, self.settings().ids.uid());
         Ok(context.with_timeout(timeout.unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT)))
     }
 }

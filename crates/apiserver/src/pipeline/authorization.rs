@@ -14,7 +14,20 @@ pub(crate) struct Selectors<'a> {
     pub(crate) field: &'a str,
 }
 
+/// The attributes of a request for a target, whose [`Target::resource`] is `resource`.
+pub(super) fn attributes<'a>(
+    verb: &'a str,
+    target: &'a Target,
+    resource: &'a str,
+    selectors: Selectors<'a>,
+) -> AccessRequest<'a> {
+    let request =
+        AccessRequest::new(verb, target.row.group(), resource, target.rbac_namespace(verb), &target.name);
+    AccessRequest { field_selector: selectors.field, ..request }
+}
+
 impl ApiServer {
+    /// Authorizes a further verb that a request turns out to need.
     pub(crate) async fn authorize_request(
         &self,
         ctx: &RequestContext,
@@ -22,12 +35,7 @@ impl ApiServer {
         target: &Target,
         selectors: Selectors<'_>,
     ) -> Result<(), ApiError> {
-        let resource = target.resource();
-        let namespace = target.rbac_namespace(verb.as_str());
-        let mut attributes =
-            AccessRequest::new(verb.as_str(), target.row.group(), &resource, namespace, &target.name);
-        attributes.field_selector = selectors.field;
-        self.check_access(ctx, &attributes).await
+        self.check_access(ctx, &attributes(verb.as_str(), target, &target.resource(), selectors)).await
     }
 
     /// Authorizes a request by this master's own state, for services such as logs and exec.
@@ -36,8 +44,7 @@ impl ApiServer {
     /// `Forbidden`, logged, with the message of Kubernetes.
     pub fn authorize(&self, ctx: &RequestContext, verb: &str, target: &Target) -> Result<(), ApiError> {
         let resource = target.resource();
-        let namespace = target.rbac_namespace(verb);
-        let attributes = AccessRequest::new(verb, target.row.group(), &resource, namespace, &target.name);
+        let attributes = attributes(verb, target, &resource, Selectors::default());
         if self.authorizer().allows(&self.state(), &ctx.user, &attributes) {
             return Ok(());
         }
@@ -62,20 +69,22 @@ impl ApiServer {
         ctx: &RequestContext,
         attributes: &AccessRequest<'_>,
     ) -> Result<(), ApiError> {
-        if self.authorizer().allows(&self.state(), &ctx.user, attributes) {
-            return Ok(());
+        let is_allowed = || self.authorizer().allows(&self.state(), &ctx.user, attributes);
+        if !is_allowed() {
+            let _slot = self.flow().acquire_recheck_slot(ctx).await?;
+            self.barrier().await?;
+            if !is_allowed() {
+                return Err(refused(ctx, attributes));
+            }
         }
-        let _slot = self.flow().acquire_recheck_slot(ctx).await?;
-        self.barrier().await?;
-        if self.authorizer().allows(&self.state(), &ctx.user, attributes) {
-            return Ok(());
-        }
-        Err(refused(ctx, attributes))
+        ctx.audit.record_authorization(true);
+        Ok(())
     }
 }
 
 /// The error for a refused request. Logs it.
 pub(crate) fn refused(ctx: &RequestContext, attributes: &AccessRequest<'_>) -> ApiError {
+    ctx.audit.record_authorization(false);
     let message = attributes.refusal(&ctx.user);
     tracing::warn!(audit_id = ctx.audit_id, user = ctx.user.name, message, "refused: not authorized");
     let mut error = ApiError::new(Reason::Forbidden, message);

@@ -1,12 +1,11 @@
-//! Stage 3: limits concurrent requests, separately for reads and writes, so that neither starves
-//! the other.
+//! Stage 3: limits concurrent requests. [`crate::fairness`] hands out the seats for processing them.
 //!
 //! Two more limits apply earlier, each with a share per user. One is for bodies that are being
 //! received, so that slow senders do not block others. The other is for refusals that are decided
 //! again, so that unauthorized users do not overload the leader.
 //!
-//! The cluster's own components are exempt: without them the cluster could not recover from the
-//! overload.
+//! The cluster's own components are exempt from these two: without them the cluster could not
+//! recover from the overload.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,6 +14,8 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xebec_api::error::{ApiError, Reason};
 
+use crate::compiled::Compiled;
+use crate::fairness::FairnessPolicy;
 use crate::{MASTERS_GROUP, NODES_GROUP, RequestContext, Verb};
 
 /// How long a request waits for a slot.
@@ -25,8 +26,7 @@ const MAX_SHARE_DIVISOR: usize = 4;
 
 /// The limits for concurrent requests.
 pub(crate) struct FlowControl {
-    reads: Arc<Semaphore>,
-    writes: Arc<Semaphore>,
+    pub(crate) policy: Compiled<FairnessPolicy>,
     bodies: FairShareLimit,
     refusals: FairShareLimit,
 }
@@ -34,27 +34,11 @@ pub(crate) struct FlowControl {
 impl FlowControl {
     pub(crate) fn new(max_in_flight: usize) -> Self {
         let slots = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
-        let limit = || Arc::new(Semaphore::new(slots));
         let (bodies, refusals) = (FairShareLimit::new(slots), FairShareLimit::new(slots));
-        Self { reads: limit(), writes: limit(), bodies, refusals }
+        Self { policy: Compiled::default(), bodies, refusals }
     }
 
-    /// Takes a slot for processing a request, or returns `TooManyRequests` after a timeout. A watch
-    /// releases its slot once it is open.
-    pub(crate) async fn acquire_request_slot(
-        &self,
-        ctx: &RequestContext,
-        verb: Verb,
-    ) -> Result<Option<OwnedSemaphorePermit>, ApiError> {
-        if is_exempt(ctx) {
-            return Ok(None);
-        }
-        let limit = if verb.is_read() { &self.reads } else { &self.writes };
-        or_too_many_requests(async { limit.clone().acquire_owned().await.ok() }).await
-    }
-
-    /// Takes a slot for receiving a request body, held until the write is processed, or returns
-    /// `TooManyRequests` after a timeout.
+    /// Takes a slot for receiving a request body, or returns `TooManyRequests` after a timeout.
     pub(crate) async fn acquire_body_slot(
         &self,
         ctx: &RequestContext,
@@ -129,19 +113,6 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn limits_apply_to_users_but_not_to_system_components() {
-        let flow = FlowControl::new(1);
-        let user = user_context("jane");
-        let held = flow.acquire_request_slot(&user, Verb::Get).await.expect("the first slot");
-        let refused = flow.acquire_request_slot(&user, Verb::List).await.expect_err("no second slot");
-        assert_eq!(refused.reason, Reason::TooManyRequests);
-        assert!(flow.acquire_request_slot(&user, Verb::Create).await.is_ok(), "writes have their own bound");
-        assert!(flow.acquire_request_slot(&RequestContext::internal("test"), Verb::Get).await.is_ok());
-        drop(held);
-        assert!(flow.acquire_request_slot(&user, Verb::Get).await.is_ok());
-    }
-
-    #[tokio::test(start_paused = true)]
     async fn each_user_has_a_share_of_the_body_slots() {
         let flow = FlowControl::new(8);
         let mut held = Vec::new();
@@ -161,10 +132,6 @@ mod tests {
         assert!(
             flow.acquire_body_slot(&user_context("a"), Verb::Get).await.is_ok(),
             "reads need no body slot"
-        );
-        assert!(
-            flow.acquire_request_slot(&user_context("a"), Verb::Create).await.is_ok(),
-            "request slots are unaffected"
         );
         held.clear();
         assert!(flow.acquire_body_slot(&user_context("a"), Verb::Create).await.is_ok());

@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_state::Key;
 
 use super::AdmissionContext;
-use super::plugins::{account_token, memory_toleration, node_tolerations, priority};
+use super::plugins::{account_token, memory_toleration, node_tolerations, priority, token_volume};
 
 pub(crate) fn run(
     admission: &AdmissionContext<'_>,
@@ -57,5 +57,6 @@ fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), A
     let name = pod.text(&["spec", "serviceAccountName"]).to_owned();
     account_exists(admission, pod, &name)?;
     pod.set(&["spec", "serviceAccount"], name);
+    token_volume::add(admission, pod)?;
     priority::resolve(admission, pod)
 }

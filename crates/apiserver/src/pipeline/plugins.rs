@@ -12,3 +12,6 @@ pub(super) mod priority;
 pub(super) mod pull_secrets;
 pub(super) mod requestor;
 pub(super) mod runtime_class;
+pub(super) mod signer_access;
+pub(super) mod signing_request;
+pub(super) mod token_volume;

@@ -8,6 +8,7 @@ use xebec_api::object::Object;
 use xebec_kinds::metadata;
 
 use super::AdmissionContext;
+use super::plugins::{signer_access, signing_request};
 use crate::RequestContext;
 use crate::authorizer::escalation;
 use crate::request::option_parsing;
@@ -82,5 +83,7 @@ pub(crate) fn run(
     if !causes.is_empty() {
         return Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes));
     }
-    escalation::check(admission, new)
+    signing_request::check(admission, new, old)?;
+    signer_access::check(admission, new, old)?;
+    escalation::check(admission, new, old)
 }

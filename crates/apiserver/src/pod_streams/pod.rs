@@ -26,7 +26,9 @@ impl ApiServer {
         target.check_scope(true)?;
         target.check_name()?;
         let resource = target.resource();
-        self.check_access(ctx, &AccessRequest::new(verb, "", &resource, namespace, name)).await?;
+        let attributes = AccessRequest::new(verb, "", &resource, namespace, name);
+        ctx.audit.record_target(&attributes, target.row.version());
+        self.check_access(ctx, &attributes).await?;
         tracing::info!(audit_id = ctx.audit_id, user = ctx.user.name, verb, ?target, "opening a pod stream");
         self.get(&RequestContext::internal("streams"), &target.subresource("")).await
     }

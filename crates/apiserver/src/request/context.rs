@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
+use crate::audit::AuditTrail;
+
 /// The timeout of a request without a deadline.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -36,6 +40,18 @@ impl User {
         self.groups.iter().any(|found| found == group)
     }
 
+    /// The user as a `UserInfo` of `authentication.k8s.io`.
+    pub(crate) fn to_user_info(&self) -> Value {
+        let mut info = json!({"username": self.name, "groups": self.groups});
+        if !self.uid.is_empty() {
+            info["uid"] = self.uid.as_str().into();
+        }
+        if !self.extra.is_empty() {
+            info["extra"] = json!(self.extra);
+        }
+        info
+    }
+
     /// The node's name, if this is a node agent.
     #[must_use]
     pub fn node(&self) -> Option<&str> {
@@ -54,6 +70,8 @@ pub struct RequestContext {
     pub timeout: Duration,
     /// The id of the request in log lines.
     pub audit_id: String,
+    /// What the audit log records about the request.
+    pub audit: AuditTrail,
     /// The leader's term, set by the leader's own loops. Such writes are never forwarded and fail after
     /// the term has ended.
     pub fence: Option<u64>,
@@ -113,6 +131,7 @@ impl RequestContext {
             user,
             timeout: DEFAULT_TIMEOUT,
             audit_id,
+            audit: AuditTrail::default(),
             fence: None,
             field_manager,
             dry_run: false,

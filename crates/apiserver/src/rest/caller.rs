@@ -1,5 +1,5 @@
-//! The first step of every REST request: authenticates the user, sets the deadline, and authorizes
-//! paths that are not resources.
+//! The first step of every REST request: authenticates the user, sets the deadline, and starts the audit
+//! trail. For paths that are not resources it also authorizes, and takes a seat.
 //!
 //! Only health and version accept anonymous requests.
 
@@ -16,9 +16,11 @@ use xebec_api::error::ApiError;
 
 use super::options::MAX_MANAGER_BYTES;
 use super::query::Query;
+use super::request_info::RequestInfo;
 use super::{Reply, RestApi};
-use crate::RequestContext;
+use crate::audit::AuditTrail;
 use crate::authentication::request_identity;
+use crate::{AccessRequest, RequestContext};
 
 /// Paths that need no authentication.
 const PUBLIC: [&str; 4] = ["/healthz", "/livez", "/readyz", "/version"];
@@ -26,53 +28,69 @@ const PUBLIC: [&str; 4] = ["/healthz", "/livez", "/readyz", "/version"];
 /// Authenticates a request and adds its [`RequestContext`] to the extensions.
 pub(super) async fn admit(State(api): State<Arc<RestApi>>, request: Request, next: Next) -> Response {
     let reply = Reply::for_request(&request);
-    let (mut parts, body) = request.into_parts();
-    let context = match identify(&api, &parts).await {
-        Ok(context) => context,
-        Err(error) => return reply.fail(&error),
+    let (parts, body) = request.into_parts();
+    let (uri, audit) = (parts.uri.clone(), AuditTrail::begin(api.server.settings(), &parts));
+    let info = RequestInfo::parse(&parts.method, &uri);
+    let attributes = info.attributes();
+    let identified = identify(&api, &parts, &audit).await;
+    audit.record_target(&attributes, &info.version);
+    let context = identified.as_ref().ok().and_then(Option::as_ref);
+    let audit_id = context.and_then(|context| HeaderValue::from_str(&context.audit_id).ok());
+    let flow = context.and_then(|context| api.server.flow_headers(&context.user, &attributes));
+    let served = match identified {
+        Ok(context) => serve(&api, context, &attributes, Request::from_parts(parts, body), next).await,
+        Err(error) => Err(error),
     };
-    let audit_id = context.as_ref().and_then(|context| HeaderValue::from_str(&context.audit_id).ok());
-    if let Some(context) = context {
-        parts.extensions.insert(context);
-    }
-    let mut response = next.run(Request::from_parts(parts, body)).await;
+    let mut response =
+        served.inspect_err(|error| audit.record_error(error)).unwrap_or_else(|error| reply.fail(&error));
     let headers = response.headers_mut();
-    if let Some(audit_id) = audit_id {
-        headers.insert(HeaderName::from_static("audit-id"), audit_id);
-    }
+    headers.extend(audit_id.map(|id| (HeaderName::from_static("audit-id"), id)));
+    headers.extend(flow.into_iter().flatten());
     headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache, private"));
-    response
+    audit.finish(response)
 }
 
-async fn identify(api: &RestApi, parts: &Parts) -> Result<Option<RequestContext>, ApiError> {
+async fn serve(
+    api: &RestApi,
+    context: Option<RequestContext>,
+    attributes: &AccessRequest<'_>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let mut _seat = None;
+    if let Some(context) = context {
+        if !attributes.path.is_empty() {
+            if !is_public(attributes.path) {
+                api.server.authorize_path(&context, attributes.verb, attributes.path).await?;
+            }
+            _seat = api.server.acquire_seat(&context, attributes).await?;
+        }
+        request.extensions_mut().insert(context);
+    }
+    Ok(next.run(request).await)
+}
+
+async fn identify(
+    api: &RestApi,
+    parts: &Parts,
+    audit: &AuditTrail,
+) -> Result<Option<RequestContext>, ApiError> {
     let (path, headers) = (parts.uri.path(), &parts.headers);
-    let below =
-        |open: &str| path.strip_prefix(open).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    let public = PUBLIC.into_iter().any(below);
-    if public && !request_identity::has_credentials(&parts.extensions, headers) {
+    if is_public(path) && !request_identity::has_credentials(&parts.extensions, headers) {
         return Ok(None);
     }
     let timeout = duration(Query::from_uri(&parts.uri).get("timeout"));
-    let mut context = request_identity::identify(&api.server, &parts.extensions, headers, timeout).await?;
+    let mut context =
+        request_identity::identify(&api.server, &parts.extensions, headers, timeout, audit).await?;
     if let Some(manager) = user_agent(headers) {
         context.field_manager = manager;
-    }
-    if !public && !is_resource(path) {
-        let verb = parts.method.as_str().to_ascii_lowercase();
-        api.server.authorize_path(&context, &verb, path).await?;
     }
     Ok(Some(context))
 }
 
-/// Whether a path is below a group version. There the verbs authorize the request.
-fn is_resource(path: &str) -> bool {
-    let mut segments = path.split('/').filter(|segment| !segment.is_empty());
-    let parts = match segments.next() {
-        Some("api") => 2,
-        Some("apis") => 3,
-        _ => return false,
-    };
-    segments.count() >= parts
+fn is_public(path: &str) -> bool {
+    let mut rests = PUBLIC.into_iter().filter_map(|public| path.strip_prefix(public));
+    rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The field manager for requests that name none: the client's program name.
@@ -122,21 +140,6 @@ mod tests {
             ("99999999999999999999999h", None),
         ] {
             assert_eq!(duration(text), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn resource_paths_are_detected() {
-        for (path, expected) in [
-            ("/api", false),
-            ("/api/v1", false),
-            ("/api/v1/pods", true),
-            ("/apis/apps/v1", false),
-            ("/apis/apps/v1/deployments", true),
-            ("/openapi/v3/apis/apps/v1", false),
-            ("//api//v1//pods", true),
-        ] {
-            assert_eq!(is_resource(path), expected, "{path}");
         }
     }
 }

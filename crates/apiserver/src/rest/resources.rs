@@ -221,6 +221,7 @@ impl ResourceRequest {
     }
 
     fn send(&self, code: StatusCode, object: Object) -> Response {
+        self.ctx.audit.record_response_object(&object);
         self.reply.send(code, &self.representation.object(&self.target, object))
     }
 }

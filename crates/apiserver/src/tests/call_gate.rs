@@ -141,7 +141,8 @@ async fn impersonation_has_only_the_permissions_of_the_target() {
             r#"User "proxy" cannot impersonate resource "groups""#,
         ),
         (&[("impersonate-group", "system:masters")], "requires impersonate-user"),
-        (&[("impersonate-uid", "7")], "only a user and groups can be impersonated here"),
+        (&[("impersonate-user", "jane"), ("impersonate-uid", "7")], r#"impersonate resource "uids""#),
+        (&[("impersonate-user", "jane"), ("impersonate-extra-a", "b")], r#"resource "userextras/a""#),
     ] {
         let refused = get(headers).await.expect_err(expected);
         assert!(refused.message().contains(expected), "{headers:?}: {}", refused.message());

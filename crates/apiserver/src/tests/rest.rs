@@ -3,14 +3,17 @@
 mod access;
 mod aggregation;
 mod apply;
+mod audit_log;
 mod bodies;
 mod discovery;
 mod large_lists;
+mod login;
 mod matrix;
 mod metadata;
 mod metrics;
 mod monitoring;
 mod openapi;
+mod priority_levels;
 mod proxy;
 mod reviews;
 mod stream_protocols;
@@ -18,6 +21,8 @@ mod streams;
 mod verbs;
 mod warnings;
 mod watch;
+
+use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
@@ -29,7 +34,9 @@ use serde_json::Value;
 use tower::ServiceExt;
 
 use super::{TestServer, api, certificate};
+use crate::fake::MemoryStore;
 use crate::rest::router;
+use crate::{ApiServer, ApiServerSettings};
 
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
 const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
@@ -113,6 +120,12 @@ impl RestFixture {
         let api = api().await;
         let router = router(api.0.clone());
         Self { api, router }
+    }
+
+    async fn with_settings(settings: ApiServerSettings) -> Self {
+        let server = Arc::new(ApiServer::new(Arc::new(MemoryStore::default()), settings));
+        server.reconcile_system_objects(&super::admin()).await.expect("the system objects are valid");
+        Self { router: router(server.clone()), api: TestServer(server) }
     }
 
     async fn call(&self, request: TestRequest) -> TestResponse {

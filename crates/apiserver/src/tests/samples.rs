@@ -88,9 +88,13 @@ fn body(row: &Resource) -> Value {
         "IngressClass" => json!({"spec": {"controller": "example.com/controller"}}),
         "NetworkPolicy" => json!({"spec": {"podSelector": {}}}),
         "StorageClass" => json!({"provisioner": "example.com/p"}),
+        "FlowSchema" => json!({"spec": {"priorityLevelConfiguration": {"name": "catch-all"}}}),
+        "PriorityLevelConfiguration" => {
+            json!({"spec": {"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}}})
+        }
         "PriorityClass" => json!({"value": 7}),
         "CertificateSigningRequest" => {
-            json!({"spec": {"request": "LS0tLS1CRUdJTg==", "usages": ["client auth"],
+            json!({"spec": {"request": super::signing_requests::encoded_request("dev"), "usages": ["client auth"],
             "signerName": "kubernetes.io/kube-apiserver-client"}})
         }
         "CustomResourceDefinition" => json!({"spec": {"group": "example.com", "scope": "Namespaced",

@@ -55,6 +55,7 @@ impl ApiServer {
         force: bool,
         body: Object,
     ) -> Result<AppliedObject, ApiError> {
+        ctx.audit.record_request_object(&body);
         let scope = subresource::write_scope(target).ok_or_else(|| method_not_allowed(target, "patch"))?;
         let configuration = read_configuration(target, body)?;
         let identity = NewIdentity::generate(&*self.settings().ids, &configuration);

@@ -41,6 +41,7 @@ impl ApiServer {
             body.await
         };
         let handler = move |mut object: Object| async move {
+            ctx.audit.record_request_object(&object);
             check_subresource_body(ctx, target, &mut object)?;
             match target.subresource.as_str() {
                 "" if resource_table::is_review(&target.row) => self.review(ctx, target, object).await,

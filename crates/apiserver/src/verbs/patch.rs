@@ -48,6 +48,7 @@ impl ApiServer {
             body.await
         };
         let handler = move |patch: P| async move {
+            ctx.audit.record_patch(patch.borrow());
             let (stored, patch) = (&target.stored(), patch.borrow());
             let patched = self.commit(ctx, |state| async move {
                 let state = &state;

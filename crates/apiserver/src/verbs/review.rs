@@ -5,13 +5,13 @@ mod access;
 mod rules;
 mod token;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use super::method_not_allowed;
 use crate::pipeline::decode;
-use crate::{ApiServer, RequestContext, Target, User};
+use crate::{ApiServer, RequestContext, Target};
 
 impl ApiServer {
     /// Answers a review from a state that includes all acknowledged writes.
@@ -25,29 +25,17 @@ impl ApiServer {
         self.barrier().await?;
         let state = self.state();
         let status = match target.row.kind() {
-            "SelfSubjectReview" => json!({"userInfo": user_info(&ctx.user)}),
+            "SelfSubjectReview" => json!({"userInfo": ctx.user.to_user_info()}),
             "SelfSubjectAccessReview" => access::evaluate(self, &state, &ctx.user, &review)?,
             "SubjectAccessReview" | "LocalSubjectAccessReview" => {
                 let user = access::subject(target, &review)?;
                 access::evaluate(self, &state, &user, &review)?
             }
             "SelfSubjectRulesReview" => rules::evaluate(self, &state, &ctx.user, &review)?,
-            "TokenReview" => token::evaluate(self, &state, &review)?,
+            "TokenReview" => Box::pin(token::evaluate(self, &state, &review)).await?,
             _ => return Err(method_not_allowed(target, "create")),
         };
         review.set(&["status"], status);
         Ok(review)
     }
-}
-
-/// A user as a `UserInfo` of `authentication.k8s.io`.
-fn user_info(user: &User) -> Value {
-    let mut info = json!({"username": user.name, "groups": user.groups});
-    if !user.uid.is_empty() {
-        info["uid"] = user.uid.as_str().into();
-    }
-    if !user.extra.is_empty() {
-        info["extra"] = json!(user.extra);
-    }
-    info
 }

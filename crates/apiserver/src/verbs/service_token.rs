@@ -10,7 +10,7 @@ use xebec_kinds::resource_table;
 use xebec_state::State;
 
 use super::read;
-use crate::authentication::service_account::{self, BoundPod, TokenClaims, TokenKeys};
+use crate::authentication::service_account::{self, ObjectClaim, TokenClaims, TokenKeys};
 use crate::{ApiServer, RequestContext, Target};
 
 /// The minimum lifetime in seconds, as in Kubernetes.
@@ -63,7 +63,8 @@ impl ApiServer {
             namespace: target.namespace.clone(),
             account: target.name.clone(),
             account_uid: account.uid().to_owned(),
-            pod: pod.map(|pod| BoundPod { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
+            node: pod.as_ref().and_then(|pod| node_claim(&state, pod)),
+            pod: pod.map(|pod| ObjectClaim { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
         };
         let mut response = request.clone();
         response.set(&["metadata", "creationTimestamp"], rfc3339(now));
@@ -73,6 +74,16 @@ impl ApiServer {
             .set(&["status"], json!({"token": keys.sign(&claims)?, "expirationTimestamp": rfc3339(expires)}));
         Ok(response)
     }
+}
+
+/// The node of a pod. The uid is empty if there is no such Node.
+fn node_claim(state: &State, pod: &Object) -> Option<ObjectClaim> {
+    let name = Some(pod.text(&["spec", "nodeName"])).filter(|name| !name.is_empty())?;
+    let node = read(state, &Target::object(resource_table::find("", "nodes")?, "", name));
+    Some(ObjectClaim {
+        name: name.to_owned(),
+        uid: node.map(|node| node.uid().to_owned()).unwrap_or_default(),
+    })
 }
 
 fn invalid(target: &Target, field: &str, detail: String) -> ApiError {

@@ -44,6 +44,7 @@ impl ApiServer {
             body.await
         };
         let handler = move |mut object: Object| async move {
+            ctx.audit.record_request_object(&object);
             check_body(ctx, &mut object, target, BodyKind::Whole)?;
             let (stored, object) = (&target.stored(), &object);
             let updated = self.commit(ctx, |state| async move {

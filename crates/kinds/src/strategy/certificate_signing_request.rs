@@ -25,6 +25,7 @@ impl Strategy for CertificateSigningRequest {
                 errors.push(spec.key(field).required(""));
             }
         }
+        spec.key("signerName").validate_unless_empty(signer_name, &mut errors);
         spec.key("expirationSeconds").validate_at_least(600, &mut errors);
         errors
     }
@@ -56,6 +57,19 @@ impl Strategy for CertificateSigningRequest {
             seconds.map_or_else(|| "<none>".to_owned(), time::human_duration),
             condition(object),
         ]
+    }
+}
+
+fn signer_name(name: &str) -> Result<(), String> {
+    const BUILT_IN: [&str; 3] = ["kube-apiserver-client", "kube-apiserver-client-kubelet", "kubelet-serving"];
+    match name.split_once('/') {
+        Some(("kubernetes.io", path)) if !BUILT_IN.contains(&path) => {
+            Err(format!("the signers of kubernetes.io are {}", BUILT_IN.join(", ")))
+        }
+        Some((domain, path)) if domain.contains('.') && !path.is_empty() => {
+            xebec_api::name::dns_subdomain(domain)
+        }
+        _ => Err("must be a fully qualified domain and path of the form 'example.com/signer-name'".into()),
     }
 }
 

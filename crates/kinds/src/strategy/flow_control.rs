@@ -1,5 +1,8 @@
-//! Defaults of FlowSchemas and PriorityLevelConfigurations.
+//! FlowSchemas and PriorityLevelConfigurations.
 
+mod spec_rules;
+
+use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 
 use super::defaults::{map_mut, set_default, set_default_if_zero, spec};
@@ -9,6 +12,10 @@ use crate::resource::Strategy;
 pub(crate) struct FlowSchema;
 
 impl Strategy for FlowSchema {
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        spec_rules::validate_schema(object)
+    }
+
     fn default_fields(&self, object: &mut Object) {
         if let Some(spec) = spec(object) {
             set_default_if_zero(spec, "matchingPrecedence", 1000);
@@ -20,6 +27,10 @@ impl Strategy for FlowSchema {
 pub(crate) struct PriorityLevelConfiguration;
 
 impl Strategy for PriorityLevelConfiguration {
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        spec_rules::validate_level(object)
+    }
+
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
         for (field, shares) in [("limited", 30), ("exempt", 0)] {

@@ -78,8 +78,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "",
         ignored: &[ignored(
             "signerName",
-            StartingWith("kubernetes.io/"),
-            "the masters do not implement this signer",
+            StartingWith("kubernetes.io/kubelet-"),
+            "the masters sign no server certificates",
         )],
     },
 ];

@@ -7,7 +7,7 @@ pub(super) const SUPPORTED: &str = "\
     ControllerRevision CustomResourceDefinition \
     Ingress IngressClass EndpointSlice PodDisruptionBudget \
     ClusterRole ClusterRoleBinding Role RoleBinding \
-    Lease RuntimeClass \
+    Lease RuntimeClass FlowSchema PriorityLevelConfiguration \
     SelfSubjectReview TokenReview TokenRequest \
     LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview \
     Binding Eviction";
@@ -25,6 +25,5 @@ pub(super) const IGNORED: &[(&str, &str)] = &[
     ("StorageClass VolumeAttributesClass", "no volumes are provisioned"),
     ("CSIDriver CSINode CSIStorageCapacity VolumeAttachment", "no CSI driver is called"),
     ("DeviceClass ResourceClaim ResourceClaimTemplate ResourceSlice", "no devices are allocated"),
-    ("FlowSchema PriorityLevelConfiguration", "every user gets an equal share of the API server's capacity"),
     ("ServiceCIDR IPAddress", "Service addresses come from the range in the masters' configuration"),
 ];

@@ -54,6 +54,10 @@ pub(crate) fn check(
         admission.ctx.warnings.add(format!("would violate {detail}"));
     }
     if let Some(detail) = violation(&namespace, "audit", spec) {
+        admission
+            .ctx
+            .audit
+            .annotate("pod-security.kubernetes.io/audit-violations", &format!("would violate {detail}"));
         let (audit_id, user) = (&admission.ctx.audit_id, &admission.ctx.user.name);
         tracing::info!(audit_id, user, target = ?admission.target, name = new.name(), "would violate {detail}");
     }

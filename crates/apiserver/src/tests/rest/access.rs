@@ -118,8 +118,8 @@ async fn impersonation_needs_permission_for_each_name() {
     let masters = acting(TestRequest::new("GET", pods).by("joe", "people"), "jane");
     let masters = rest.call(masters.header("impersonate-group", "system:masters")).await;
     assert!(masters.failure().contains(r#"cannot impersonate resource "groups""#), "{}", masters.text());
-    let uid = acting(TestRequest::new("GET", pods), "jane").header("impersonate-uid", "7");
-    assert_eq!(rest.call(uid).await.code, 501);
+    let unknown = acting(TestRequest::new("GET", pods), "jane").header("impersonate-id", "7");
+    assert_eq!(rest.call(unknown).await.code, 400);
     assert_eq!(rest.call(TestRequest::new("GET", pods).header("impersonate-group", "x")).await.code, 400);
 }
 

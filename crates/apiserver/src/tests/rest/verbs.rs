@@ -232,8 +232,8 @@ async fn subresources_that_are_created() {
 async fn certificate_requests_record_the_user() {
     let rest = RestFixture::new().await;
     let path = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
-    let requested =
-        json!({"request": "LS0tLS1CRUdJTg==", "usages": ["client auth"], "signerName": "example.com/s"});
+    let pem = crate::tests::signing_requests::encoded_request("dev");
+    let requested = json!({"request": pem, "usages": ["client auth"], "signerName": "example.com/s"});
     let mut claimed = requested.clone();
     claimed["username"] = "system:node:n1".into();
     claimed["groups"] = json!(["system:nodes"]);

@@ -5,12 +5,11 @@ use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_state::State;
 
-use super::user_info;
 use crate::ApiServer;
 use crate::authentication::Authenticator;
 use crate::authentication::service_account;
 
-pub(super) fn evaluate(server: &ApiServer, state: &State, review: &Object) -> Result<Value, ApiError> {
+pub(super) async fn evaluate(server: &ApiServer, state: &State, review: &Object) -> Result<Value, ApiError> {
     let token = review.text(&["spec", "token"]);
     if token.is_empty() {
         let cause = FieldError::required("spec.token", "the token to review");
@@ -25,9 +24,15 @@ pub(super) fn evaluate(server: &ApiServer, state: &State, review: &Object) -> Re
     let keys = server.token_keys();
     let now = server.settings().clock.now();
     let authenticator = Authenticator { keys: keys.as_deref(), issuer: &issuer, now };
-    Ok(match authenticator.authenticate_token(token, &audiences, state) {
+    // A login is valid for the API server only.
+    let login = if audiences.contains(&issuer.as_str()) { server.log_in(token).await } else { None };
+    let outcome = match login {
+        Some(user) => user.map(|user| (user, vec![issuer.clone()])),
+        None => authenticator.authenticate_token(token, &audiences, state),
+    };
+    Ok(match outcome {
         Ok((user, audiences)) => {
-            json!({"authenticated": true, "user": user_info(&user), "audiences": audiences})
+            json!({"authenticated": true, "user": user.to_user_info(), "audiences": audiences})
         }
         Err(error) => json!({"authenticated": false, "error": error.message}),
     })

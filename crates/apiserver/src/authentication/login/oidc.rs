@@ -1,0 +1,129 @@
+//! Verifies the ID tokens of an OpenID provider, and maps their claims to a user.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+use jsonwebtoken::Validation;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::provider_keys::ProviderKeys;
+use super::read_optional_file;
+use crate::{ApiServer, User};
+
+/// How far the provider's clock may be ahead.
+const CLOCK_SKEW_SECONDS: f64 = 60.0;
+
+/// The table `oidc` of a master's configuration. The keys are kube-apiserver's `--oidc-*` flags.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OidcConfig {
+    /// The provider's HTTPS URL, exactly as in the claim `iss`.
+    pub issuer_url: String,
+    /// The audience that tokens must have.
+    pub client_id: String,
+    /// The provider's CA; without it, the host's roots.
+    pub ca_file: Option<PathBuf>,
+    /// The claim with the user's name; `sub` by default.
+    pub username_claim: Option<String>,
+    /// The prefix of user names; by default `ISSUER#`, except for the claim `email`.
+    pub username_prefix: Option<String>,
+    /// The claim with the user's groups.
+    pub groups_claim: Option<String>,
+    /// The prefix of group names.
+    #[serde(default)]
+    pub groups_prefix: String,
+    /// Claims that must have exactly these values.
+    #[serde(default)]
+    pub required_claims: BTreeMap<String, String>,
+}
+
+/// An OpenID provider. It is first contacted when one of its tokens arrives.
+pub struct OidcProvider {
+    config: OidcConfig,
+    keys: ProviderKeys,
+}
+
+impl OidcProvider {
+    /// Checks the configuration and reads its files.
+    ///
+    /// # Errors
+    /// The key of the configuration, and what is wrong with it.
+    pub fn new(config: &OidcConfig) -> Result<Self, String> {
+        if config.client_id.is_empty() {
+            return Err("oidc.client_id: set it to the client ID that the provider gave this cluster".into());
+        }
+        let ca_pem = read_optional_file("oidc.ca_file", config.ca_file.as_ref())?;
+        let keys = ProviderKeys::new(&config.issuer_url, ca_pem);
+        Ok(Self {
+            config: config.clone(),
+            keys: keys.map_err(|why| format!("oidc.issuer_url or oidc.ca_file: {why}"))?,
+        })
+    }
+
+    pub(super) fn issuer(&self) -> &str {
+        &self.config.issuer_url
+    }
+
+    pub(super) async fn authenticate(&self, server: &ApiServer, token: &str) -> Result<User, String> {
+        let header = jsonwebtoken::decode_header(token).map_err(|_| "it is not a signed JWT")?;
+        // The library refuses an algorithm that does not fit the key, and all keys are asymmetric.
+        let mut validation = Validation::new(header.alg);
+        validation.set_required_spec_claims(&["iss", "aud"]);
+        validation.set_issuer(&[self.issuer()]);
+        validation.set_audience(&[&self.config.client_id]);
+        // Expiry is checked below, with the injected clock.
+        validation.validate_exp = false;
+        let mut refusal = "the provider has no such key, or cannot be reached".to_owned();
+        for key in self.keys.find(server, header.kid.as_deref()).await {
+            match jsonwebtoken::decode::<Value>(token, &key, &validation) {
+                Ok(verified) => return self.config.user(&verified.claims, server.settings().clock.now()),
+                Err(error) => refusal = format!("it is not valid: {error}"),
+            }
+        }
+        Err(refusal)
+    }
+}
+
+impl OidcConfig {
+    fn user(&self, claims: &Value, now: Timestamp) -> Result<User, String> {
+        let now = now.as_duration().as_secs_f64();
+        if claims["exp"].as_f64().is_none_or(|expiry| expiry <= now) {
+            return Err("it has expired: log in again".into());
+        }
+        if claims["nbf"].as_f64().is_some_and(|start| start > now + CLOCK_SKEW_SECONDS) {
+            return Err("it is not valid yet: check the clocks of the provider and the masters".into());
+        }
+        if let Some((claim, _)) = self.required_claims.iter().find(|(claim, value)| claims[claim] != **value)
+        {
+            return Err(format!("its claim {claim:?} does not have the required value"));
+        }
+        Ok(User { name: self.user_name(claims)?, groups: self.groups(claims)?, ..User::default() })
+    }
+
+    fn user_name(&self, claims: &Value) -> Result<String, String> {
+        let claim = self.username_claim.as_deref().unwrap_or("sub");
+        let name = claims[claim].as_str().filter(|name| !name.is_empty());
+        let name = name.ok_or_else(|| format!("it lacks the claim {claim:?}"))?;
+        if claim == "email" && claims.get("email_verified").is_some_and(|verified| verified != true) {
+            return Err("its email address is not verified".into());
+        }
+        Ok(match (self.username_prefix.as_deref(), claim) {
+            (Some("-"), _) | (None, "email") => name.to_owned(),
+            (Some(prefix), _) => format!("{prefix}{name}"),
+            (None, _) => format!("{}#{name}", self.issuer_url),
+        })
+    }
+
+    fn groups(&self, claims: &Value) -> Result<Vec<String>, String> {
+        let Some(claim) = &self.groups_claim else { return Ok(Vec::new()) };
+        let groups = match &claims[claim] {
+            Value::Null => &[],
+            Value::Array(groups) => groups.as_slice(),
+            group => std::slice::from_ref(group),
+        };
+        let names = groups.iter().map(|group| Some(format!("{}{}", self.groups_prefix, group.as_str()?)));
+        names.collect::<Option<_>>().ok_or_else(|| format!("its claim {claim:?} must contain only strings"))
+    }
+}

@@ -1,0 +1,110 @@
+//! Fetches and caches the public keys of an OpenID provider.
+//!
+//! Anybody can send a token with an unknown key ID, so fetches have a minimum distance. The last keys
+//! stay valid while the provider is down.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use jsonwebtoken::DecodingKey;
+use jsonwebtoken::jwk::Jwk;
+use serde::Deserialize as _;
+use serde_json::Value;
+use tokio::sync::Mutex;
+
+use super::CALL_TIMEOUT;
+use crate::ApiServer;
+use crate::authentication::service_account::DISCOVERY_PATH;
+use crate::outbound::{ClientCredentials, WebhookClient};
+
+const MIN_FETCH_DISTANCE_SECONDS: u64 = 10;
+/// After this time the keys are fetched again, so that a withdrawn key stops working.
+const MAX_AGE_SECONDS: u64 = 600;
+const MAX_KEYS: usize = 64;
+
+/// The keys of one provider.
+pub(super) struct ProviderKeys {
+    issuer: String,
+    ca_pem: String,
+    discovery: WebhookClient,
+    cached: ArcSwap<KeySet>,
+    fetching: Mutex<()>,
+}
+
+#[derive(Default)]
+struct KeySet {
+    /// The Unix time of the last fetch, even if it failed.
+    fetched_at: i64,
+    keys: Vec<(Option<String>, DecodingKey)>,
+}
+
+impl KeySet {
+    fn select(&self, id: Option<&str>) -> Vec<DecodingKey> {
+        let keys = self.keys.iter().filter(|(known, _)| id.is_none() || known.as_deref() == id);
+        keys.map(|(_, key)| key.clone()).collect()
+    }
+}
+
+impl ProviderKeys {
+    pub(super) fn new(issuer: &str, ca_pem: String) -> Result<Self, String> {
+        let discovery = client(&format!("{}{DISCOVERY_PATH}", issuer.trim_end_matches('/')), &ca_pem)?;
+        Ok(Self {
+            issuer: issuer.to_owned(),
+            ca_pem,
+            discovery,
+            cached: ArcSwap::default(),
+            fetching: Mutex::default(),
+        })
+    }
+
+    /// The keys with this ID, or all keys for a token that names none.
+    pub(super) async fn find(&self, server: &ApiServer, id: Option<&str>) -> Vec<DecodingKey> {
+        let now = || server.settings().clock.now().as_second();
+        let age = || now().abs_diff(self.cached.load().fetched_at);
+        let known = self.cached.load().select(id);
+        // A known key never waits for the fetch of another request.
+        if !known.is_empty() && (age() < MAX_AGE_SECONDS || self.fetching.try_lock().is_err()) {
+            return known;
+        }
+        let _fetching = self.fetching.lock().await;
+        if age() >= MIN_FETCH_DISTANCE_SECONDS {
+            let keys = self.fetch(server).await.unwrap_or_else(|error| {
+                tracing::warn!(
+                    issuer = self.issuer,
+                    error,
+                    "failed to fetch the keys of the OpenID provider"
+                );
+                self.cached.load().keys.clone()
+            });
+            self.cached.store(Arc::new(KeySet { fetched_at: now(), keys }));
+        }
+        self.cached.load().select(id)
+    }
+
+    async fn fetch(&self, server: &ApiServer) -> Result<Vec<(Option<String>, DecodingKey)>, String> {
+        let configuration = get_json(server, &self.discovery).await?;
+        if configuration["issuer"] != self.issuer {
+            return Err(format!("it calls itself {}: set oidc.issuer_url to that", configuration["issuer"]));
+        }
+        let url = configuration["jwks_uri"].as_str().ok_or("its configuration has no jwks_uri")?;
+        let key_set = get_json(server, &client(url, &self.ca_pem)?).await?;
+        let keys = key_set["keys"].as_array().ok_or("its key set has no keys")?;
+        Ok(keys.iter().filter_map(parse_key).take(MAX_KEYS).collect())
+    }
+}
+
+/// Skips symmetric keys: whoever reads a published one could sign with it.
+fn parse_key(key: &Value) -> Option<(Option<String>, DecodingKey)> {
+    let jwk = Jwk::deserialize(key).ok().filter(|_| key["kty"] != "oct" && key["use"] != "enc")?;
+    Some((jwk.common.key_id.clone(), DecodingKey::from_jwk(&jwk).ok()?))
+}
+
+fn client(url: &str, ca_pem: &str) -> Result<WebhookClient, String> {
+    WebhookClient::from_url(url, ca_pem.as_bytes(), &ClientCredentials::default())
+        .map_err(|error| error.to_string())
+}
+
+async fn get_json(server: &ApiServer, client: &WebhookClient) -> Result<Value, String> {
+    let body = client.get(server, CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
+    serde_json::from_slice(&body).map_err(|error| format!("its answer is not JSON: {error}"))
+}

@@ -1,0 +1,132 @@
+//! Asks a webhook for the user of a token, with a TokenReview.
+//!
+//! Answers are cached by the hash of the token. A failed call is not.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use lru::LruCache;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
+
+use super::{CALL_TIMEOUT, read_optional_file};
+use crate::authentication::service_account;
+use crate::outbound::{ClientCredentials, WebhookClient};
+use crate::{ApiServer, User};
+
+const DEFAULT_CACHE_SECONDS: u64 = 120;
+const MAX_CACHED_TOKENS: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
+/// Unauthenticated clients cause these calls, so their number is bounded.
+const MAX_CONCURRENT_CALLS: usize = 64;
+
+/// The table `token_webhook` of a master's configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TokenWebhookConfig {
+    /// The HTTPS URL that receives TokenReviews.
+    pub url: String,
+    /// The webhook's CA; without it, the host's roots.
+    pub ca_file: Option<PathBuf>,
+    /// The client certificate that the master presents.
+    pub certificate_file: Option<PathBuf>,
+    /// The key of that certificate.
+    pub key_file: Option<PathBuf>,
+    /// A bearer token that the master presents.
+    pub token_file: Option<PathBuf>,
+    /// How long an answer counts.
+    pub cache_seconds: Option<u64>,
+}
+
+/// A webhook that authenticates tokens.
+pub struct TokenWebhook {
+    client: WebhookClient,
+    cache_seconds: u64,
+    answers: Mutex<LruCache<String, CachedAnswer>>,
+    calls: Semaphore,
+}
+
+#[derive(Clone)]
+struct CachedAnswer {
+    /// Unix time.
+    asked_at: i64,
+    user: Option<User>,
+}
+
+impl TokenWebhook {
+    /// Checks the configuration and reads its files.
+    ///
+    /// # Errors
+    /// The key of the configuration, and what is wrong with it.
+    pub fn new(config: &TokenWebhookConfig) -> Result<Self, String> {
+        if config.certificate_file.is_some() != config.key_file.is_some() {
+            return Err("token_webhook: set both certificate_file and key_file, or neither".into());
+        }
+        let read =
+            |key, path: &Option<PathBuf>| read_optional_file(&format!("token_webhook.{key}"), path.as_ref());
+        let credentials = ClientCredentials {
+            certificate_pem: read("certificate_file", &config.certificate_file)?.into(),
+            key_pem: read("key_file", &config.key_file)?.into(),
+            token: read("token_file", &config.token_file)?.trim().to_owned(),
+        };
+        let client =
+            WebhookClient::from_url(&config.url, read("ca_file", &config.ca_file)?.as_bytes(), &credentials);
+        Ok(Self {
+            client: client.map_err(|error| format!("token_webhook: {error}"))?,
+            cache_seconds: config.cache_seconds.unwrap_or(DEFAULT_CACHE_SECONDS),
+            answers: Mutex::new(LruCache::new(MAX_CACHED_TOKENS)),
+            calls: Semaphore::new(MAX_CONCURRENT_CALLS),
+        })
+    }
+
+    pub(super) async fn authenticate(&self, server: &ApiServer, token: &str) -> Result<User, String> {
+        let (hash, now) =
+            (xebec_rpc::pinned::hash(token.as_bytes()), server.settings().clock.now().as_second());
+        let cached = self.answers().get(&hash).cloned();
+        let user = match cached.filter(|answer| now.abs_diff(answer.asked_at) < self.cache_seconds) {
+            Some(answer) => answer.user,
+            None => {
+                let user = self.review(server, token).await.map_err(|error| {
+                    tracing::warn!(error, "failed to call the token webhook");
+                    "the token webhook failed: see the master's log"
+                })?;
+                self.answers().put(hash, CachedAnswer { asked_at: now, user: user.clone() });
+                user
+            }
+        };
+        user.ok_or_else(|| "the token webhook refused it".to_owned())
+    }
+
+    async fn review(&self, server: &ApiServer, token: &str) -> Result<Option<User>, String> {
+        let _call =
+            tokio::time::timeout(CALL_TIMEOUT, self.calls.acquire()).await.map_err(|_| "too many calls")?;
+        let audience = service_account::issuer(&server.settings().cluster_domain);
+        let spec = json!({"token": token, "audiences": [audience]});
+        let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
+        let answer = self.client.post(server, review.to_string().into(), CALL_TIMEOUT).await;
+        let answer = serde_json::from_slice::<Value>(&answer.map_err(|error| error.to_string())?);
+        let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
+        Ok(reviewed_user(&answer["status"], &audience))
+    }
+
+    fn answers(&self) -> MutexGuard<'_, LruCache<String, CachedAnswer>> {
+        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A status without audiences is valid for the API server.
+fn reviewed_user(status: &Value, audience: &str) -> Option<User> {
+    let audiences = status["audiences"].as_array().filter(|audiences| !audiences.is_empty());
+    if status["authenticated"] != true || audiences.is_some_and(|all| all.iter().all(|one| one != audience)) {
+        return None;
+    }
+    let user = &status["user"];
+    Some(User {
+        name: user["username"].as_str().filter(|name| !name.is_empty())?.to_owned(),
+        uid: user["uid"].as_str().unwrap_or_default().to_owned(),
+        groups: Vec::deserialize(&user["groups"]).unwrap_or_default(),
+        extra: BTreeMap::deserialize(&user["extra"]).unwrap_or_default(),
+    })
+}

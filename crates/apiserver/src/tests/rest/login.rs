@@ -1,0 +1,164 @@
+//! Tokens across the cluster's border: its own verified outside, and foreign ones logging in.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use arc_swap::ArcSwap;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use http::HeaderMap;
+use jsonwebtoken::jwk::JwkSet;
+use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use super::{RestFixture, TestRequest};
+use crate::ApiServerSettings;
+use crate::authentication::login::{OidcConfig, OidcProvider, TokenWebhook, TokenWebhookConfig};
+use crate::authentication::service_account::{DISCOVERY_PATH, TokenKeys};
+use crate::fake::FixedClock;
+use crate::tests::tls_server::TlsServer;
+use crate::tests::{object, pod};
+
+fn new_keys() -> TokenKeys {
+    TokenKeys::from_pkcs8(&TokenKeys::generate().expect("randomness")).expect("a key")
+}
+
+fn ca_file(server: &TlsServer) -> NamedTempFile {
+    let file = NamedTempFile::new().expect("a file");
+    std::fs::write(&file, server.ca_pem()).expect("written");
+    file
+}
+
+fn self_review() -> TestRequest {
+    TestRequest::new("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews").json(&json!({}))
+}
+
+/// The user of a token, or the refusal.
+async fn log_in(rest: &RestFixture, token: &str) -> String {
+    let response =
+        rest.call(self_review().anonymous().header("authorization", &format!("Bearer {token}"))).await;
+    if response.code == 201 { response.json()["status"]["userInfo"].to_string() } else { response.failure() }
+}
+
+#[tokio::test]
+async fn published_keys_verify_a_token_that_names_its_node() {
+    let rest = RestFixture::new().await;
+    rest.api.0.set_token_keys(new_keys());
+    let node = rest.api.create("nodes", object(json!({"metadata": {"name": "n1"}}))).await;
+    rest.api.create("serviceaccounts", object(json!({"metadata": {"name": "default"}}))).await;
+    let mut bound = pod("a");
+    bound.set(&["spec", "nodeName"], "n1");
+    rest.api.create("pods", bound).await;
+    let request = json!({"spec": {"boundObjectRef": {"kind": "Pod", "name": "a"}}});
+    let issued =
+        rest.send("POST", "/api/v1/namespaces/default/serviceaccounts/default/token", &request).await.json();
+    let token = issued["status"]["token"].as_str().expect("a token");
+    assert!(log_in(&rest, token).await.contains(&format!(r#"node-uid":["{}"]"#, node.uid())));
+
+    let fetch = |path: &str| rest.call(TestRequest::new("GET", path).by("pod", "system:serviceaccounts"));
+    let configuration = fetch(DISCOVERY_PATH).await.json();
+    let key_set = fetch(configuration["jwks_uri"].as_str().expect("a URL")).await.json();
+    let key_set: JwkSet = serde_json::from_value(key_set).expect("a key set");
+    let id = jsonwebtoken::decode_header(token).expect("a JWT").kid.expect("a key ID");
+    let key = DecodingKey::from_jwk(key_set.find(&id).expect("published")).expect("a key");
+    let mut validation = Validation::new(Algorithm::ES256);
+    (validation.validate_exp, validation.validate_aud) = (false, false);
+    let claims = jsonwebtoken::decode::<Value>(token, &key, &validation).expect("verifies").claims;
+    assert_eq!(claims["iss"], configuration["issuer"]);
+    assert_eq!(claims["kubernetes.io"]["node"]["name"], "n1");
+    assert_eq!(rest.call(TestRequest::new("GET", DISCOVERY_PATH).by("jane", "people")).await.code, 403);
+}
+
+#[tokio::test]
+async fn impersonation_carries_uid_and_extra() {
+    let request = self_review().header("impersonate-user", "zoë").header("impersonate-uid", "7");
+    let response = RestFixture::new().await.call(request.header("impersonate-extra-a.io%2fscope", "x")).await;
+    let user = json!({"username": "zoë", "uid": "7", "groups": ["system:authenticated"], "extra": {"a.io/scope": ["x"]}});
+    assert_eq!(response.json()["status"]["userInfo"], user);
+}
+
+/// A provider that publishes these keys, and by mistake a symmetric one.
+async fn start_provider(keys: Arc<ArcSwap<TokenKeys>>) -> TlsServer {
+    let configuration = |headers: HeaderMap| async move {
+        let issuer = format!("https://{}", headers["host"].to_str().expect("ASCII"));
+        Json(json!({"issuer": issuer, "jwks_uri": format!("{issuer}/keys")}))
+    };
+    let key_set =
+        move || async move { Json(json!({"keys": [keys.load().public_jwk(), {"kty": "oct", "k": "YWJj"}]})) };
+    TlsServer::start(Router::new().route(DISCOVERY_PATH, get(configuration)).route("/keys", get(key_set)))
+        .await
+}
+
+#[tokio::test]
+async fn id_tokens_log_in_across_a_key_rotation() {
+    let (keys, clock) = (Arc::new(ArcSwap::from_pointee(new_keys())), Arc::new(FixedClock::default()));
+    let provider = start_provider(keys.clone()).await;
+    let ca = ca_file(&provider);
+    let config = json!({"issuer_url": provider.url(""), "client_id": "xebec", "ca_file": ca.path(),
+        "username_claim": "email", "groups_claim": "teams", "required_claims": {"hd": "a.io"}});
+    let config: OidcConfig = serde_json::from_value(config).expect("valid");
+    let oidc = Some(OidcProvider::new(&config).expect("valid"));
+    let rest =
+        RestFixture::with_settings(ApiServerSettings { oidc, clock: clock.clone(), ..Default::default() })
+            .await;
+    let claims = json!({"iss": provider.url(""), "aud": "xebec", "exp": 4_000_000_000_u64,
+        "email": "jane@a.io", "teams": ["dev"], "hd": "a.io"});
+    let sign = |claims: &Value| keys.load().encode(claims).expect("signed");
+    let (first, jane) =
+        (sign(&claims), r#"{"groups":["dev","system:authenticated"],"username":"jane@a.io"}"#);
+    assert_eq!(log_in(&rest, &first).await, jane);
+    for (claim, value, expected) in [
+        ("aud", json!("other"), "InvalidAudience"),
+        ("aud", json!(null), "Missing required claim: aud"),
+        ("exp", json!(1), "it has expired"),
+        ("nbf", json!(3_000_000_000_u64), "not valid yet"),
+        ("hd", json!("b.io"), "required value"),
+        ("email_verified", json!(false), "not verified"),
+        ("teams", json!("system:nodes"), "must log in with a certificate"),
+    ] {
+        let mut changed = claims.clone();
+        changed[claim] = value;
+        let refusal = log_in(&rest, &sign(&changed)).await;
+        assert!(refusal.starts_with("401") && refusal.contains(expected), "{refusal}");
+    }
+    let symmetric = jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(b"abc"));
+    assert!(log_in(&rest, &symmetric.expect("signed")).await.starts_with("401"));
+
+    keys.store(Arc::new(new_keys()));
+    assert!(log_in(&rest, &sign(&claims)).await.starts_with("401"), "fetches keep their distance");
+    clock.advance(10);
+    assert_eq!(log_in(&rest, &sign(&claims)).await, jane);
+    assert!(log_in(&rest, &first).await.starts_with("401"), "its key was withdrawn");
+}
+
+#[tokio::test]
+async fn webhook_reviews_each_foreign_token_once() {
+    let (calls, clock) = (Arc::new(AtomicUsize::new(0)), Arc::new(FixedClock::default()));
+    let counter = calls.clone();
+    let review = move |Json(review): Json<Value>| async move {
+        counter.fetch_add(1, Ordering::Relaxed);
+        Json(
+            json!({"status": {"authenticated": review["spec"]["token"] == "good", "user": {"username": "joe"}}}),
+        )
+    };
+    let webhook = TlsServer::start(Router::new().route("/", post(review))).await;
+    let ca = ca_file(&webhook);
+    let config =
+        TokenWebhookConfig { url: webhook.url("/"), ca_file: Some(ca.path().into()), ..Default::default() };
+    let token_webhook = Some(TokenWebhook::new(&config).expect("valid"));
+    let settings = ApiServerSettings { token_webhook, clock: clock.clone(), ..Default::default() };
+    let rest = RestFixture::with_settings(settings).await;
+    let own =
+        new_keys().encode(&json!({"iss": "https://kubernetes.default.svc.cluster.local"})).expect("signed");
+    for expected_calls in [2, 2, 4] {
+        assert_eq!(log_in(&rest, "good").await, r#"{"groups":["system:authenticated"],"username":"joe"}"#);
+        assert!(log_in(&rest, "bad").await.ends_with("the token webhook refused it"));
+        assert!(log_in(&rest, &own).await.starts_with("401"));
+        assert_eq!(calls.load(Ordering::Relaxed), expected_calls);
+        clock.advance(60);
+    }
+    let reviews = "/apis/authentication.k8s.io/v1/tokenreviews";
+    let reviewed = rest.send("POST", reviews, &json!({"spec": {"token": "good"}})).await.json();
+    assert_eq!(reviewed["status"]["user"]["username"], "joe");
+}

@@ -1,0 +1,59 @@
+//! Who may ask for, approve and sign a certificate.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rcgen::{CertificateParams, DnType, KeyPair};
+use serde_json::json;
+
+use super::rbac::{binding, person, put, role};
+use super::{admin, api, object, target, user};
+use crate::Patch;
+
+/// A value for `spec.request`.
+pub(super) fn encoded_request(group: &str) -> String {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::OrganizationName, group);
+    let request = params.serialize_request(&KeyPair::generate().expect("a key")).expect("a request");
+    STANDARD.encode(request.pem().expect("PEM"))
+}
+
+#[tokio::test]
+async fn verdicts_need_their_verb_and_are_final() {
+    let api = api().await;
+    for (request, expected) in [
+        ("AAAA".to_owned(), "spec.request: Invalid value: PEM block type"),
+        (encoded_request("system:masters"), "with system:masters group is not allowed"),
+        (encoded_request("xebec:masters"), "with xebec:masters group is not allowed"),
+        (encoded_request("dev"), "accepted"),
+    ] {
+        let spec = json!({"request": request, "usages": ["client auth"], "signerName": "kubernetes.io/kube-apiserver-client"});
+        let outcome = api
+            .0
+            .create(&admin(), &target("csr", ""), object(json!({"metadata": {"name": "a"}, "spec": spec})))
+            .await;
+        let message = outcome.map_or_else(|error| error.message, |_| "accepted".to_owned());
+        assert!(message.contains(expected), "{message}");
+    }
+    for verb in ["approve", "sign"] {
+        let rules = json!([{"verbs": ["patch"], "apiGroups": ["*"], "resources": ["*"]},
+            {"verbs": [verb], "apiGroups": ["*"], "resources": ["signers"], "resourceNames": ["kubernetes.io/*"]}]);
+        put(&api, role("ClusterRole", verb, rules)).await;
+        put(&api, binding("ClusterRoleBinding", verb, ("ClusterRole", verb), person(verb))).await;
+    }
+    let [approved, denied] = ["Approved", "Denied"].map(|verdict| json!({"type": verdict, "status": "True"}));
+    for (who, subresource, status, expected) in [
+        ("sign", "approval", json!({"conditions": [approved]}), "not permitted to approve"),
+        ("sign", "status", json!({"conditions": [approved]}), "only the subresource approval"),
+        ("approve", "approval", json!({"conditions": [approved, denied]}), "mutually exclusive"),
+        ("approve", "approval", json!({"conditions": [denied]}), "accepted"),
+        ("approve", "approval", json!({"conditions": [approved]}), "may not remove"),
+        ("approve", "status", json!({"certificate": "AAAA"}), "not permitted to sign"),
+        ("sign", "status", json!({"certificate": "AAAA"}), "no matching PEM block"),
+    ] {
+        let (target, patch) =
+            (target("csr", "a").subresource(subresource), Patch::Merge(json!({"status": status})));
+        let outcome = api.0.patch(&user(who, &[]), &target, &patch).await;
+        let message = outcome.map_or_else(|error| error.message, |_| "accepted".to_owned());
+        assert!(message.contains(expected), "{message}");
+    }
+}
