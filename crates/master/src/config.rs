@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use xebec_api::config_text;
+pub use xebec_apiserver::audit::AuditConfig;
+pub use xebec_apiserver::authentication::login::{OidcConfig, TokenWebhookConfig};
 
 pub use self::cluster_config::ClusterConfig;
 
@@ -38,6 +40,12 @@ pub struct MasterConfig {
     /// Where this master writes the admin's kubeconfig, if the file is missing.
     #[serde(default)]
     pub admin_kubeconfig: Option<PathBuf>,
+    /// Login with the tokens of an OpenID provider.
+    pub oidc: Option<OidcConfig>,
+    /// Login with tokens that a webhook reviews.
+    pub token_webhook: Option<TokenWebhookConfig>,
+    /// The audit log of this master.
+    pub audit: Option<AuditConfig>,
     /// Settings of the whole cluster.
     #[serde(default)]
     pub cluster: ClusterConfig,

@@ -11,6 +11,7 @@
 //! ```
 
 mod api_services;
+mod certificate_signer;
 mod driver;
 mod event_aggregator;
 mod event_expiry;
@@ -43,6 +44,7 @@ use crate::leader::event_aggregator::EventAggregator;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
 use crate::master::MasterContext;
+use crate::pki::CertificateAuthority;
 
 /// The delay before the loops restart after a failure.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -58,6 +60,8 @@ pub(crate) struct LeaderContext {
     pub(crate) api: Arc<ApiServer>,
     /// The cluster's settings.
     pub(crate) settings: ClusterSettings,
+    /// The CA that signs approved requests.
+    pub(crate) authority: CertificateAuthority,
     /// The clock.
     pub(crate) clock: Arc<dyn Clock>,
     /// When each node was last heard from.
@@ -106,6 +110,7 @@ impl LeaderContext {
         Self {
             api: shared.api.clone(),
             settings,
+            authority: shared.keys.authority.clone(),
             clock: Arc::new(SystemClock),
             last_seen: Arc::new(move |node| {
                 Some(time_before(SystemClock.now(), for_liveness.liveness.silence(node)?))
@@ -185,6 +190,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(driver::run(term.clone(), xebec_controllers::all()));
     loops.spawn(scheduling::run(term.clone()));
     loops.spawn(api_services::run(term.clone()));
+    loops.spawn(certificate_signer::run(term.clone()));
     loops.spawn(hash_check::run(term.clone()));
     loops.spawn(event_expiry::run(term.clone()));
     loops

@@ -8,6 +8,7 @@
 //! - Ready: both ports serve.
 //! - Stopping: it transfers leadership, ends its tasks within a time limit, and closes the store.
 
+mod access_setup;
 mod address_publisher;
 mod certificate_renewal;
 mod store_adapter;
@@ -21,7 +22,7 @@ use jiff::Timestamp;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
-use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext, system_objects};
+use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
 use xebec_raft::RaftNode;
 
 use crate::admin;
@@ -135,6 +136,7 @@ async fn start(
     mut config: MasterConfig,
     stop: CancellationToken,
 ) -> Result<(Arc<MasterContext>, JoinSet<()>), MasterError> {
+    let access = access_setup::load_settings(&config).map_err(MasterError::Refused)?;
     // Bind both ports first, so that a port conflict leaves no half-created cluster behind.
     let clients = listen::bind("client_address", &config.client_address).await?;
     let peers = listen::bind("peer_address", &config.peer_address).await?;
@@ -165,7 +167,7 @@ async fn start(
     tasks.spawn(until_stopped(&stop, node.clone().announce_addresses(config.join_hosts())));
     let settings = complete_membership(&config, &membership, &node).await?;
     let configured = std::mem::replace(&mut config.cluster, settings);
-    let api = create_api_server(&config, &node, &keys, &stop)?;
+    let api = create_api_server(&config, &node, &keys, &stop, access)?;
     let shared = Arc::new(MasterContext {
         cluster_id: membership.identity.cluster_id.clone(),
         node,
@@ -187,6 +189,8 @@ async fn start(
         // Store the identity before clients are served. Without an identity the next start creates
         // the cluster again, which would lose acknowledged writes.
         membership.identity.store(&shared.config.data_dir)?;
+    } else {
+        tasks.spawn(until_stopped(&stop, access_setup::reconcile_defaults(shared.api.clone())));
     }
     write_missing_kubeconfig(&shared);
     let certificate = load_port_certificate(&shared.config, &membership, "serving", &ca)?;
@@ -292,6 +296,7 @@ fn create_api_server(
     node: &Arc<RaftNode>,
     keys: &ClusterKeys,
     stop: &CancellationToken,
+    access: ApiServerSettings,
 ) -> Result<Arc<ApiServer>, MasterError> {
     let settings = ApiServerSettings {
         service_cidr: parse_setting(config.cluster.service_cidr().parse())?,
@@ -300,7 +305,7 @@ fn create_api_server(
         pod_security: config.cluster.pod_security.clone().unwrap_or_default(),
         token_keys: Some(keys.token_keys()?),
         shutdown: stop.clone(),
-        ..ApiServerSettings::default()
+        ..access
     };
     Ok(Arc::new(ApiServer::new(Arc::new(RaftStore(node.clone())), settings)))
 }
@@ -332,10 +337,8 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
     let leading = leadership.wait_for(|leadership| leadership.leading.is_some()).await;
     let term = leading.ok().and_then(|leadership| leadership.leading).unwrap_or_default();
     let context = RequestContext::system("bootstrap", term);
-    for object in system_objects::all() {
-        let created = shared.api.apply_missing(&context, object).await;
-        created.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
-    }
+    let created = shared.api.reconcile_system_objects(&context).await;
+    created.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
     write_kubeconfig(shared)
 }
 

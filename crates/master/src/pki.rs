@@ -4,6 +4,7 @@ mod authority;
 mod cluster_keys;
 mod files;
 mod front_proxy;
+mod requested_certificate;
 mod sealing_key;
 mod serving;
 

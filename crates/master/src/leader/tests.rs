@@ -52,6 +52,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
     Arc::new(LeaderContext {
         api: api.clone(),
         settings: ClusterSettings { ca_pem: "ca".to_owned(), ..ClusterSettings::default() },
+        authority: crate::pki::CertificateAuthority::create("test", SystemClock.now()).expect("a CA"),
         clock: Arc::new(SystemClock),
         last_seen: Arc::new(|_| Some(SystemClock.now())),
         running_since: Instant::now(),

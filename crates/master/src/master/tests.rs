@@ -1,6 +1,7 @@
 //! The certificates that a running master issues: for a node, for its own ports, and for the admin.
 
 mod node_joins;
+mod signed_requests;
 
 use expect_test::expect;
 use rcgen::{CertificateParams, DnType, KeyPair};
@@ -66,6 +67,9 @@ fn config(dir: &TempDir) -> MasterConfig {
         join: Vec::new(),
         token_file: None,
         admin_kubeconfig: None,
+        oidc: None,
+        token_webhook: None,
+        audit: None,
         cluster: ClusterConfig::default(),
     }
 }

@@ -26,9 +26,10 @@ const CLIENT_DAYS: i64 = 30;
 /// Nothing renews an admin's certificate.
 const ADMIN_DAYS: i64 = 365;
 /// The tolerated difference between clocks.
-const SKEW_SECONDS: i64 = 300;
+pub(super) const SKEW_SECONDS: i64 = 300;
 
 /// The cluster's CA.
+#[derive(Clone)]
 pub(crate) struct CertificateAuthority {
     certificate_pem: String,
     certificate_der: Vec<u8>,

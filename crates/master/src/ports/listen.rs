@@ -59,8 +59,8 @@ pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListen
 }
 
 /// TLS 1.3 with this certificate. Clients must present a master's certificate of this CA. With
-/// `admit_non_masters` they may present any certificate of this CA or none, and are authorized later.
-/// `protocols` are offered by ALPN.
+/// `admit_non_masters` they may present any certificate of this CA or none, and are authorized later;
+/// they may also use TLS 1.2. `protocols` are offered by ALPN.
 ///
 /// # Errors
 /// [`MasterError::Certificate`].
@@ -76,8 +76,9 @@ pub(crate) fn server_config(
     let verifier = if admit_non_masters { verifier.allow_unauthenticated() } else { verifier };
     let verifier = verifier.build().map_err(|error| MasterError::Certificate(error.to_string()))?;
     let verifier = if admit_non_masters { verifier } else { Arc::new(MasterVerifier(verifier)) };
+    let latest = [&rustls::version::TLS13];
     let mut config = ServerConfig::builder_with_provider(tls::provider())
-        .with_protocol_versions(&[&rustls::version::TLS13])?
+        .with_protocol_versions(if admit_non_masters { rustls::ALL_VERSIONS } else { &latest })?
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(certificate);
     config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use xebec_agent::{AgentConfig, EvictionConfig};
 use xebec_api::config_text;
 use xebec_master::MasterConfig;
-use xebec_master::config::ClusterConfig;
+use xebec_master::config::{AuditConfig, ClusterConfig, OidcConfig, TokenWebhookConfig};
 
 use crate::master::{CLIENT_PORT, PEER_PORT};
 
@@ -22,6 +22,9 @@ pub(crate) struct UpConfig {
     /// For a master that has lost its data and joins the others again.
     pub(crate) join: Vec<String>,
     pub(crate) token_file: Option<PathBuf>,
+    pub(crate) oidc: Option<OidcConfig>,
+    pub(crate) token_webhook: Option<TokenWebhookConfig>,
+    pub(crate) audit: Option<AuditConfig>,
     pub(crate) cluster: ClusterConfig,
     /// Any keys of a node's configuration, except those that tie it to the master.
     pub(crate) node: toml::Table,
@@ -41,6 +44,9 @@ impl Default for UpConfig {
             admin_kubeconfig: None,
             join: Vec::new(),
             token_file: None,
+            oidc: None,
+            token_webhook: None,
+            audit: None,
             cluster: ClusterConfig::default(),
             node: toml::Table::new(),
             images_dir: None,
@@ -76,6 +82,9 @@ impl UpConfig {
             join: self.join.clone(),
             token_file: self.token_file.clone(),
             admin_kubeconfig: Some(self.kubeconfig_path()),
+            oidc: self.oidc.clone(),
+            token_webhook: self.token_webhook.clone(),
+            audit: self.audit.clone(),
             cluster: self.cluster.clone(),
         }
     }

@@ -1,0 +1,81 @@
+//! Signs the approved CertificateSigningRequests of the built-in signers.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use xebec_api::object::{Object, list};
+use xebec_api::pod::condition;
+use xebec_apiserver::certificate_request::CLIENT_SIGNERS;
+use xebec_apiserver::{RequestContext, Target};
+use xebec_kinds::resource_table;
+use xebec_state::State;
+
+use crate::leader::{LeaderTerm, state_changes};
+use crate::pki::CertificateAuthority;
+
+const REQUESTS: &str = "certificates.k8s.io/certificatesigningrequests";
+/// The pause after each look at the state, so that other writes rarely wake this loop.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Signs requests until the term ends.
+pub(crate) async fn run(term: LeaderTerm) {
+    let (mut revisions, mut done) = (term.context.api.store().revisions(), 0);
+    let signing = async {
+        loop {
+            let state = term.context.api.state();
+            let is_done = state.changed_at(REQUESTS) <= done || answer_changed(&term, &state, done).await;
+            if is_done {
+                done = state.revision();
+            }
+            drop(state);
+            tokio::time::sleep(PAUSE).await;
+            if is_done && revisions.changed().await.is_err() {
+                return;
+            }
+        }
+    };
+    term.cancellation.run_until_cancelled(signing).await;
+}
+
+/// Answers the requests that changed after a revision. Returns whether every write succeeded.
+async fn answer_changed(term: &LeaderTerm, state: &State, revision: u64) -> bool {
+    let changed = state.list(REQUESTS, None).filter(|(_, _, entry)| entry.revision > revision);
+    let requests: Vec<Object> =
+        changed.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)).filter(is_due).collect();
+    let row = resource_table::by_storage_name(REQUESTS).expect("a built-in kind");
+    let context = RequestContext::system("certificate-signer", term.number);
+    let mut is_done = true;
+    for request in requests {
+        let target = Target::object(row, "", request.name()).subresource("status");
+        let answered = answer(request, &term.context.authority, term.context.clock.now());
+        if let Err(error) = Box::pin(term.context.api.update(&context, &target, answered)).await {
+            tracing::debug!(request = target.name, %error, "failed to store a certificate; will retry");
+            is_done = false;
+        }
+    }
+    is_done
+}
+
+fn is_due(request: &Object) -> bool {
+    CLIENT_SIGNERS.contains(&request.text(&["spec", "signerName"]))
+        && condition(request, "Approved").is_some_and(|approved| approved["status"] == "True")
+        && ["Denied", "Failed"].iter().all(|verdict| condition(request, verdict).is_none())
+        && request.text(&["status", "certificate"]).is_empty()
+}
+
+/// The request with its certificate, or with the condition `Failed`.
+fn answer(mut request: Object, authority: &CertificateAuthority, now: Timestamp) -> Object {
+    match authority.sign_requested(&request, now) {
+        Ok(pem) => request.set(&["status", "certificate"], STANDARD.encode(pem)),
+        Err(message) => {
+            let failed = json!({"type": "Failed", "status": "True", "reason": "SignerValidationFailure", "message": message});
+            let conditions: Value =
+                list(&request, &["status", "conditions"]).cloned().chain([failed]).collect();
+            request.set(&["status", "conditions"], conditions);
+        }
+    }
+    request
+}

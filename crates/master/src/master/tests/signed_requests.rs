@@ -1,0 +1,112 @@
+//! Certificates from CertificateSigningRequests, and the ports that accept them.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::ServerName;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
+use serde_json::json;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+use xebec_api::object::Object;
+use xebec_apiserver::{Patch, Target};
+
+use super::*;
+use crate::pki::CertificateAuthority;
+
+/// A request of `jane` in `dev` and another group, which also asks for a master's address.
+fn signing_request(key: &KeyPair, group: &str, usage: &str) -> Object {
+    let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).expect("an address");
+    params.distinguished_name.push(DnType::CommonName, "jane");
+    params.distinguished_name.push(DnType::OrganizationName, "dev");
+    params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 10]), group);
+    let pem = params.serialize_request(key).expect("a request").pem().expect("PEM");
+    Object::from_typed(&json!({"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest",
+        "metadata": {"generateName": "jane"},
+        "spec": {"request": STANDARD.encode(pem), "usages": [usage], "expirationSeconds": 600,
+            "signerName": "kubernetes.io/kube-apiserver-client"}}))
+}
+
+async fn create(api: &ApiServer, request: Object) -> Target {
+    let (admin, target) = (RequestContext::internal("test"), Target::from_object(&request).expect("a kind"));
+    Target::from_object(&Box::pin(api.create(&admin, &target, request)).await.expect("created"))
+        .expect("a kind")
+}
+
+/// Approves a request and waits for the signer.
+async fn approve(api: &ApiServer, target: &Target) -> Object {
+    let (admin, mut revisions) = (RequestContext::internal("test"), api.store().revisions());
+    let approval = Patch::Merge(json!({"status": {"conditions": [{"type": "Approved", "status": "True"}]}}));
+    let approved = Box::pin(api.patch(&admin, &target.clone().subresource("approval"), &approval))
+        .await
+        .expect("approved");
+    loop {
+        let current = api.get(&admin, target).await.expect("exists");
+        if current.resource_version() != approved.resource_version() {
+            return current;
+        }
+        tokio::time::timeout(Duration::from_secs(30), revisions.changed())
+            .await
+            .expect("in time")
+            .expect("runs");
+    }
+}
+
+async fn connects(
+    ca: &CertificateAuthority,
+    [client, server]: [&Arc<ServingCertificate>; 2],
+    is_client_port: bool,
+    version: &'static SupportedProtocolVersion,
+) -> bool {
+    let (ca_der, mut roots) = (certificate_der(ca.certificate()).expect("a CA"), RootCertStore::empty());
+    let port = listen::server_config(server.clone(), &ca_der, is_client_port, listen::HTTP2).expect("valid");
+    roots.add(ca_der.into()).expect("a CA");
+    let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider())
+        .with_protocol_versions(&[version])
+        .expect("supported")
+        .with_root_certificates(roots)
+        .with_client_cert_resolver(client.clone());
+    let ((near, far), name) =
+        (tokio::io::duplex(1 << 16), ServerName::try_from("127.0.0.1").expect("an address"));
+    let connecting = TlsConnector::from(Arc::new(config)).connect(name, near);
+    Box::pin(futures::future::try_join(connecting, TlsAcceptor::from(Arc::new(port)).accept(far)))
+        .await
+        .is_ok()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn signed_certificate_is_a_client_and_never_a_master() {
+    let master = TestMaster::start().await;
+    let (api, ca, key) =
+        (&master.shared.api, &master.shared.keys.authority, KeyPair::generate().expect("a key"));
+    let wanted = create(api, signing_request(&key, "ops", "client auth")).await;
+    let failed = approve(api, &create(api, signing_request(&key, "ops", "server auth")).await).await;
+    assert!(xebec_api::pod::condition(&failed, "Failed").is_some(), "{failed:?}");
+    let pending = api.get(&RequestContext::internal("test"), &wanted).await.expect("exists");
+    assert_eq!(pending.text(&["status", "certificate"]), "", "nobody has approved it");
+    let pem = STANDARD.decode(approve(api, &wanted).await.text(&["status", "certificate"])).expect("base64");
+    let pem = String::from_utf8(pem).expect("PEM");
+    assert_eq!(user(&pem).groups, ["dev", "ops", "system:authenticated"]);
+    let der = certificate_der(&pem).expect("a certificate");
+    let validity = X509Certificate::from_der(&der).expect("parses").1.validity().clone();
+    assert_eq!(validity.not_after.timestamp() - validity.not_before.timestamp(), 300 + 600);
+
+    let jane = ServingCertificate::new(&key.serialize_pem(), &pem, ca.certificate()).expect("a pair");
+    let purpose = CertificatePurpose::Peer { name: "m1".into(), names: vec!["127.0.0.1".into()] };
+    let (peer_key, peer) = ca.issue(&purpose, master.shared.now()).expect("issued");
+    let peer = ServingCertificate::new(&peer_key, &peer, ca.certificate()).expect("a pair");
+    for (case, ends, is_client_port, version, expected) in [
+        ("a client", [&jane, &peer], true, &TLS13, true),
+        ("a TLS 1.2 client", [&jane, &peer], true, &TLS12, true),
+        ("a client as a server", [&peer, &jane], true, &TLS13, false),
+        ("a client as a peer", [&jane, &peer], false, &TLS13, false),
+        ("a peer", [&peer, &peer], false, &TLS13, true),
+        ("a TLS 1.2 peer", [&peer, &peer], false, &TLS12, false),
+    ] {
+        assert_eq!(connects(ca, ends, is_client_port, version).await, expected, "{case}");
+    }
+    // Earlier masters stored such requests.
+    let reserved =
+        ca.sign_requested(&signing_request(&key, "xebec:masters", "client auth"), master.shared.now());
+    assert_eq!(reserved, Err("spec.request: the organization \"xebec:masters\" is reserved".to_owned()));
+    master.stop().await;
+}

@@ -1,0 +1,114 @@
+//! Issues the client certificate of a CertificateSigningRequest.
+//!
+//! Only the key, the common name and the organizations come from the request. The certificate is for
+//! clients only and has no reserved group, so it never passes as a master on either port.
+//!
+//! This file writes the DER (RFC 5280, section 4.1) itself, because rcgen allows one organization only.
+
+use jiff::{SignedDuration, Timestamp};
+use rcgen::{KeyPair, SigningKey as _};
+use serde_json::Value;
+use x509_parser::prelude::{FromDer as _, X509Certificate};
+use xebec_api::object::{Object, list};
+use xebec_apiserver::User;
+use xebec_apiserver::certificate_request::{CertificateRequest, NODE_CLIENT_SIGNER};
+use yasna::models::{ObjectIdentifier, TaggedDerValue};
+use yasna::{DERWriter, Tag, construct_der, tags};
+
+use super::authority::SKEW_SECONDS;
+use super::{CertificateAuthority, certificate_der};
+
+const MAX_LIFETIME_SECONDS: i64 = 365 * 86_400;
+const USAGES: [&str; 3] = ["client auth", "digital signature", "key encipherment"];
+
+const ECDSA_WITH_SHA256: &[u64] = &[1, 2, 840, 10045, 4, 3, 2];
+const COMMON_NAME: &[u64] = &[2, 5, 4, 3];
+const ORGANIZATION: &[u64] = &[2, 5, 4, 10];
+const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
+const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
+
+impl CertificateAuthority {
+    /// The certificate for an approved CertificateSigningRequest, PEM.
+    ///
+    /// # Errors
+    /// Why the request cannot be signed.
+    pub(crate) fn sign_requested(&self, object: &Object, now: Timestamp) -> Result<String, String> {
+        let request =
+            CertificateRequest::from_object(object).map_err(|why| format!("spec.request: {why}"))?;
+        check(object, &request)?;
+        let seconds = object.get(&["spec", "expirationSeconds"]).and_then(Value::as_i64);
+        let seconds = seconds.unwrap_or(MAX_LIFETIME_SECONDS).clamp(0, MAX_LIFETIME_SECONDS);
+        let validity = [-SKEW_SECONDS, seconds].map(|offset| now + SignedDuration::from_secs(offset));
+        let own_der = certificate_der(self.certificate()).map_err(|error| error.to_string())?;
+        let (_, own) = X509Certificate::from_der(&own_der).map_err(|error| error.to_string())?;
+        let content = signed_content(&request, own.subject().as_raw(), validity);
+        let signature = KeyPair::from_pem(self.key()).and_then(|key| key.sign(&content));
+        let signature = signature.map_err(|error| error.to_string())?;
+        let signature = construct_der(|der| der.write_bitvec_bytes(&signature, signature.len() * 8));
+        let certificate = sequence(&[content, sequence(&[oid(ECDSA_WITH_SHA256)]), signature]);
+        let format = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+        Ok(pem::encode_config(&pem::Pem::new("CERTIFICATE", certificate), format))
+    }
+}
+
+fn check(object: &Object, request: &CertificateRequest) -> Result<(), String> {
+    let usages: Vec<&str> = list(object, &["spec", "usages"]).filter_map(Value::as_str).collect();
+    let is_node = request.subject.node().is_some() && request.subject.groups.len() == 1;
+    if let Some(group) = request.reserved_group() {
+        Err(format!("spec.request: the organization {group:?} is reserved"))
+    } else if !request.is_key_proven {
+        Err("spec.request: its signature is wrong, or not RSA, ECDSA P-256 or P-384, or Ed25519".into())
+    } else if request.subject.name.is_empty() {
+        Err("spec.request: the subject needs a common name, which is the user's name".into())
+    } else if !usages.contains(&USAGES[0]) || !usages.iter().all(|usage| USAGES.contains(usage)) {
+        Err(format!("spec.usages: must contain {:?}, and nothing but {USAGES:?}", USAGES[0]))
+    } else if object.text(&["spec", "signerName"]) == NODE_CLIENT_SIGNER && !is_node {
+        Err("spec.request: the subject must be O=system:nodes, CN=system:node:NAME".into())
+    } else {
+        Ok(())
+    }
+}
+
+/// The `TBSCertificate`. Without basic constraints it cannot issue others.
+fn signed_content(request: &CertificateRequest, issuer: &[u8], validity: [Timestamp; 2]) -> Vec<u8> {
+    let usage = construct_der(|der| der.write_bytes(&sequence(&[oid(CLIENT_AUTH)])));
+    let extensions = sequence(&[sequence(&[oid(EXTENDED_KEY_USAGE), usage])]);
+    sequence(&[
+        construct_der(|der| der.write_tagged(Tag::context(0), |version| version.write_u8(2))),
+        construct_der(|serial| serial.write_u64(rand::random_range(1..=u64::MAX))),
+        sequence(&[oid(ECDSA_WITH_SHA256)]),
+        issuer.to_vec(),
+        sequence(&validity.map(|time| construct_der(|der| write_time(der, time)))),
+        subject(&request.subject),
+        request.public_key.clone(),
+        construct_der(|der| der.write_tagged(Tag::context(3), |der| der.write_der(&extensions))),
+    ])
+}
+
+fn subject(user: &User) -> Vec<u8> {
+    let attributes = user.groups.iter().map(|group| (ORGANIZATION, group)).chain([(COMMON_NAME, &user.name)]);
+    let names = attributes.map(|(kind, text)| {
+        let attribute = sequence(&[oid(kind), construct_der(|der| der.write_utf8_string(text))]);
+        construct_der(|der| der.write_set_of(|set| set.next().write_der(&attribute)))
+    });
+    sequence(&names.collect::<Vec<_>>())
+}
+
+/// Years before 2050 have two digits.
+fn write_time(der: DERWriter<'_>, time: Timestamp) {
+    let text = time.strftime("%Y%m%d%H%M%SZ").to_string();
+    let (tag, text) = if text.as_str() < "2050" {
+        (tags::TAG_UTCTIME, &text[2..])
+    } else {
+        (tags::TAG_GENERALIZEDTIME, &*text)
+    };
+    der.write_tagged_der(&TaggedDerValue::from_tag_and_bytes(tag, text.into()));
+}
+
+fn sequence(items: &[Vec<u8>]) -> Vec<u8> {
+    construct_der(|der| der.write_sequence(|list| items.iter().for_each(|item| list.next().write_der(item))))
+}
+
+fn oid(components: &[u64]) -> Vec<u8> {
+    construct_der(|der| der.write_oid(&ObjectIdentifier::from_slice(components)))
+}
