@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use serde_json::Value;
 use xebec_schema::field_path::{FieldPath, PathSegment};
 
+use crate::embedded;
 use crate::findings::MAX_FINDINGS;
 use crate::schema_node::{RESOURCE_FIELDS, SchemaNode};
 
@@ -50,6 +51,12 @@ impl Pruner {
     ) -> bool {
         let path = path.child(PathSegment::Field(name));
         if (parent.is_root || parent.is_embedded) && RESOURCE_FIELDS.contains(&name) {
+            if parent.is_embedded && name == "metadata" {
+                // Validation reports metadata that does not decode.
+                for unknown in embedded::decode_metadata(value).unwrap_or_default() {
+                    self.report(&path.child(PathSegment::Field(&unknown.field)));
+                }
+            }
             return parent.is_root || !value.is_null();
         }
         if let Some(node) = parent.field(name) {

@@ -28,6 +28,24 @@ fn unknown_fields_are_pruned() {
 }
 
 #[test]
+fn embedded_resources_have_a_type_and_metadata() {
+    let schema =
+        compile("pod: {type: object, x-kubernetes-embedded-resource: true, properties: {a: {type: string}}}");
+    let mut object = yaml("pod: {kind: Pod, metadata: {x: 1, name: a/b}}");
+    assert_eq!(schema.prune(&mut object), ["pod.metadata.x"]);
+    expect![[r#"
+        pod.apiVersion: Required value
+        pod.metadata.name: Invalid value: "a/b": may not contain '/'
+    "#]]
+    .assert_eq(&lines(schema.validate(&object, None)));
+    let object = yaml("pod: {apiVersion: v1, kind: Pod, metadata: {labels: 1}}");
+    expect![[r#"
+        pod.metadata.labels: Invalid value: must have the type that it has in an object's metadata
+    "#]]
+    .assert_eq(&lines(schema.validate(&object, None)));
+}
+
+#[test]
 fn defaults_nest_and_replace_forbidden_nulls() {
     let schema = compile(
         "
