@@ -23,6 +23,7 @@ pub(crate) fn run(
     if row.storage_name() == "pods" {
         memory_toleration::add(new, old);
         node_tolerations::add(new, old);
+        token_volume::restore(new, old);
         if old.is_none() {
             admit_pod(admission, new)?;
         }

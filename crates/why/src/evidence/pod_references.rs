@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_api::well_known::TOKEN_VOLUME_PREFIX;
 
 use super::json_fields::{items, object_items, text};
 
@@ -31,7 +32,10 @@ pub(crate) fn spec_references(spec: &Value) -> Vec<ObjectReference<'_>> {
     for container in items(spec, "/initContainers").chain(items(spec, "/containers")) {
         variable_references(container, &mut references);
     }
-    for volume in items(spec, "/volumes") {
+    // The node fills the token volume without its ConfigMap.
+    for volume in
+        items(spec, "/volumes").filter(|volume| !text(volume, "/name").starts_with(TOKEN_VOLUME_PREFIX))
+    {
         volume_references(volume, &mut references);
     }
     for secret in items(spec, "/imagePullSecrets") {

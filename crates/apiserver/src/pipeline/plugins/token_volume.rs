@@ -26,11 +26,20 @@ pub(crate) fn add(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<
     Ok(())
 }
 
+/// Puts the volume back into an update that lacks it, so that a pod's own manifest can replace it.
+pub(crate) fn restore(new: &mut Object, old: Option<&Object>) {
+    if old.and_then(find_volume).is_some() && find_volume(new).is_none() {
+        mount_everywhere(new);
+    }
+}
+
+fn find_volume(pod: &Object) -> Option<&str> {
+    let mut names = list(pod, &["spec", "volumes"]).filter_map(|volume| volume["name"].as_str());
+    names.find(|name| name.starts_with(TOKEN_VOLUME_PREFIX))
+}
+
 fn mount_everywhere(pod: &mut Object) {
-    let existing = list(pod, &["spec", "volumes"])
-        .filter_map(|volume| volume["name"].as_str())
-        .find(|name| name.starts_with(TOKEN_VOLUME_PREFIX))
-        .map(str::to_owned);
+    let existing = find_volume(pod).map(str::to_owned);
     let name = existing.clone().unwrap_or_else(|| volume_name(pod.uid()));
     let Some(spec) = pod.as_map_mut().get_mut("spec") else { return };
     let mut is_used = false;
