@@ -46,6 +46,7 @@ pub(super) async fn relay(client: Client, target: ForwardTarget, port: u16, stre
         pod: target.pod.clone(),
         port: port.into(),
         pod_uid: target.uid.clone(),
+        ip: String::new(),
     };
     let (sender, requests) = container_process::request_stream(request(Outgoing::Start(start)));
     let mut pods = PodsClient::new(client.channel().await?);
