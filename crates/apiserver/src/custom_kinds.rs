@@ -9,6 +9,7 @@
 
 mod conversion;
 pub(crate) mod custom_storage;
+pub(crate) mod schema_rules;
 
 use std::sync::Arc;
 
@@ -54,7 +55,7 @@ impl ApiServer {
     }
 
     /// Whether the definition of `row` is gone in `state`, or serves its objects differently.
-    pub fn is_outdated(&self, state: &State, row: &Resource) -> bool {
+    pub(crate) fn is_outdated(&self, state: &State, row: &Resource) -> bool {
         row.custom.as_ref().is_some_and(|custom| {
             let kinds = self.kinds(state);
             let current = kinds.custom_kind(row.group(), row.plural());
@@ -68,7 +69,7 @@ fn compile(state: &State, previous: Option<&KindRegistry>) -> KindRegistry {
     let kinds = state.list(DEFINITIONS, None).filter_map(|(_, name, entry)| {
         match previous.and_then(|previous| previous.by_definition(name)) {
             Some(kind) if kind.definition().revision == entry.revision => Some(kind.clone()),
-            _ => CustomKind::from_definition(&codec::decode(entry).ok()?, None),
+            _ => CustomKind::from_definition(&codec::decode(entry).ok()?, Some(schema_rules::compile)),
         }
     });
     kinds.collect()

@@ -1,12 +1,22 @@
 //! Converts objects to the version of a row: by their `apiVersion` alone, or through the webhook of
 //! their definition.
 
-use xebec_api::error::ApiError;
+use std::time::Duration;
+
+use serde_json::Value;
+use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_kinds::custom::CustomVersion;
+use xebec_kinds::custom::conversion_review::ConversionReview;
+use xebec_kinds::custom::{CustomVersion, KindDefinition};
 use xebec_kinds::resource::Resource;
 
 use crate::ApiServer;
+use crate::outbound::WebhookClient;
+
+/// How long a webhook may take, as in Kubernetes.
+const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
+/// The maximum number of objects in one call of a webhook.
+const MAX_REVIEW_OBJECTS: usize = 100;
 
 impl ApiServer {
     /// Converts a stored object to the version of `row`. An object of a custom kind may have any
@@ -46,11 +56,37 @@ impl ApiServer {
     ) -> Result<(), ApiError> {
         let definition = &custom.definition;
         objects.iter_mut().for_each(|object| definition.normalize(object));
-        let pending: Vec<&mut Object> =
+        let mut pending: Vec<&mut Object> =
             objects.iter_mut().filter(|object| object.api_version() != desired).collect();
+        if let Some(webhook) = &definition.webhook {
+            for batch in pending.chunks_mut(MAX_REVIEW_OBJECTS) {
+                self.call_converter(definition, webhook, desired, batch).await.map_err(|detail| {
+                    let message = format!("conversion webhook for {} failed: {detail}", definition.name);
+                    ApiError::new(Reason::InternalError, message)
+                })?;
+            }
+        }
         for object in pending {
             object.set(&["apiVersion"], desired);
             custom.schema.prune(object);
+        }
+        Ok(())
+    }
+
+    async fn call_converter(
+        &self,
+        definition: &KindDefinition,
+        webhook: &Value,
+        desired: &str,
+        batch: &mut [&mut Object],
+    ) -> Result<(), String> {
+        let client = definition.derived.get(|| WebhookClient::from_client_config(&webhook["clientConfig"]));
+        let objects = batch.iter().map(|object| &**object).collect();
+        let review = ConversionReview { webhook, uid: self.settings().ids.uid(), desired, objects };
+        let answer =
+            client.post(self, review.to_json(), WEBHOOK_TIMEOUT).await.map_err(|error| error.to_string())?;
+        for (converted, slot) in review.read_answer(&answer)?.into_iter().zip(batch) {
+            **slot = converted;
         }
         Ok(())
     }

@@ -23,7 +23,8 @@ pub(crate) struct CustomWrite {
     pub(crate) precondition: Precondition,
 }
 
-/// Converts an object that was admitted under `admitted_by`, which may have changed since.
+/// Converts an object that was admitted under `admitted_by`. Refuses it if the definition has changed
+/// since, because the earlier schema may have pruned fields that exist now.
 pub(crate) async fn prepare_write(
     admission: &AdmissionContext<'_>,
     admitted_by: &KindDefinition,
@@ -32,12 +33,17 @@ pub(crate) async fn prepare_write(
 ) -> Result<CustomWrite, ApiError> {
     let (server, row) = (admission.server, &admission.target.row);
     let kinds = server.kinds(admission.state);
-    let kind = kinds.by_definition(&admitted_by.name).filter(|kind| kind.definition().uid == admitted_by.uid);
+    let kind = kinds.by_definition(&admitted_by.name);
     let kind = kind.ok_or_else(|| {
         let message = format!("the CustomResourceDefinition {:?} was deleted", admitted_by.name);
         ApiError::new(Reason::NotFound, message)
     })?;
     let definition = kind.definition();
+    if definition.fingerprint != admitted_by.fingerprint {
+        let message =
+            format!("the CustomResourceDefinition {:?} has just changed; try again", definition.name);
+        return Err(ApiError::new(Reason::ServiceUnavailable, message));
+    }
     if is_new && definition.terminating {
         let detail = "create not allowed while custom resource definition is terminating";
         return Err(forbidden(row, object.name(), detail));

@@ -5,12 +5,14 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::metadata;
 
 use super::AdmissionContext;
 use super::plugins::{signer_access, signing_request};
 use crate::RequestContext;
 use crate::authorizer::escalation;
+use crate::custom_kinds::schema_rules;
 use crate::request::option_parsing;
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
@@ -71,6 +73,9 @@ pub(crate) fn run(
         own.retain(|cause| !known.contains(cause));
     }
     causes.extend(own);
+    if row.storage_name() == DEFINITIONS {
+        causes.extend(schema_rules::check(new, old));
+    }
     causes.extend(match old {
         None => row.strategy.validate_create(new),
         Some(old) => {

@@ -14,7 +14,7 @@ use super::{api, certificate, config_map, object};
 use crate::grpc::ResourcesService;
 
 /// A request of the administrator.
-fn admin_request<T>(message: T) -> Request<T> {
+pub(super) fn admin_request<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.extensions_mut().insert(certificate("admin", "system:masters"));
     request

@@ -77,7 +77,8 @@ impl TestCluster {
     }
 
     async fn create(&self, object: Object) {
-        let row = resource_table::by_kind(object.api_version(), object.kind()).expect("a known kind");
+        let kinds = self.api.kinds(&self.api.state());
+        let row = kinds.by_kind(object.api_version(), object.kind()).expect("a known kind");
         let target = Target::object(row, object.namespace(), "");
         self.api.create(&RequestContext::system("test", 1), &target, object).await.expect("created");
     }
@@ -144,6 +145,38 @@ fn deployment(name: &str, replicas: u32) -> Value {
         "spec": {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {
             "metadata": {"labels": {"app": name}},
             "spec": {"containers": [{"name": "main", "image": "busybox", "resources": {"requests": {"cpu": "100m"}}}]}}}})
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_definition_takes_its_objects_and_their_dependents() {
+    let cluster = TestCluster::start().await;
+    cluster.leadership.send_replace(leading(Some(1)));
+    let versions = [("v1", false), ("v2", true)].map(|(name, served)| {
+        json!({"name": name, "served": served, "storage": !served, "schema": {"openAPIV3Schema": {"type": "object"}}})
+    });
+    let definition = Object::from_typed(
+        &json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "boats.a.io"},
+        "spec": {"group": "a.io", "scope": "Cluster", "names": {"plural": "boats", "kind": "Boat"}, "versions": versions}}),
+    );
+    let target = Target::from_object(&definition).expect("a known kind");
+    cluster.create(definition).await;
+    cluster.settle().await;
+    cluster.create_json(json!({"apiVersion": "a.io/v2", "kind": "Boat", "metadata": {"name": "a"}})).await;
+    let (boats, mut log) = (cluster.list("a.io/boats", ""), config_map("default", "log"));
+    log["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "a.io/v2", "kind": "Boat", "name": "a", "uid": boats[0].uid()}]);
+    cluster.create_json(log).await;
+    cluster.settle().await;
+    let has_log = || cluster.list("configmaps", "default").iter().any(|map| map.name() == "log");
+    assert!(has_log());
+
+    let context = RequestContext::system("test", 1);
+    cluster.api.delete(&context, &target, &DeleteOptions::default()).await.expect("deleted");
+    cluster.settle().await;
+    assert_eq!((cluster.api.state().get(&target.key()), cluster.api.state().count("a.io/boats")), (None, 0));
+    assert!(!has_log());
+    cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,44 @@
+//! Connects the schemas of definitions to `xebec-crd`, which checks and compiles them.
+
+use std::collections::HashSet;
+
+use serde_json::Value;
+use xebec_api::error::FieldError;
+use xebec_api::object::{Object, list};
+use xebec_crd::StructuralSchema;
+use xebec_kinds::custom::SchemaRules;
+
+struct StructuralRules(StructuralSchema);
+
+impl SchemaRules for StructuralRules {
+    fn prune(&self, object: &mut Value) -> Vec<String> {
+        self.0.prune(object)
+    }
+
+    fn apply_defaults(&self, object: &mut Value) {
+        self.0.apply_defaults(object);
+    }
+
+    fn validate(&self, object: &Value, old: Option<&Value>) -> Vec<FieldError> {
+        self.0.validate(object, old)
+    }
+}
+
+pub(super) fn compile(schema: &Value) -> Box<dyn SchemaRules> {
+    Box::new(StructuralRules(StructuralSchema::compile(schema)))
+}
+
+/// What is wrong with the schemas of a definition. Those that are already stored may stay, and equal
+/// ones are checked once.
+pub(crate) fn check(new: &Object, old: Option<&Object>) -> Vec<FieldError> {
+    let mut known: HashSet<&Value> = old.into_iter().flat_map(schemas).collect();
+    let changed = schemas(new).enumerate().filter(|&(_, schema)| !schema.is_null() && known.insert(schema));
+    let errors = changed.flat_map(|(index, schema)| {
+        xebec_crd::check_schema(schema, &format!("spec.versions[{index}].schema.openAPIV3Schema"))
+    });
+    errors.collect()
+}
+
+fn schemas(definition: &Object) -> impl Iterator<Item = &Value> {
+    list(definition, &["spec", "versions"]).map(|version| &version["schema"]["openAPIV3Schema"])
+}
