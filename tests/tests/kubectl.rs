@@ -219,7 +219,7 @@ fn discovery_lists_every_group_and_resource() {
     "#]],
     );
     let version = kubectl.json(&["version"]).expect("the version is available");
-    assert_eq!(version["serverVersion"]["minor"], "35");
+    assert_eq!(version["serverVersion"]["minor"], "37");
     assert_eq!(kubectl.run(&["get", "--raw", "/readyz"]).expect("the request succeeds"), "ok");
 }
 

@@ -1,5 +1,5 @@
 //! Decodes every protobuf fixture of the Go module `k8s.io/api` and compares it with the JSON fixture of
-//! the same object.
+//! the same object. Each object also survives a round trip through the encoder.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::{Map, Value};
 use xebec_schema::{protobuf, schema_table};
 
-const MODULE: &str = "k8s.io/api@v0.35.4";
+const MODULE: &str = "k8s.io/api@v0.37.3";
 
 /// Stable kinds that the published schema omits, because clients never send them in a request body.
 const NOT_SENT: &[&str] = &[
@@ -50,6 +50,8 @@ fn protobuf_and_json_are_the_same_object() {
         }
         let body = fs::read(&path).expect("the file is accessible");
         let decoded = protobuf::decode(&body).unwrap_or_else(|error| panic!("{name}: {error}"));
+        let encoded = protobuf::encode(&decoded).unwrap_or_else(|| panic!("{name} is not encoded"));
+        assert_eq!(protobuf::decode(&encoded).as_ref(), Ok(&decoded), "{name}");
         let mut decoded = Value::Object(decoded);
         [&mut decoded, &mut expected].into_iter().for_each(strip_nulls);
         assert_eq!(decoded, expected, "{name}");

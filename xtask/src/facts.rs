@@ -1,12 +1,13 @@
 //! `cargo xtask facts`: regenerates the table of Kubernetes' types and fields from its
 //! published Go modules. It reads the OpenAPI description (fields, types,
-//! defaults, merge keys) and the Go structs (protobuf numbers, enumerations).
+//! defaults, merge keys) and the Go structs (protobuf numbers, zero values, enumerations).
 //!
 //! The table holds data only, none of Kubernetes' documentation. Its first lines give the grammar.
 
 mod go_modules;
 mod go_types;
 mod openapi;
+mod retired_fields;
 mod table_text;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +20,7 @@ use self::go_types::GoTypes;
 use self::openapi::TypeSchema;
 
 /// Minor and patch version. Kubernetes has the major version 1, its libraries have 0.
-const RELEASE: &str = "35.4";
+const RELEASE: &str = "37.3";
 const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/schema/src/schema_table/table.txt");
 
 /// The libraries that define the API types.

@@ -17,6 +17,7 @@ pub mod pem;
 pub mod pod;
 pub mod pod_tunnel;
 pub mod quantity;
+pub mod release;
 pub mod selector;
 pub mod taint;
 pub mod text_file;

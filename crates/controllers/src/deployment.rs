@@ -153,8 +153,9 @@ fn write_deployment(deployment: &Object, sets: &ReplicaSets, new: Object, now: T
     if let Some(remaining) = status::time_until_deadline(&new, now) {
         plan.requeue(remaining.max(Duration::from_secs(1)));
     }
-    if object::STATUS.get(&new) != object::STATUS.get(deployment) {
-        plan.update_status(deployment, new);
+    let planned = plan.actions.len();
+    plan.update_status(deployment, new);
+    if plan.actions.len() > planned {
         return;
     }
     if let Some(revision) = sets.revision() {

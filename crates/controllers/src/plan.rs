@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use xebec_api::object::Object;
+use xebec_kinds::resource_table;
 
 use crate::fields::{event, object};
 use crate::resources::EVENTS;
@@ -120,6 +121,13 @@ impl InvolvedObject {
     }
 }
 
+/// Whether a top-level field of a built-in kind means the same in both objects. The API drops zero values,
+/// so a write that only adds some would be planned forever.
+fn is_same_field(name: &str, old: &Object, new: &Object) -> bool {
+    resource_table::by_kind(old.api_version(), old.kind())
+        .is_some_and(|row| row.is_same_field(name, old, new))
+}
+
 impl Plan {
     /// Creates an empty plan.
     #[must_use]
@@ -139,14 +147,16 @@ impl Plan {
 
     /// Updates an object, unless it is unchanged.
     pub(crate) fn update(&mut self, old: &Object, new: Object) {
-        if new != *old {
+        if new != *old
+            && new.as_map().keys().chain(old.as_map().keys()).any(|name| !is_same_field(name, old, &new))
+        {
             self.actions.push(Action::Update(new));
         }
     }
 
     /// Updates the status of an object, unless it is unchanged.
     pub(crate) fn update_status(&mut self, old: &Object, new: Object) {
-        if object::STATUS.get(&new) != object::STATUS.get(old) {
+        if object::STATUS.get(&new) != object::STATUS.get(old) && !is_same_field("status", old, &new) {
             self.actions.push(Action::UpdateSubresource("status", new));
         }
     }

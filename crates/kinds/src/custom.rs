@@ -140,7 +140,6 @@ fn version_row(
         strategy: Box::new(CustomStrategy::new(&custom, has_status)),
         stored_as: None,
         custom: Some(custom),
-        inspect: |_| Ok(Default::default()),
     })
 }
 

@@ -37,9 +37,9 @@ fn decode_with(
     if let Some(custom) = &row.custom {
         return decode_custom(custom, object);
     }
+    let Some(schema) = row.schema() else { return Ok(Vec::new()) };
     let mut value = std::mem::take(object).into_value();
-    let schema = || schema_table::for_kind(&row.api_version(), row.kind());
-    let unknown = strict_decoding::normalize(&mut value, schema, row.inspect, prune_unknown);
+    let unknown = strict_decoding::decode(schema, &mut value, prune_unknown);
     if let Value::Object(map) = value {
         *object = Object::from_map(map);
     }
@@ -52,8 +52,8 @@ fn decode_custom(custom: &CustomVersion, object: &mut Object) -> Result<Vec<Fiel
         |error: FieldError| FieldError { field: format!("metadata.{}", error.field), ..error };
     let mut unknown = Vec::new();
     if let Some(metadata) = object.as_map_mut().get_mut("metadata") {
-        let inspect = strict_decoding::inspect::<k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta>;
-        let found = strict_decoding::normalize(metadata, || None, inspect, true).map_err(below_metadata)?;
+        let schema = schema_table::get(schema_table::OBJECT_META).expect("the table has ObjectMeta");
+        let found = strict_decoding::decode(schema, metadata, true).map_err(below_metadata)?;
         unknown.extend(found.into_iter().map(below_metadata));
     }
     let pruned = custom.schema.prune(object).into_iter().take(MAX_REPORTED_FIELDS);

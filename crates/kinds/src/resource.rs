@@ -3,11 +3,11 @@
 //! All generic code (discovery, both APIs, defaults, validation, printer columns) reads these rows
 //! only.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_schema::strict_decoding::DecodeFindings;
+use xebec_schema::schema_table::{self, TypeSchema};
+use xebec_schema::{equality, normal_form};
 
 use crate::custom::CustomVersion;
 
@@ -26,8 +26,6 @@ pub struct Resource {
     pub strategy: Box<dyn Strategy>,
     /// The resource that the objects are stored as, if it is another one.
     pub stored_as: Option<StoredForm>,
-    /// Decodes an object as its `k8s-openapi` type. Use it through [`crate::decoding::decode`].
-    pub inspect: fn(&Value) -> Result<DecodeFindings, FieldError>,
 }
 
 /// The names of a kind in one version.
@@ -166,7 +164,37 @@ impl Resource {
         let fields = before.keys().chain(after.keys());
         fields
             .filter(|field| self.strategy.counts_for_generation(field))
-            .any(|field| before.get(field) != after.get(field))
+            .any(|field| !self.is_same_field(field, new, old))
+    }
+
+    /// The kind's type in the schema table. Custom kinds and metrics have none.
+    #[must_use]
+    pub fn schema(&self) -> Option<&'static TypeSchema> {
+        schema_table::for_group_kind(self.group(), self.version(), self.kind())
+            .filter(|_| self.custom.is_none())
+    }
+
+    /// Brings an object into the [normal form](normal_form).
+    pub fn normalize(&self, object: &mut Object) {
+        if let Some(schema) = self.schema() {
+            normal_form::normalize(schema, object.as_map_mut());
+        }
+    }
+
+    /// Brings the changed parts of an object into the normal form. The others keep their stored JSON.
+    pub fn normalize_changes(&self, new: &mut Object, old: &Object) {
+        if let Some(schema) = self.schema() {
+            normal_form::normalize(schema, new.as_map_mut());
+            normal_form::keep_unchanged(schema, new.as_map_mut(), old.as_map());
+        }
+    }
+
+    /// Whether a top-level field means the same in two objects, whether or not they are in the normal form.
+    #[must_use]
+    pub fn is_same_field(&self, name: &str, one: &Object, other: &Object) -> bool {
+        let (one, other) = (one.get(&[name]), other.get(&[name]));
+        one == other
+            || self.schema().is_some_and(|schema| equality::is_same_field(schema.field(name), one, other))
     }
 
     /// The paths of an object's unknown fields, such as `spec.containers[0].imag`.
@@ -174,8 +202,8 @@ impl Resource {
     /// # Errors
     /// The first field of a wrong type.
     pub fn unknown_fields(&self, object: &Object) -> Result<Vec<String>, FieldError> {
-        let findings = (self.inspect)(&object.clone().into_value())?;
-        Ok(findings.unknown.into_iter().map(|error| error.field).collect())
+        let unknown = crate::decoding::decode(self, &mut object.clone())?;
+        Ok(unknown.into_iter().map(|error| error.field).collect())
     }
 
     /// Whether the resource has this subresource.

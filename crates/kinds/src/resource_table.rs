@@ -1,4 +1,4 @@
-//! The resource table: one row for each kind of the stable groups of Kubernetes 1.35.
+//! The resource table: one row for each kind of the stable groups of Kubernetes 1.37.
 //!
 //! To add a kind, add a row and, if it has rules of its own, a file in `strategy/`.
 
@@ -8,11 +8,10 @@ use k8s_openapi::Resource as _;
 use k8s_openapi::api::{
     admissionregistration, apps, authentication, authorization, autoscaling, batch, certificates,
     coordination, core, discovery, events, flowcontrol, networking, node, policy, rbac, resource, scheduling,
-    storage,
+    storage, storagemigration,
 };
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions as ext;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration as agg;
-use xebec_schema::strict_decoding;
 
 use crate::resource::{DefaultStrategy, Resource, ResourceNames};
 use crate::strategy::*;
@@ -48,7 +47,6 @@ macro_rules! row {
             custom: None,
             strategy: Box::new($strategy),
             stored_as: None,
-            inspect: strict_decoding::inspect::<$type>,
         }
     };
 }
@@ -134,7 +132,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(rbac::v1::Role, "role", [], NAMESPACED, [], Role),
         row!(rbac::v1::RoleBinding, "rolebinding", [], NAMESPACED, [], RoleBinding),
         row!(storage::v1::CSIDriver, "csidriver", [], CLUSTER, [], CsiDriver),
-        row!(storage::v1::CSINode, "csinode", [], CLUSTER, []),
+        row!(storage::v1::CSINode, "csinode", [], CLUSTER, ["status"]),
         row!(storage::v1::CSIStorageCapacity, "csistoragecapacity", [], NAMESPACED, []),
         row!(storage::v1::StorageClass, "storageclass", ["sc"], CLUSTER, [], StorageClass),
         row!(storage::v1::VolumeAttachment, "volumeattachment", [], CLUSTER, ["status"], VolumeAttachment),
@@ -186,6 +184,23 @@ static TABLE: SharedRows = LazyLock::new(|| {
             ["status", "approval"],
             CertificateSigningRequest
         ),
+        row!(certificates::v1::ClusterTrustBundle, "clustertrustbundle", [], CLUSTER, [], ClusterTrustBundle),
+        row!(
+            certificates::v1::PodCertificateRequest,
+            "podcertificaterequest",
+            [],
+            NAMESPACED,
+            ["status"],
+            PodCertificateRequest
+        ),
+        row!(
+            storagemigration::v1::StorageVersionMigration,
+            "storageversionmigration",
+            [],
+            CLUSTER,
+            ["status"],
+            StorageVersionMigration
+        ),
         row!(node::v1::RuntimeClass, "runtimeclass", [], CLUSTER, [], RuntimeClass),
         row!(flowcontrol::v1::FlowSchema, "flowschema", [], CLUSTER, ["status"], FlowSchema),
         row!(
@@ -197,6 +212,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
             PriorityLevelConfiguration
         ),
         row!(resource::v1::DeviceClass, "deviceclass", [], CLUSTER, []),
+        row!(resource::v1::DeviceTaintRule, "devicetaintrule", [], CLUSTER, ["status"], DeviceTaintRule),
         row!(resource::v1::ResourceClaim, "resourceclaim", [], NAMESPACED, ["status"], ResourceClaim),
         row!(
             resource::v1::ResourceClaimTemplate,
@@ -271,8 +287,6 @@ fn metrics_row(kind: &str, plural: &str, namespaced: bool) -> Resource {
         custom: None,
         strategy: Box::new(DefaultStrategy),
         stored_as: None,
-        // Clients never send metrics.
-        inspect: strict_decoding::inspect::<core::v1::Node>,
     }
 }
 

@@ -5,6 +5,7 @@ mod admission_registration;
 mod api_service;
 mod cell_format;
 mod certificate_signing_request;
+mod cluster_trust_bundle;
 mod columns_only;
 mod config_data;
 mod config_map;
@@ -13,6 +14,7 @@ mod custom_resource_definition;
 mod daemon_set;
 mod defaults;
 mod deployment;
+mod device_taint_rule;
 mod endpoint_slice;
 mod endpoints;
 mod event;
@@ -30,6 +32,7 @@ mod node;
 mod persistent_volume;
 mod persistent_volume_claim;
 mod pod;
+mod pod_certificate_request;
 mod pod_disruption_budget;
 mod pod_spec;
 mod pod_template;
@@ -45,6 +48,7 @@ mod service;
 mod service_account;
 mod stateful_set;
 mod storage_class;
+mod storage_version_migration;
 mod volume_source;
 mod webhook_client;
 
@@ -54,6 +58,7 @@ pub(crate) use admission_registration::{
 };
 pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;
+pub(crate) use cluster_trust_bundle::ClusterTrustBundle;
 pub(crate) use columns_only::{
     ControllerRevision, CsiDriver, IpAddress, Lease, PersistentVolume, RuntimeClass, ServiceCidr,
     VolumeAttachment,
@@ -63,6 +68,7 @@ pub(crate) use cron_job::CronJob;
 pub(crate) use custom_resource_definition::CustomResourceDefinition;
 pub(crate) use daemon_set::DaemonSet;
 pub(crate) use deployment::Deployment;
+pub(crate) use device_taint_rule::DeviceTaintRule;
 pub(crate) use endpoint_slice::EndpointSlice;
 pub(crate) use endpoints::Endpoints;
 pub(crate) use event::Event;
@@ -79,6 +85,7 @@ pub(crate) use network_policy::NetworkPolicy;
 pub(crate) use node::Node;
 pub(crate) use persistent_volume_claim::PersistentVolumeClaim;
 pub(crate) use pod::Pod;
+pub(crate) use pod_certificate_request::PodCertificateRequest;
 pub(crate) use pod_disruption_budget::PodDisruptionBudget;
 pub(crate) use pod_template::PodTemplate;
 pub(crate) use priority_class::PriorityClass;
@@ -93,6 +100,7 @@ pub(crate) use service::Service;
 pub(crate) use service_account::ServiceAccount;
 pub(crate) use stateful_set::StatefulSet;
 pub(crate) use storage_class::StorageClass;
+pub(crate) use storage_version_migration::StorageVersionMigration;
 
 #[cfg(test)]
 mod tests;

@@ -1,23 +1,90 @@
 //! Compares values as Go's types decode them: a missing field equals its zero value.
 //!
-//! The rules for immutable fields use this comparison, since a client may omit empty fields or
-//! write them out.
+//! A client may omit empty fields or write them out, and stored objects may predate the normal form. So
+//! whatever asks "did this change?" compares here.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::schema_table::{self, FieldSchema, Shape};
+use crate::normal_form::canonical_time;
+use crate::schema_table::{self, FieldSchema, Scalar, Shape, TypeSchema};
 
-/// The only type where `{}` differs from a missing field: an empty selector selects everything.
+type JsonMap = Map<String, Value>;
+
+/// An empty selector selects everything, and a missing one nothing.
 const LABEL_SELECTOR: &str = "apimachinery.pkg.apis.meta.v1.LabelSelector";
+
+/// Whether two values of a type decode to the same Go value.
+#[must_use]
+pub fn is_equivalent(schema: &TypeSchema, one: &JsonMap, other: &JsonMap) -> bool {
+    let mut only_in_other = other.iter().filter(|(name, _)| !one.contains_key(*name));
+    one.iter().all(|(name, value)| is_same_field(schema.field(name), Some(value), other.get(name)))
+        && only_in_other.all(|(name, value)| is_zero(schema.field(name), value))
+}
+
+/// Whether a field has the same Go value in two objects. A field without a schema is compared as JSON.
+#[must_use]
+pub fn is_same_field(field: Option<&FieldSchema>, one: Option<&Value>, other: Option<&Value>) -> bool {
+    match [one, other].map(|value| value.filter(|value| !value.is_null())) {
+        [None, None] => true,
+        [Some(value), None] | [None, Some(value)] => is_zero(field, value),
+        [Some(one), Some(other)] => match field {
+            Some(field) => is_same_value(&field.shape, one, other),
+            None => one == other,
+        },
+    }
+}
+
+/// Whether two pod templates describe the same pods.
+#[must_use]
+pub fn is_same_template(one: &Value, other: &Value) -> bool {
+    is_same_value(&Shape::Type("api.core.v1.PodTemplateSpec"), one, other)
+}
 
 /// Whether two selectors are equal.
 #[must_use]
 pub fn is_same_selector(one: &Value, other: &Value) -> bool {
-    one == other || without_zeros(LABEL_SELECTOR, one) == without_zeros(LABEL_SELECTOR, other)
+    is_same_value(&Shape::Type(LABEL_SELECTOR), one, other)
 }
 
-/// A value of a schema type, such as `api.core.v1.PodSpec`, without fields that equal missing ones:
-/// empty lists and maps, and zeros of fields that are not pointers in Go.
+fn is_same_value(shape: &Shape, one: &Value, other: &Value) -> bool {
+    match (shape.for_value(one), one, other) {
+        (Shape::List(item), Value::Array(ones), Value::Array(others)) => {
+            ones.len() == others.len() && ones.iter().zip(others).all(|(a, b)| is_same_value(item, a, b))
+        }
+        (Shape::Map(item), Value::Object(ones), Value::Object(others)) => {
+            ones.len() == others.len()
+                && ones.iter().all(|(key, a)| others.get(key).is_some_and(|b| is_same_value(item, a, b)))
+        }
+        (shape, Value::Object(one), Value::Object(other)) => {
+            shape.struct_type().map_or_else(|| one == other, |schema| is_equivalent(schema, one, other))
+        }
+        (Shape::Scalar(Scalar::Double), ..) => one.as_f64() == other.as_f64(),
+        (Shape::Type(name), Value::String(one), Value::String(other)) => {
+            canonical_time(name, one) == canonical_time(name, other)
+        }
+        _ => one == other,
+    }
+}
+
+/// Whether Go decodes the value as it does a missing field.
+pub(crate) fn is_zero(field: Option<&FieldSchema>, value: &Value) -> bool {
+    let Some(field) = field.filter(|field| !field.pointer) else { return value.is_null() };
+    match (&field.shape, value) {
+        (_, Value::Null) => true,
+        (Shape::List(_), Value::Array(items)) => items.is_empty(),
+        (Shape::Map(_), Value::Object(map)) => map.is_empty(),
+        (Shape::Scalar(_), _) => *value == "" || *value == 0 || *value == false,
+        (Shape::Type(schema_table::QUANTITY), _) => *value == "0",
+        (Shape::Type(schema_table::INT_OR_STRING), _) => *value == 0,
+        (shape, Value::Object(map)) => {
+            shape.struct_type().is_some_and(|schema| is_equivalent(schema, map, &Map::new()))
+        }
+        _ => false,
+    }
+}
+
+/// A value of a schema type, such as `api.core.v1.PodSpec`, without zeros and without empty structs such
+/// as `affinity: {}`. The rules for immutable fields let clients add and remove both.
 #[must_use]
 pub fn without_zeros(type_name: &str, value: &Value) -> Value {
     let schema = schema_table::get(type_name).filter(|schema| schema.scalar.is_none());
@@ -45,13 +112,7 @@ fn normalize(shape: &Shape, value: &Value) -> Value {
 
 fn equals_missing(field: Option<&FieldSchema>, value: &Value) -> bool {
     let is_selector = field.is_some_and(|field| field.shape == Shape::Type(LABEL_SELECTOR));
-    let has_pointer = field.is_some_and(|field| field.pointer);
-    match value {
-        Value::Null => true,
-        Value::Array(items) => items.is_empty(),
-        Value::Object(map) => map.is_empty() && !is_selector,
-        zero => !has_pointer && (*zero == "" || *zero == 0 || *zero == false),
-    }
+    is_zero(field, value) || (!is_selector && value.as_object().is_some_and(Map::is_empty))
 }
 
 #[cfg(test)]
@@ -98,6 +159,22 @@ mod tests {
                 _ => Value::Null,
             };
             assert!(!is_same(&value, &without), "{value}");
+        }
+    }
+
+    #[test]
+    fn a_round_trip_through_go_keeps_a_template() {
+        let template = |source: Value| json!({"spec": {"containers": [{"env": [{"valueFrom": {"resourceFieldRef": source}}]}]}});
+        let mut written = template(json!({"containerName": ""}));
+        written["spec"]["hostNetwork"] = json!(false);
+        let mut returned = template(json!({"divisor": "0", "resource": ""}));
+        returned["metadata"] = json!({"creationTimestamp": null});
+        assert!(is_same_template(&written, &returned) && is_same_template(&returned, &written));
+        assert!(!is_same_template(&written, &template(json!({"divisor": "1"}))));
+        for spec in [json!({"affinity": {}}), json!({"hostUsers": false}), json!({"nodeSelector": {"a": ""}})]
+        {
+            let (set, unset) = (json!({"spec": spec}), json!({}));
+            assert!(!is_same_template(&set, &unset) && !is_same_template(&unset, &set), "{set}");
         }
     }
 

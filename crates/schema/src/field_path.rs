@@ -63,21 +63,6 @@ impl<'a> FieldPath<'a> {
             PathSegment::Index(index) => path.push_str(&format!("[{index}]")),
         }
     }
-
-    /// The path as a JSON pointer (RFC 6901): `/spec/containers/0/resources/limits/cpu`.
-    #[must_use]
-    pub(crate) fn pointer(&self) -> String {
-        let mut pointer = self.parent.map(FieldPath::pointer).unwrap_or_default();
-        match self.segment {
-            PathSegment::Root => {}
-            PathSegment::Field(name) | PathSegment::Key(name) => {
-                pointer.push('/');
-                pointer.push_str(&name.replace('~', "~0").replace('/', "~1"));
-            }
-            PathSegment::Index(index) => pointer.push_str(&format!("/{index}")),
-        }
-        pointer
-    }
 }
 
 #[cfg(test)]

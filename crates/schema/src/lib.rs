@@ -7,6 +7,7 @@
 
 pub mod equality;
 pub mod field_path;
+pub mod normal_form;
 pub mod openapi_schemas;
 pub mod protobuf;
 pub mod schema_table;

@@ -61,7 +61,7 @@ fn type_schema(definition: &TypeSchema) -> Value {
     if definition.atomic {
         schema["x-kubernetes-map-type"] = "atomic".into();
     }
-    with_description(descriptions::describe(definition.name, ""), schema)
+    with_description(descriptions::for_type(definition), schema)
 }
 
 /// Scalars that have several JSON types.
@@ -81,7 +81,7 @@ fn property(definition: &TypeSchema, field: &FieldSchema) -> Value {
     let default = field.default.and_then(|json| serde_json::from_str(json).ok());
     let values: Vec<&str> = field.values().collect();
     for (key, value) in [
-        ("description", descriptions::describe(definition.name, field.name).map(Value::from)),
+        ("description", descriptions::for_field(definition, field).map(Value::from)),
         ("default", default),
         ("enum", (!values.is_empty()).then(|| values.into()).filter(|_| !is_collection(&field.shape))),
         ("x-kubernetes-patch-merge-key", non_empty(field.merge_key)),
@@ -142,7 +142,7 @@ fn shape_schema(shape: &Shape) -> Value {
     }
 }
 
-fn with_description(text: Option<String>, mut schema: Value) -> Value {
+fn with_description(text: Option<&str>, mut schema: Value) -> Value {
     if let Some(text) = text {
         schema["description"] = text.into();
     }

@@ -1,30 +1,36 @@
-//! Decodes objects from Kubernetes' protobuf format, which typed clients send: the bytes `k8s\0`,
-//! then a `runtime.Unknown` with the kind and the object.
+//! Kubernetes' protobuf format, which typed clients use: the bytes `k8s\0`, then a `runtime.Unknown` with
+//! the kind and the object.
 //!
-//! The schema table drives the decoder, and the result is the JSON that the same client would have
-//! sent. No kind has code of its own.
+//! The schema table drives both directions, between protobuf and the JSON of the same object. No kind has
+//! code of its own.
 //!
-//! There is no encoder. Errors name the path of the invalid field. Unknown fields are skipped,
-//! since newer clients send them.
+//! Errors name the path of the invalid field. Unknown fields are skipped, since newer clients send them.
 
+mod encoder;
 mod message;
 mod scalars;
 #[cfg(test)]
 mod tests;
 mod wire;
+mod writer;
 
 use serde_json::{Map, Value};
 
+pub use self::encoder::{encode, watch_frame};
 use self::wire::{FieldReader, Payload};
-use crate::schema_table;
+pub(crate) use self::writer::MessageWriter;
+use crate::schema_table::{self, DELETE_OPTIONS, TypeSchema};
+
+/// The media type of a body.
+pub const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";
+/// The media type of a watch.
+pub const WATCH_MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf;stream=watch";
 
 /// The first bytes of every such body.
 pub const MAGIC: &[u8] = b"k8s\0";
 
 /// The maximum nesting depth of messages. No realistic schema of a custom resource reaches it.
 const MAX_DEPTH: usize = 96;
-
-const DELETE_OPTIONS: &str = "apimachinery.pkg.apis.meta.v1.DeleteOptions";
 
 /// An error in a protobuf body.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -59,18 +65,20 @@ fn prefix(path: &str) -> String {
 pub fn decode(body: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
     let unknown = body.strip_prefix(MAGIC).ok_or_else(|| ProtobufError::new("does not begin with k8s\\0"))?;
     let RuntimeUnknown { api_version, kind, raw } = RuntimeUnknown::read(unknown)?;
-    let schema = match kind {
-        // One type for the `DeleteOptions` of all groups.
-        "DeleteOptions" => schema_table::get(DELETE_OPTIONS),
-        _ => schema_table::for_kind(api_version, kind),
-    };
-    let schema = schema.ok_or_else(|| {
+    let schema = message_type(api_version, kind).ok_or_else(|| {
         ProtobufError::new(format!("no kind {kind:?} is registered for version {api_version:?}"))
     })?;
     let mut object = message::decode(schema, raw)?;
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
     Ok(object)
+}
+
+fn message_type(api_version: &str, kind: &str) -> Option<&'static TypeSchema> {
+    match kind {
+        "DeleteOptions" => schema_table::get(DELETE_OPTIONS),
+        _ => schema_table::for_kind(api_version, kind),
+    }
 }
 
 /// A `runtime.Unknown`.

@@ -1,7 +1,7 @@
 //! The schema table: the type, protobuf number, default and patch strategy of every field of every
 //! stable kind.
 //!
-//! OpenAPI, strategic merge patches and protobuf decoding read it, so that no kind needs code of
+//! Decoding, the normal form, patches, protobuf and OpenAPI read it, so that no kind needs code of
 //! its own.
 //!
 //! `cargo xtask facts` generates the table as text that is compiled into the program. It is parsed
@@ -10,7 +10,10 @@
 
 mod parse;
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
+
+use serde_json::Value;
 
 /// The type of quantities: a number with a suffix.
 pub const QUANTITY: &str = "apimachinery.pkg.api.resource.Quantity";
@@ -26,9 +29,23 @@ pub const JSON: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSON";
 pub const TIME: &str = "apimachinery.pkg.apis.meta.v1.Time";
 /// The type of timestamps in microseconds.
 pub const MICRO_TIME: &str = "apimachinery.pkg.apis.meta.v1.MicroTime";
+/// The type of an object's `metadata`.
+pub const OBJECT_META: &str = "apimachinery.pkg.apis.meta.v1.ObjectMeta";
+/// The type of a list's `metadata`.
+pub const LIST_META: &str = "apimachinery.pkg.apis.meta.v1.ListMeta";
+/// The type of the body of a delete, in all groups.
+pub const DELETE_OPTIONS: &str = "apimachinery.pkg.apis.meta.v1.DeleteOptions";
+/// The type of the schemas in a CustomResourceDefinition.
+pub const JSON_SCHEMA: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
 
 static TABLE: LazyLock<Vec<TypeSchema>> = LazyLock::new(|| {
     parse::table(include_str!("schema_table/table.txt")).expect("the generated schema table is valid")
+});
+
+/// The types by kind, group and version.
+static KINDS: LazyLock<BTreeMap<[&str; 3], &TypeSchema>> = LazyLock::new(|| {
+    let kinds = all().iter().flat_map(|schema| schema.kinds.iter().map(move |kind| (kind, schema)));
+    kinds.map(|(gvk, schema)| ([gvk.kind, gvk.group, gvk.version], schema)).collect()
 });
 
 /// A type, or a named scalar such as a quantity.
@@ -81,6 +98,8 @@ pub struct FieldSchema {
     pub atomic: bool,
     /// The field is a pointer in Go: zero differs from a missing field.
     pub pointer: bool,
+    /// Go does not write the field to JSON if it is empty.
+    pub omit_empty: bool,
     /// The allowed values, if known, separated by `|`.
     values: &'static str,
 }
@@ -147,11 +166,23 @@ pub fn get(name: &str) -> Option<&'static TypeSchema> {
 #[must_use]
 pub fn for_kind(api_version: &str, kind: &str) -> Option<&'static TypeSchema> {
     let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
-    let is_match = |gvk: &GroupVersionKind| gvk.kind == kind && gvk.group == group && gvk.version == version;
-    TABLE.iter().find(|schema| schema.kinds.iter().any(is_match))
+    for_group_kind(group, version, kind)
+}
+
+/// A type by group, version and kind.
+#[must_use]
+pub fn for_group_kind(group: &str, version: &str, kind: &str) -> Option<&'static TypeSchema> {
+    let kinds: &BTreeMap<[&str; 3], &'static TypeSchema> = &KINDS;
+    kinds.get(&[kind, group, version]).copied()
 }
 
 impl TypeSchema {
+    /// The name without the package, such as `Pod`.
+    #[must_use]
+    pub fn short_name(&self) -> &'static str {
+        self.name.rsplit('.').next().unwrap_or(self.name)
+    }
+
     /// A field by its name.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&FieldSchema> {
@@ -182,6 +213,32 @@ impl ListType {
 }
 
 impl Shape {
+    /// The type of a value with fields.
+    #[must_use]
+    pub fn struct_type(&self) -> Option<&'static TypeSchema> {
+        let Self::Type(name) = self else { return None };
+        get(name).filter(|schema| schema.scalar.is_none())
+    }
+
+    /// The shape that applies to a value. Some keywords of a custom kind's schema, such as `items`, take
+    /// either a schema or something else; all other shapes return themselves.
+    pub(crate) fn for_value(&self, value: &Value) -> &Self {
+        static SCHEMA: Shape = Shape::Type(JSON_SCHEMA);
+        static BOOL: Shape = Shape::Scalar(Scalar::Bool);
+        static SCHEMAS: LazyLock<Shape> = LazyLock::new(|| Shape::List(Box::new(SCHEMA.clone())));
+        static STRINGS: LazyLock<Shape> =
+            LazyLock::new(|| Shape::List(Box::new(Shape::Scalar(Scalar::String))));
+
+        let Self::Type(name) = self else { return self };
+        match (name.strip_prefix(JSON_SCHEMA), value) {
+            (None, _) => self,
+            (Some("OrBool"), Value::Bool(_)) => &BOOL,
+            (Some("OrArray"), Value::Array(_)) => &SCHEMAS,
+            (Some("OrStringArray"), Value::Array(_)) => &STRINGS,
+            (Some(_), _) => &SCHEMA,
+        }
+    }
+
     /// The type that the shape refers to, through lists and maps.
     #[must_use]
     pub fn reference(&self) -> Option<&'static str> {
@@ -233,13 +290,13 @@ mod tests {
 
     #[test]
     fn fields_match_kubernetes() {
-        expect![[r#"FieldSchema { name: "ports", numbers: [6], shape: List(Type("api.core.v1.ContainerPort")), required: false, default: None, patch_strategy: "merge", merge_key: "containerPort", list: Some(Map("containerPort,protocol")), atomic: false, pointer: false, values: "" }"#]]
+        expect![[r#"FieldSchema { name: "ports", numbers: [6], shape: List(Type("api.core.v1.ContainerPort")), required: false, default: None, patch_strategy: "merge", merge_key: "containerPort", list: Some(Map("containerPort,protocol")), atomic: false, pointer: false, omit_empty: true, values: "" }"#]]
             .assert_eq(&describe_field("api.core.v1.Container", "ports"));
-        expect![[r#"FieldSchema { name: "protocol", numbers: [4], shape: Scalar(String), required: false, default: Some("\"TCP\""), patch_strategy: "", merge_key: "", list: None, atomic: false, pointer: false, values: "SCTP|TCP|UDP" }"#]]
+        expect![[r#"FieldSchema { name: "protocol", numbers: [4], shape: Scalar(String), required: false, default: Some("\"TCP\""), patch_strategy: "", merge_key: "", list: None, atomic: false, pointer: false, omit_empty: true, values: "SCTP|TCP|UDP" }"#]]
             .assert_eq(&describe_field("api.core.v1.ContainerPort", "protocol"));
-        expect![[r#"FieldSchema { name: "configMap", numbers: [2, 19], shape: Type("api.core.v1.ConfigMapVolumeSource"), required: false, default: None, patch_strategy: "", merge_key: "", list: None, atomic: false, pointer: false, values: "" }"#]]
+        expect![[r#"FieldSchema { name: "configMap", numbers: [2, 19], shape: Type("api.core.v1.ConfigMapVolumeSource"), required: false, default: None, patch_strategy: "", merge_key: "", list: None, atomic: false, pointer: true, omit_empty: true, values: "" }"#]]
             .assert_eq(&describe_field("api.core.v1.Volume", "configMap"));
-        expect![[r#"FieldSchema { name: "finalizers", numbers: [14], shape: List(Scalar(String)), required: false, default: None, patch_strategy: "merge", merge_key: "", list: Some(Set), atomic: false, pointer: false, values: "" }"#]]
+        expect![[r#"FieldSchema { name: "finalizers", numbers: [14], shape: List(Scalar(String)), required: false, default: None, patch_strategy: "merge", merge_key: "", list: Some(Set), atomic: false, pointer: false, omit_empty: true, values: "" }"#]]
             .assert_eq(&describe_field("apimachinery.pkg.apis.meta.v1.ObjectMeta", "finalizers"));
     }
 
@@ -259,6 +316,12 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn table_is_of_the_served_release() {
+        let title = include_str!("schema_table/table.txt").lines().next().expect("a line");
+        assert!(title.contains(&format!("Kubernetes 1.{}.", xebec_api::release::MINOR)), "{title}");
     }
 
     #[test]

@@ -1,84 +1,172 @@
-//! Strict decoding: finds unknown fields, suggests the intended name, and canonicalizes quantities
-//! and bytes.
+//! Strict decoding: checks a value against its type in the schema table, finds unknown fields and suggests
+//! the intended names, and canonicalizes quantities and bytes.
 //!
-//! It runs the `Deserialize` implementation of the kind's `k8s-openapi` type, which names the known
-//! fields. No second schema is needed.
+//! It resolves `null` as Go does. A field that is `null` is not set. A `null` among strings is an empty
+//! string: the key `app.conf:` of a ConfigMap without a value is an empty file. Embedded JSON stays as it is.
 
 mod bytes;
-mod deserializer;
-mod nulls;
+mod leaf_values;
 
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
-use xebec_api::quantity::Quantity;
 
-use crate::schema_table::TypeSchema;
+use self::leaf_values::wrong_type;
+use crate::field_path::{FieldPath, PathSegment};
+use crate::schema_table::{self, Scalar, Shape, TypeSchema};
 
-/// The findings of [`inspect`] in an object that decodes.
-#[derive(Debug, Default)]
-pub struct DecodeFindings {
-    /// One error per unknown field, for the first hundred: `spec.replcas: unknown field (did you mean
-    /// "replicas"?)`.
-    pub unknown: Vec<FieldError>,
-    /// JSON pointers of all unknown fields.
-    unknown_pointers: Vec<String>,
-    /// JSON pointers of all quantities.
-    quantities: Vec<String>,
-    /// JSON pointers of bytes that are not in canonical base64, and their canonical form.
-    bytes: Vec<(String, String)>,
-}
+/// The maximum number of reported unknown fields, as in Kubernetes. A body can have very many.
+const MAX_UNKNOWN_FIELDS: usize = 100;
+/// The maximum length of a field name. A longer key is not a typo.
+const MAX_FIELD_NAME_BYTES: usize = 64;
 
-/// Decodes an object's JSON as `T` and returns the findings.
+/// Decodes a value in place. Returns the first hundred unknown fields, such as `spec.replcas: unknown field
+/// (did you mean "replicas"?)`, and removes all of them if `prune_unknown` is set.
 ///
 /// # Errors
 /// The first field of a wrong type.
-pub fn inspect<T: DeserializeOwned>(value: &Value) -> Result<DecodeFindings, FieldError> {
-    deserializer::walk::<T>(value)
-}
-
-/// Resolves nulls, checks the types with `inspect`, and canonicalizes quantities and bytes in place.
-/// Returns the unknown fields, and removes them if `prune_unknown` is set. `schema` is only called if
-/// the value contains a null.
-///
-/// # Errors
-/// The first field of a wrong type.
-pub fn normalize(
+pub fn decode(
+    schema: &TypeSchema,
     value: &mut Value,
-    schema: impl FnOnce() -> Option<&'static TypeSchema>,
-    inspect: fn(&Value) -> Result<DecodeFindings, FieldError>,
     prune_unknown: bool,
 ) -> Result<Vec<FieldError>, FieldError> {
-    nulls::resolve(schema, value);
-    let findings = inspect(value)?;
-    for pointer in &findings.quantities {
-        canonicalize_quantity(value, pointer);
-    }
-    for (pointer, text) in &findings.bytes {
-        if let Some(slot) = value.pointer_mut(pointer) {
-            *slot = text.as_str().into();
-        }
-    }
-    if prune_unknown {
-        for pointer in &findings.unknown_pointers {
-            remove(value, pointer);
-        }
-    }
-    Ok(findings.unknown)
+    let mut decoder = StrictDecoder { prune_unknown, unknown: Vec::new() };
+    decoder.decode_value(&Shape::Type(schema.name), value, &FieldPath::ROOT)?;
+    Ok(decoder.unknown)
 }
 
-/// Removes a field by its JSON pointer.
-fn remove(root: &mut Value, pointer: &str) {
-    let Some((parent, field)) = pointer.rsplit_once('/') else { return };
-    if let Some(Value::Object(map)) = root.pointer_mut(parent) {
-        map.remove(&field.replace("~1", "/").replace("~0", "~"));
+struct StrictDecoder {
+    prune_unknown: bool,
+    unknown: Vec<FieldError>,
+}
+
+impl StrictDecoder {
+    fn decode_value(
+        &mut self,
+        shape: &Shape,
+        value: &mut Value,
+        path: &FieldPath<'_>,
+    ) -> Result<(), FieldError> {
+        let at_path = |message: String| FieldError::new("FieldValueTypeInvalid", path.to_text(), message);
+        match (shape.for_value(value), value) {
+            (Shape::Scalar(scalar), value) => leaf_values::decode_scalar(*scalar, value).map_err(at_path),
+            (Shape::List(item), Value::Array(items)) => {
+                items.iter_mut().enumerate().try_for_each(|(index, value)| {
+                    self.decode_value(item, value, &path.child(PathSegment::Index(index)))
+                })
+            }
+            (Shape::Map(item), Value::Object(map)) => {
+                if !matches!(**item, Shape::Scalar(Scalar::String | Scalar::Bytes)) {
+                    map.retain(|_, value| !value.is_null());
+                }
+                map.iter_mut().try_for_each(|(key, value)| {
+                    self.decode_value(item, value, &path.child(PathSegment::Key(key)))
+                })
+            }
+            (Shape::List(_), other) => Err(at_path(wrong_type(other, "a sequence"))),
+            (Shape::Map(_), other) => Err(at_path(wrong_type(other, "a map"))),
+            (Shape::Type(name), value) => {
+                let schema = schema_table::get(name).expect("the table has every type that it refers to");
+                match value {
+                    Value::Object(map) if schema.scalar.is_none() => self.decode_fields(schema, map, path),
+                    _ => leaf_values::decode_named(schema, value).map_err(at_path),
+                }
+            }
+        }
+    }
+
+    fn decode_fields(
+        &mut self,
+        schema: &TypeSchema,
+        map: &mut Map<String, Value>,
+        path: &FieldPath<'_>,
+    ) -> Result<(), FieldError> {
+        map.retain(|name, value| {
+            if value.is_null() || schema.field(name).is_some() {
+                return !value.is_null();
+            }
+            self.report_unknown(schema, name, path);
+            !self.prune_unknown
+        });
+        for (name, value) in map {
+            if let Some(field) = schema.field(name) {
+                self.decode_value(&field.shape, value, &path.child(PathSegment::Field(name)))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn report_unknown(&mut self, schema: &TypeSchema, name: &str, parent: &FieldPath<'_>) {
+        if self.unknown.len() == MAX_UNKNOWN_FIELDS {
+            return;
+        }
+        let message = match closest_field(name, schema) {
+            Some(guess) => format!("unknown field (did you mean {guess:?}?)"),
+            None => "unknown field".to_owned(),
+        };
+        self.unknown.push(FieldError::invalid(parent.child(PathSegment::Field(name)).to_text(), message));
     }
 }
 
-fn canonicalize_quantity(root: &mut Value, pointer: &str) {
-    let Some(slot) = root.pointer_mut(pointer) else { return };
-    let text = slot.as_str().map_or_else(|| slot.to_string(), |text| text.trim().to_owned());
-    if let Ok(quantity) = Quantity::parse(&text) {
-        *slot = Value::String(quantity.to_string());
+/// The known field that is most similar to `key`, if it is similar enough.
+fn closest_field(key: &str, schema: &TypeSchema) -> Option<&'static str> {
+    if key.len() > MAX_FIELD_NAME_BYTES {
+        return None;
+    }
+    let lower = key.to_lowercase();
+    let distance = |field: &str| strsim::damerau_levenshtein(&lower, &field.to_lowercase());
+    let best = schema.fields.iter().map(|field| field.name).min_by_key(|field| distance(field))?;
+    (distance(best) <= key.len().div_ceil(3).min(3)).then_some(best)
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::json;
+
+    use super::*;
+
+    fn decoded(type_name: &str, mut value: Value) -> String {
+        match decode(schema_table::get(type_name).expect("a type"), &mut value, true) {
+            Ok(_) => value.to_string(),
+            Err(error) => format!("{}: {}", error.field, error.message),
+        }
+    }
+
+    #[test]
+    fn values_that_typed_clients_cannot_read_are_rejected() {
+        let errors = [
+            json!({"spec": {"ports": [{"port": 1_u64 << 31}]}}),
+            json!({"spec": {"ports": [{"port": 1.5}]}}),
+            json!({"spec": {"ports": [{"targetPort": true}]}}),
+            json!({"spec": {"publishNotReadyAddresses": "true"}}),
+            json!({"metadata": {"generation": u64::MAX}}),
+            json!({"metadata": {"creationTimestamp": "today"}}),
+            json!({"metadata": {"creationTimestamp": {}}}),
+        ];
+        expect![[r#"
+            spec.ports[0].port: invalid value: integer `2147483648`, expected i32
+            spec.ports[0].port: invalid type: floating point `1.5`, expected i32
+            spec.ports[0].targetPort: invalid type: boolean `true`, expected IntOrString
+            spec.publishNotReadyAddresses: invalid type: string "true", expected a boolean
+            metadata.generation: invalid value: integer `18446744073709551615`, expected i64
+            metadata.creationTimestamp: invalid value: string "today", expected a time such as 2026-11-24T10:00:00Z
+            metadata.creationTimestamp: invalid type: map, expected Time"#]]
+        .assert_eq(&errors.map(|value| decoded("api.core.v1.Service", value)).join("\n"));
+    }
+
+    #[test]
+    fn nested_schemas_are_pruned_and_embedded_json_keeps_its_nulls() {
+        let schema = json!({"default": {"a": null}, "enum": [null], "title": null,
+            "additionalProperties": false, "items": {"typo": 1, "items": [{"typo": 1}]}});
+        expect![[
+            r#"{"additionalProperties":false,"default":{"a":null},"enum":[null],"items":{"items":[{}]}}"#
+        ]]
+        .assert_eq(&decoded(schema_table::JSON_SCHEMA, schema));
+    }
+
+    #[test]
+    fn released_fields_outlive_their_removal_from_kubernetes() {
+        let spec = json!({"workloadRef": {"name": "a", "podGroup": "b"}});
+        assert_eq!(decoded("api.core.v1.PodSpec", spec.clone()), spec.to_string());
     }
 }

@@ -1,5 +1,5 @@
-//! Reads from Go sources what OpenAPI lacks: protobuf field numbers, inlined structs and the values
-//! of enumerations.
+//! Reads from Go sources what OpenAPI lacks: protobuf field numbers, inlined structs, how zero values
+//! are written, and the values of enumerations.
 //!
 //! The parser relies on gofmt's layout, where a struct field and its tag take one line.
 
@@ -29,6 +29,7 @@ struct GoField {
     number: Option<u32>,
     /// A pointer distinguishes an absent field from its zero value.
     pointer: bool,
+    omit_empty: bool,
     /// A list that protobuf wraps in a message, as field 1.
     wrapped: bool,
     type_name: TypeName,
@@ -41,6 +42,8 @@ pub(crate) struct GoFieldFacts {
     pub(crate) numbers: Vec<u32>,
     /// Whether the zero value differs from an absent field.
     pub(crate) pointer: bool,
+    /// Whether JSON omits the zero value.
+    pub(crate) omit_empty: bool,
     /// The allowed values, if the type is an enumeration.
     pub(crate) values: Vec<String>,
 }
@@ -72,7 +75,9 @@ impl GoTypes {
         for line in text.lines() {
             let words: Vec<&str> = line.split_whitespace().collect();
             match words.as_slice() {
-                ["//", "+enum", ..] => has_enum_marker = true,
+                ["//", "+enum" | "+k8s:enum", ..] => has_enum_marker = true,
+                // A comment may quote the declaration of a removed field.
+                ["//", ..] => {}
                 ["type", name, "struct", "{"] => current_struct = Some((file.local(name), Vec::new())),
                 ["type", name, "string", ..] if has_enum_marker => {
                     self.enumerations.insert(file.local(name));
@@ -127,7 +132,8 @@ impl GoTypes {
                 self.values.get(&field.type_name).filter(|_| self.enumerations.contains(&field.type_name));
             let values = values.into_iter().flatten().cloned().collect();
             let numbers = if numbered { numbers } else { Vec::new() };
-            facts.insert(field.json.clone(), GoFieldFacts { numbers, pointer: field.pointer, values });
+            let GoField { pointer, omit_empty, .. } = *field;
+            facts.insert(field.json.clone(), GoFieldFacts { numbers, pointer, omit_empty, values });
         }
     }
 }
@@ -174,7 +180,8 @@ impl FileScope<'_> {
         let type_name = self.resolve(go);
         Some(GoField {
             json: name.to_owned(),
-            inline: options.contains("inline"),
+            inline: name.is_empty(),
+            omit_empty: options.contains("omitempty"),
             number: protobuf.get(1).and_then(|number| number.parse().ok()),
             pointer: go.starts_with('*'),
             wrapped: type_name.1 == "Verbs" && protobuf.get(2) == Some(&"opt"),
@@ -208,14 +215,14 @@ const (
 )
 
 type Source struct {
-	// Path of it.
+	// Gone string `json:"gone" protobuf:"bytes,1,opt,name=gone"`
 	Path *string `json:"path,omitempty" protobuf:"bytes,3,opt,name=path"`
 }
 
 type Thing struct {
 	metav1.TypeMeta `json:",inline"`
 	Modes  []Mode `json:"modes" protobuf:"bytes,1,rep,name=modes,casttype=Mode"`
-	Source `json:",inline" protobuf:"bytes,2,opt,name=source"`
+	Source `json:"" protobuf:"bytes,2,opt,name=source"`
 	Schema string `json:"$schema" protobuf:"bytes,7,opt,name=schema"`
 }
 "#;
@@ -231,13 +238,14 @@ type Thing struct {
         let facts = |numbers: &[u32], values: &[&str]| GoFieldFacts {
             numbers: numbers.to_vec(),
             pointer: false,
+            omit_empty: false,
             values: values.iter().map(|value| (*value).to_owned()).collect(),
         };
         let expected = [
             ("$schema", facts(&[7], &[])),
             ("kind", facts(&[], &[])),
             ("modes", facts(&[1], &["Fast", "Slow"])),
-            ("path", GoFieldFacts { pointer: true, ..facts(&[2, 3], &[]) }),
+            ("path", GoFieldFacts { pointer: true, omit_empty: true, ..facts(&[2, 3], &[]) }),
         ];
         let expected: BTreeMap<String, GoFieldFacts> =
             expected.into_iter().map(|(name, facts)| (name.to_owned(), facts)).collect();

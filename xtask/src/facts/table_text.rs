@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 
 use super::go_types::{GoFieldFacts, GoTypes};
 use super::openapi::{FieldSchema, GroupVersionKind, TypeSchema, ValueShape};
+use super::retired_fields::RETIRED_FIELDS;
 
 /// A type with more kinds than this is shared by all groups, such as `DeleteOptions`. Its kinds are omitted.
 const MAX_KINDS: usize = 4;
@@ -26,20 +27,28 @@ pub(crate) fn render(
          # type [group/version/Kind] [= scalar] [atomic]\n\
          #  field protobuf-numbers type [flag]...\n"
     );
+    let mut field_lines: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for name in type_names {
         let schema = schemas.get(*name).with_context(|| format!("{name} is not described"))?;
-        write_type(&mut out, name, schema);
-        let facts = go.fields(name);
-        for field in &schema.fields {
-            let no_facts = GoFieldFacts::default();
-            write_field(&mut out, field, facts.get(&field.name).unwrap_or(&no_facts));
+        let mut facts = go.fields(name);
+        let line = |field: &FieldSchema| field_line(field, &facts.remove(&field.name).unwrap_or_default());
+        field_lines.insert(name, schema.fields.iter().map(line).collect());
+    }
+    for (name, lines) in RETIRED_FIELDS {
+        field_lines.entry(name).or_default().extend(lines.iter().copied().map(String::from));
+    }
+    for (name, lines) in field_lines {
+        out.push_str(name);
+        if let Some(schema) = schemas.get(name) {
+            write_type_flags(&mut out, schema);
         }
+        out.push('\n');
+        out.extend(lines.iter().flat_map(|line| [" ", line, "\n"]));
     }
     Ok(out)
 }
 
-fn write_type(out: &mut String, name: &str, schema: &TypeSchema) {
-    out.push_str(name);
+fn write_type_flags(out: &mut String, schema: &TypeSchema) {
     if schema.kinds.len() <= MAX_KINDS {
         for GroupVersionKind { group, version, kind } in &schema.kinds {
             let _ = write!(out, " {group}/{version}/{kind}");
@@ -48,19 +57,18 @@ fn write_type(out: &mut String, name: &str, schema: &TypeSchema) {
     if let Some(scalar) = &schema.scalar {
         let _ = write!(out, " = {}", render_shape(scalar));
     }
-    out.push_str(if schema.atomic { " atomic\n" } else { "\n" });
+    if schema.atomic {
+        out.push_str(" atomic");
+    }
 }
 
-fn write_field(out: &mut String, field: &FieldSchema, facts: &GoFieldFacts) {
+fn field_line(field: &FieldSchema, facts: &GoFieldFacts) -> String {
     let numbers: Vec<String> = facts.numbers.iter().map(u32::to_string).collect();
     let numbers = if numbers.is_empty() { "-".to_owned() } else { numbers.join(".") };
-    let _ = write!(out, " {} {numbers} {}", field.name, render_shape(&field.shape));
-    if field.required {
-        out.push_str(" required");
-    }
-    if facts.pointer && has_zero(&field.shape) {
-        out.push_str(" pointer");
-    }
+    let mut out = format!("{} {numbers} {}", field.name, render_shape(&field.shape));
+    let flags =
+        [(" required", field.required), (" pointer", facts.pointer), (" omitempty", facts.omit_empty)];
+    out.extend(flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag)));
     let keys = field.list_map_keys.join(",");
     for (flag, value) in [
         ("default", field.default.clone()),
@@ -75,16 +83,7 @@ fn write_field(out: &mut String, field: &FieldSchema, facts: &GoFieldFacts) {
             let _ = write!(out, " {flag}={value}");
         }
     }
-    out.push('\n');
-}
-
-/// Whether Go has a zero value for the shape that differs from an absent field.
-fn has_zero(shape: &ValueShape) -> bool {
-    match shape {
-        ValueShape::Scalar(_) => true,
-        ValueShape::Type(name) => name.ends_with(".IntOrString"),
-        ValueShape::List(_) | ValueShape::Map(_) => false,
-    }
+    out
 }
 
 fn render_shape(shape: &ValueShape) -> String {

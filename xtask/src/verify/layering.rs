@@ -18,7 +18,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("state", &[]),
     ("scheduler", &["api"]),
     ("dataplane", &["api"]),
-    ("controllers", &["api", "dataplane", "kinds"]),
+    ("controllers", &["api", "dataplane", "kinds", "schema"]),
     ("why", &["api", "kinds", "scheduler"]),
     ("rpc", &["api"]),
     ("client", &["api", "kinds", "rpc"]),

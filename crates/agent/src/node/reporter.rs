@@ -160,7 +160,7 @@ impl NodeReporter {
             "kernelVersion": read("/proc/sys/kernel/osrelease"),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),
             "containerRuntimeVersion": format!("xebec://{version}"),
-            "kubeletVersion": format!("v{version}"), "kubeProxyVersion": "",
+            "kubeletVersion": xebec_api::release::version(), "kubeProxyVersion": "",
         })
     }
 }

@@ -1,9 +1,10 @@
-//! Stage 6: sets the default values of the kind.
+//! Stage 6: brings the object into the normal form and sets the default values of its kind.
 
 use xebec_api::object::Object;
 
 use super::AdmissionContext;
 
 pub(crate) fn run(admission: &AdmissionContext<'_>, object: &mut Object) {
+    admission.target.row.normalize(object);
     admission.target.row.strategy.default_fields(object);
 }

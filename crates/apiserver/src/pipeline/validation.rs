@@ -79,9 +79,9 @@ pub(crate) fn run(
     causes.extend(match old {
         None => row.strategy.validate_create(new),
         Some(old) => {
-            // A default that was introduced after the object was stored is not a change.
+            // The stored object may predate a default or the normal form. Neither is a change.
             let mut old = old.clone();
-            row.strategy.default_fields(&mut old);
+            super::defaulting::run(admission, &mut old);
             row.strategy.validate_update(new, &old)
         }
     });

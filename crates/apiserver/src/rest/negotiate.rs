@@ -16,6 +16,8 @@ pub(super) enum MediaType {
     Json,
     /// `application/yaml`.
     Yaml,
+    /// `application/vnd.kubernetes.protobuf`.
+    Protobuf,
 }
 
 /// A media range that the client accepts.
@@ -49,7 +51,8 @@ pub(super) fn ranges(headers: &HeaderMap) -> Vec<MediaRange> {
         ranges.push((1000, MediaRange::default()));
     }
     // The sort is stable: among equal weights the first range wins.
-    ranges.sort_by_key(|(weight, _)| std::cmp::Reverse(*weight));
+    // Protobuf comes last, because stored JSON goes out without being encoded again.
+    ranges.sort_by_key(|(weight, range)| (range.media == MediaType::Protobuf, std::cmp::Reverse(*weight)));
     ranges.into_iter().map(|(_, range)| range).collect()
 }
 
@@ -72,7 +75,9 @@ fn requested_form(range: &MediaRange, has_table: bool) -> Option<ObjectForm> {
     let meta = range.group == "meta.k8s.io" && !version.is_empty();
     match range.kind.as_str() {
         "" => Some(ObjectForm::Whole),
-        "Table" if meta && has_table => Some(ObjectForm::Table(version)),
+        "Table" if meta && has_table && range.media != MediaType::Protobuf => {
+            Some(ObjectForm::Table(version))
+        }
         "PartialObjectMetadata" | "PartialObjectMetadataList" if meta => Some(ObjectForm::Metadata(version)),
         _ => None,
     }
@@ -90,6 +95,7 @@ fn range(text: &str) -> Option<(u32, MediaRange)> {
     let media = match parts.next()?.to_ascii_lowercase().as_str() {
         "application/json" | "application/*" | "*/*" => MediaType::Json,
         "application/yaml" | "application/x-yaml" | "text/yaml" => MediaType::Yaml,
+        xebec_schema::protobuf::MEDIA_TYPE => MediaType::Protobuf,
         _ => return None,
     };
     let (mut range, mut weight) = (MediaRange { media, ..MediaRange::default() }, 1000);
@@ -134,7 +140,10 @@ mod tests {
             negotiate("application/vnd.kubernetes.protobuf, */*", true),
             Some((MediaType::Json, ObjectForm::Whole))
         );
-        assert_eq!(negotiate("application/vnd.kubernetes.protobuf", true), None);
+        assert_eq!(
+            negotiate("application/vnd.kubernetes.protobuf", true),
+            Some((MediaType::Protobuf, ObjectForm::Whole))
+        );
         assert_eq!(
             negotiate("application/json;q=0.2, application/yaml;q=0.9", true),
             Some((MediaType::Yaml, ObjectForm::Whole))

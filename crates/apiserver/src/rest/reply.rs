@@ -1,5 +1,5 @@
-//! Encodes responses as JSON or YAML, and errors as a Kubernetes `Status` with its HTTP code. JSON
-//! is indented for interactive clients.
+//! Encodes responses as JSON, YAML or protobuf, and errors as a Kubernetes `Status` with its HTTP code.
+//! JSON is indented for interactive clients.
 
 use std::io;
 
@@ -13,6 +13,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
+use xebec_schema::protobuf;
 use xebec_schema::text_format::yaml;
 
 use super::compression;
@@ -45,6 +46,10 @@ impl Reply {
         Self { media, pretty, gzip: compression::accepts_gzip(request.headers()) }
     }
 
+    pub(super) fn is_protobuf(&self) -> bool {
+        self.media == MediaType::Protobuf
+    }
+
     /// The same with another media type.
     pub(super) fn with_media_type(self, media: MediaType) -> Self {
         Self { media, ..self }
@@ -54,6 +59,14 @@ impl Reply {
     pub fn send<T: Serialize>(&self, code: StatusCode, value: &T) -> Response {
         let (content_type, bytes) = match self.media {
             MediaType::Json => ("application/json", self.json(value)),
+            MediaType::Protobuf => {
+                let object = serde_json::to_value(value).unwrap_or_default();
+                match object.as_object().and_then(protobuf::encode) {
+                    Some(bytes) => (protobuf::MEDIA_TYPE, bytes),
+                    // Documents such as `/version` have no protobuf form.
+                    None => ("application/json", self.json(value)),
+                }
+            }
             MediaType::Yaml => {
                 let value = serde_json::to_value(value).unwrap_or_default();
                 ("application/yaml", yaml::to_string(&value).into_bytes())

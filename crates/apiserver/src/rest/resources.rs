@@ -82,6 +82,12 @@ async fn dispatch(
     }
     let verb = verb(request.method(), &target, watch || query.flag("watch"))?;
     let (media, form) = negotiate::form(request.headers(), !resource_table::is_review(&target.row))?;
+    if media == negotiate::MediaType::Protobuf
+        && form == negotiate::ObjectForm::Whole
+        && target.row.schema().is_none()
+    {
+        return Err(negotiate::not_acceptable());
+    }
     let now = api.server.settings().clock.now().as_second();
     let representation = Representation { form, include: IncludeObject::from_query(&query)?, now };
     let call = ResourceRequest {
@@ -139,7 +145,8 @@ impl ResourceRequest {
     async fn watch(self) -> Result<Response, ApiError> {
         let options = options::watch(&self.query)?;
         let opened = self.server.watch_stored(&self.ctx, &self.target, &options).await;
-        EventEncoder::new(self.server, self.target, self.representation).respond(opened)
+        EventEncoder::new(self.server, self.target, self.representation, self.reply.is_protobuf())
+            .respond(opened)
     }
 
     async fn create(self, request: Request) -> Result<Response, ApiError> {

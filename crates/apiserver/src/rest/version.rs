@@ -4,17 +4,15 @@ use axum::extract::Request;
 use axum::response::Response;
 use http::StatusCode;
 use serde_json::json;
+use xebec_api::release;
 
 use super::Reply;
-
-/// The minor version of the Kubernetes release in the resource table.
-const MINOR: &str = "35";
 
 pub(super) async fn serve(request: Request) -> Response {
     let version = json!({
         "major": "1",
-        "minor": MINOR,
-        "gitVersion": format!("v1.{MINOR}.0+xebec.{}", env!("CARGO_PKG_VERSION")),
+        "minor": release::MINOR,
+        "gitVersion": release::version(),
         "gitCommit": "",
         "gitTreeState": "",
         "buildDate": "",

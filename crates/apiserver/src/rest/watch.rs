@@ -1,4 +1,4 @@
-//! Serves watches: one JSON document per line for each event. An error after the response has
+//! Serves watches: one line of JSON or one protobuf frame for each event. An error after the response has
 //! started is sent as the last event.
 
 use std::convert::Infallible;
@@ -9,10 +9,11 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
-use serde_json::json;
+use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
+use xebec_schema::protobuf;
 
-use super::negotiate::ObjectForm;
+use super::negotiate::{self, ObjectForm};
 use super::reply;
 use super::represent::Representation;
 use crate::store::stored_json::MAX_ADDED_BYTES;
@@ -26,24 +27,32 @@ pub(super) struct EventEncoder {
     representation: Representation,
     shared: SharedResults,
     is_first: bool,
+    is_protobuf: bool,
 }
 
 impl EventEncoder {
-    pub(super) fn new(server: Arc<ApiServer>, target: Target, representation: Representation) -> Self {
-        let shared = server.watch_hub().results.join(&target.row, &format!("{:?}", representation.form));
-        Self { server, target, representation, shared, is_first: true }
+    pub(super) fn new(
+        server: Arc<ApiServer>,
+        target: Target,
+        representation: Representation,
+        is_protobuf: bool,
+    ) -> Self {
+        let encoding = format!("{:?}", (representation.form, is_protobuf));
+        let shared = server.watch_hub().results.join(&target.row, &encoding);
+        Self { server, target, representation, shared, is_first: true, is_protobuf }
     }
 
     /// The response to a watch. An expired revision is reported as an event in the stream, where clients
     /// expect it.
     pub(super) fn respond(self, opened: Result<EventBatches, ApiError>) -> Result<Response, ApiError> {
+        let media_type = if self.is_protobuf { protobuf::WATCH_MEDIA_TYPE } else { "application/json" };
         let body = match opened {
             Ok(batches) => self.into_body(batches),
             Err(error) if error.reason == Reason::Expired => Body::from(self.error_frame(&error)),
             Err(error) => return Err(error),
         };
         let mut response = Response::new(body);
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
         Ok(response)
     }
 
@@ -78,6 +87,12 @@ impl EventEncoder {
     }
 
     fn frame(&self, event: &StoredEvent, is_first: bool) -> Result<Bytes, ApiError> {
+        if self.is_protobuf {
+            let mut json = Vec::new();
+            self.representation.write_event(&mut json, &self.target, event, is_first)?;
+            let object = serde_json::from_slice(&json).unwrap_or_default();
+            return protobuf_frame(event.kind.as_str(), &object).ok_or_else(negotiate::not_acceptable);
+        }
         let mut line = format!(r#"{{"type":"{}","object":"#, event.kind.as_str()).into_bytes();
         if self.representation.form == ObjectForm::Whole {
             line.reserve(event.entry.value.len() + MAX_ADDED_BYTES);
@@ -88,6 +103,13 @@ impl EventEncoder {
     }
 
     fn error_frame(&self, error: &ApiError) -> Bytes {
+        if self.is_protobuf {
+            return protobuf_frame("ERROR", &reply::status(error)).unwrap_or_default();
+        }
         format!("{}\n", json!({"type": "ERROR", "object": reply::status(error)})).into()
     }
+}
+
+fn protobuf_frame(event_type: &str, object: &Value) -> Option<Bytes> {
+    protobuf::watch_frame(event_type, object.as_object()?).map(Bytes::from)
 }

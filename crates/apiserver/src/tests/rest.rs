@@ -13,6 +13,7 @@ mod matrix;
 mod metadata;
 mod metrics;
 mod monitoring;
+mod object_forms;
 mod openapi;
 mod priority_levels;
 mod proxy;

@@ -101,6 +101,16 @@ fn body(row: &Resource) -> Value {
             "names": {"plural": "firsts", "singular": "first", "kind": "First", "listKind": "FirstList"},
             "versions": [{"name": "v1", "served": true, "storage": true,
                 "schema": {"openAPIV3Schema": {"type": "object"}}}]}}),
+        "ClusterTrustBundle" => {
+            json!({"spec": {"trustBundle": "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n"}})
+        }
+        "PodCertificateRequest" => {
+            json!({"spec": {"signerName": "example.com/s", "stubPKCS10Request": "MAA=",
+            "podName": "p", "podUID": "1", "nodeName": "n", "nodeUID": "2",
+            "serviceAccountName": "a", "serviceAccountUID": "3"}})
+        }
+        "DeviceTaintRule" => json!({"spec": {"taint": {"key": "a", "effect": "None"}}}),
+        "StorageVersionMigration" => json!({"spec": {"resource": {"resource": "pods"}}}),
         "RuntimeClass" => json!({"handler": "h"}),
         _ => json!({}),
     }
@@ -119,6 +129,7 @@ pub(super) fn status(row: &Resource, name: &str) -> Value {
         json!({"attached": true}),
         json!({"hard": {"pods": "3"}}),
         json!({"active": 1}),
+        json!({"storageHealth": [{"name": "a"}]}),
         json!({"reservedFor": [{"resource": "pods", "name": "a", "uid": "1"}]}),
     ];
     let fits = |status: &Value| {

@@ -95,6 +95,8 @@ pub(super) async fn decide(
         }
     };
     let whole = matches!(admission.target.subresource.as_str(), "" | "scale");
+    // A client does not come to own a field by spelling it differently.
+    admission.target.row.normalize_changes(&mut new, old);
     if whole {
         owners.record(admission, &mut new, Some(old)).await;
         pipeline::admit(admission, &mut new, Some(old)).await?;
@@ -105,6 +107,9 @@ pub(super) async fn decide(
     }
     let extra = if whole { allocate(admission, Some(old), Some(&mut new))? } else { Default::default() };
     new.set(&["metadata", "resourceVersion"], old.resource_version());
+    if whole {
+        admission.target.row.normalize_changes(&mut new, old);
+    }
     if xebec_apply::is_unchanged(old, &new) {
         new = old.clone();
         // An unchanged custom object may still move to the present storage version.

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::well_known::CHANGE_CAUSE;
+use xebec_schema::{equality, schema_table};
 
 use super::rolling_update::{HASH_LABEL, hash_label, template_hash};
 use crate::fields::{controller_revision, object, pod_template, workload};
@@ -30,8 +31,9 @@ pub(super) fn sync(
     revisions.sort_by_key(revision_number);
     let newest = revisions.last().map(revision_number).unwrap_or_default();
     let data = template_patch(new);
-    let current =
-        revisions.iter().rposition(|revision| controller_revision::DATA.get(revision) == Some(&data));
+    let current = revisions.iter().rposition(|revision| {
+        controller_revision::DATA.get(revision).is_some_and(|stored| is_same_patch(stored, &data))
+    });
     let Some(current) = current.map(|index| revisions.remove(index)) else {
         let hash = template_hash(new);
         let revision = new_revision(new, &hash, data, newest + 1);
@@ -46,6 +48,16 @@ pub(super) fn sync(
     plan.update(&current, with_newest_number(new, current.clone(), newest));
     delete_old_revisions(new, &revisions, in_use, plan);
     Some(hash_label(&current))
+}
+
+/// Compares two results of [`template_patch`], which have the fields of a DaemonSet.
+fn is_same_patch(one: &Value, other: &Value) -> bool {
+    match (schema_table::for_kind("apps/v1", "DaemonSet"), one, other) {
+        (Some(schema), Value::Object(one), Value::Object(other)) => {
+            equality::is_equivalent(schema, one, other)
+        }
+        _ => false,
+    }
 }
 
 fn revision_number(revision: &Object) -> i64 {

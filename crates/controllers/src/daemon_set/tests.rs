@@ -301,3 +301,15 @@ proptest! {
         prop_assert_eq!(status_count(&stored, "numberAvailable"), 3);
     }
 }
+
+#[test]
+fn zero_values_in_the_template_cause_no_rollout() {
+    let mut cluster = cluster();
+    cluster.put(set("v1"));
+    cluster.reconcile_until_stable(&[&DaemonSet]);
+    let pods = cluster.list(PODS, None);
+    cluster
+        .edit(DAEMON_SETS, "default", "log", |set| set.set(&["spec", "template", "spec", "hostPID"], false));
+    cluster.reconcile_until_stable(&[&DaemonSet]);
+    assert_eq!(cluster.list(PODS, None), pods);
+}

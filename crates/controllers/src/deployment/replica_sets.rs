@@ -72,7 +72,13 @@ impl ReplicaSets {
         let by_template = old.iter().position(|set| template::matches(deployment, &set.object));
         let by_hash =
             || old.iter().position(|set| object::LABELS.get(&set.object, template::HASH_LABEL) == hash);
-        let current = by_template.or_else(by_hash);
+        // Earlier releases rolled out equivalent templates. The last of those has the pods.
+        let by_meaning = || {
+            let equivalent =
+                old.iter().enumerate().filter(|(_, set)| template::is_equivalent(deployment, &set.object));
+            equivalent.max_by_key(|(_, set)| template::revision(&set.object)).map(|(index, _)| index)
+        };
+        let current = by_template.or_else(by_hash).or_else(by_meaning);
         let current = current.map(|index| old.remove(index));
         Self { current, old }
     }

@@ -3,6 +3,7 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::well_known::REVISION;
+use xebec_schema::equality::is_same_template;
 
 use crate::fields::{object, pod_template, workload};
 use crate::hash::{Fnv, suffix};
@@ -47,6 +48,11 @@ fn remove_nulls(value: &mut Value) {
 /// Whether a ReplicaSet has the Deployment's current template.
 pub(super) fn matches(deployment: &Object, set: &Object) -> bool {
     template_without_hash(deployment) == template_without_hash(set)
+}
+
+/// Like [`matches()`], but zero values equal missing fields.
+pub(super) fn is_equivalent(deployment: &Object, set: &Object) -> bool {
+    is_same_template(&template_without_hash(deployment), &template_without_hash(set))
 }
 
 /// The hash of the current template. It includes the collision count.

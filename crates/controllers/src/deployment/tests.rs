@@ -331,3 +331,12 @@ proptest! {
         prop_assert_eq!(condition(&cluster, "Progressing"), "True NewReplicaSetAvailable");
     }
 }
+
+#[test]
+fn zero_values_in_the_template_cause_no_rollout() {
+    let mut cluster = cluster(deployment(2, json!({})));
+    cluster.reconcile_until_stable(&CONTROLLERS);
+    edit(&mut cluster, &["spec", "template", "spec", "hostNetwork"], json!(false));
+    cluster.reconcile_until_stable(&CONTROLLERS);
+    assert_eq!(sets(&cluster), "\"v1\" 2 revision 1\n");
+}

@@ -6,6 +6,7 @@
 
 use serde_json::{Map, Value};
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_schema::normal_form;
 use xebec_schema::schema_table::{self, FieldSchema, ListType, Shape, TypeSchema};
 
 use crate::manifest::server_fields::without_server_fields;
@@ -42,7 +43,13 @@ pub(crate) fn three_way_merge(manifest: &Object, live: &Object) -> Object {
     let modified = with_last_applied(manifest);
     let facts = schema_table::for_kind(manifest.api_version(), manifest.kind());
     let (original, modified) = (original.as_ref().map(Object::as_map), modified.as_map());
-    Object::from_map(merge_maps(original, modified, live.as_map().clone(), facts))
+    let mut merged = merge_maps(original, modified, live.as_map().clone(), facts);
+    // The server drops zero values, so they are no difference.
+    if let Some(schema) = facts {
+        normal_form::normalize(schema, &mut merged);
+        normal_form::keep_unchanged(schema, &mut merged, live.as_map());
+    }
+    Object::from_map(merged)
 }
 
 type JsonMap = Map<String, Value>;

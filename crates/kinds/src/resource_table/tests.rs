@@ -75,7 +75,8 @@ fn every_resource_resolves_by_its_names() {
 fn every_resource_reports_unknown_fields() {
     for row in all() {
         let object = json!({"apiVersion": row.api_version(), "kind": row.kind(), "metadata": {"nmae": "a"}});
-        let unknown = (row.inspect)(&object).expect("the object decodes").unknown;
+        let mut object = Object::from_typed(&object);
+        let unknown = crate::decoding::decode(row, &mut object).expect("the object decodes");
         let unknown: Vec<String> = unknown.iter().map(|e| format!("{}: {}", e.field, e.message)).collect();
         assert_eq!(unknown, ["metadata.nmae: unknown field (did you mean \"name\"?)"], "{}", row.kind());
     }

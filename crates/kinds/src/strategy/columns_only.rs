@@ -105,7 +105,7 @@ columns_only!(
 
 /// Prints a string, a number or a list of strings; `<none>` if there is no value. In a list of maps,
 /// the path continues in the first item.
-fn cell(object: &Object, path: &[&str]) -> String {
+pub(super) fn cell(object: &Object, path: &[&str]) -> String {
     let mut value = object.as_map().get(path[0]);
     for key in &path[1..] {
         value = match value {

@@ -58,3 +58,8 @@ pub(super) fn items_mut<'a>(
 pub(super) fn spec(object: &mut Object) -> Option<&mut Map<String, Value>> {
     ensure_map(object.as_map_mut(), "spec")
 }
+
+/// Gives a new object an empty status, to which a JSON patch can add fields.
+pub(super) fn set_empty_status(object: &mut Object) {
+    ensure_map(object.as_map_mut(), "status");
+}

@@ -3,13 +3,17 @@
 use serde_json::{Map, Value};
 use xebec_api::object::Object;
 
-use super::defaults::{items_mut, map_mut, set_default, spec};
+use super::defaults::{items_mut, map_mut, set_default, set_empty_status, spec};
 use crate::resource::Strategy;
 
 /// The strategy of ResourceClaims.
 pub(crate) struct ResourceClaim;
 
 impl Strategy for ResourceClaim {
+    fn prepare_create(&self, object: &mut Object) {
+        set_empty_status(object);
+    }
+
     fn default_fields(&self, object: &mut Object) {
         if let Some(spec) = spec(object) {
             default_spec(spec);

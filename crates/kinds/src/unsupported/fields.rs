@@ -64,7 +64,10 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.NodeSpec",
         supported: "podCIDR podCIDRs providerID taints unschedulable",
         partial: "",
-        ignored: &[ignored("configSource externalID", NonZero, "Kubernetes no longer uses it")],
+        ignored: &[
+            ignored("configSource externalID", NonZero, "Kubernetes no longer uses it"),
+            ignored("podPreemptionPolicy", Never, "pods are never preempted"),
+        ],
     },
     TypeSupport {
         types: "scheduling.v1.PriorityClass",

@@ -24,6 +24,15 @@ pub(super) const IGNORED: &[(&str, &str)] = &[
     ("PersistentVolume", "no claim is bound to it"),
     ("StorageClass VolumeAttributesClass", "no volumes are provisioned"),
     ("CSIDriver CSINode CSIStorageCapacity VolumeAttachment", "no CSI driver is called"),
-    ("DeviceClass ResourceClaim ResourceClaimTemplate ResourceSlice", "no devices are allocated"),
+    ("ClusterTrustBundle", "pods cannot mount it"),
+    ("PodCertificateRequest", "the masters do not sign it, and pods cannot mount its certificate"),
+    (
+        "StorageVersionMigration",
+        "no objects are rewritten; an update stores an object in the present version",
+    ),
+    (
+        "DeviceClass DeviceTaintRule ResourceClaim ResourceClaimTemplate ResourceSlice",
+        "no devices are allocated",
+    ),
     ("ServiceCIDR IPAddress", "Service addresses come from the range in the masters' configuration"),
 ];

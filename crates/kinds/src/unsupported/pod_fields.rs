@@ -3,6 +3,7 @@
 use super::ReportedValues::{AllBut, Never, NonZero, Only};
 use super::{TypeSupport, ignored};
 
+const FILE_OWNER: &str = "the owner of the files is not changed; use fsGroup";
 const LINUX_ONLY: &str = "every node runs Linux";
 const UNSUPPORTED_VOLUME: &str = "volumes of this kind are not mounted, and the pod waits";
 
@@ -30,7 +31,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
             ignored("resourceClaims", NonZero, "no devices are allocated"),
             ignored("setHostnameAsFQDN", NonZero, "the pod's host name has no domain"),
             ignored("shareProcessNamespace", NonZero, "each container has its own PID namespace"),
-            ignored("workloadRef", NonZero, "pods are scheduled individually"),
+            ignored("evictionResponders", NonZero, "an eviction asks no responders"),
+            ignored("schedulingGroup workloadRef", NonZero, "pods are scheduled individually"),
         ],
     },
     TypeSupport {
@@ -63,9 +65,11 @@ pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
         types: "core.v1.Container",
         supported: "\
-            args command envFrom image imagePullPolicy livenessProbe name ports readinessProbe restartPolicy \
-            startupProbe stdin stdinOnce terminationMessagePath terminationMessagePolicy tty workingDir",
-        partial: "env lifecycle resizePolicy resources securityContext volumeMounts",
+            args command envFrom image imagePullPolicy name ports restartPolicy \
+            stdin stdinOnce terminationMessagePath terminationMessagePolicy tty workingDir",
+        partial: "\
+            env lifecycle livenessProbe readinessProbe resizePolicy resources securityContext startupProbe \
+            volumeMounts",
         ignored: &[
             ignored("restartPolicyRules", NonZero, "only restartPolicy applies"),
             ignored("volumeDevices", NonZero, "the container gets no block devices"),
@@ -90,8 +94,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
     },
     TypeSupport {
         types: "core.v1.LifecycleHandler",
-        supported: "exec httpGet sleep",
-        partial: "",
+        supported: "exec sleep",
+        partial: "httpGet",
         ignored: &[ignored("tcpSocket", NonZero, "TCP hooks are not supported; use exec or httpGet")],
     },
     TypeSupport {
@@ -120,16 +124,19 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.VolumeMount",
         supported: "mountPath name readOnly recursiveReadOnly subPath subPathExpr",
         partial: "",
-        ignored: &[ignored(
-            "mountPropagation",
-            Only("Bidirectional"),
-            "the container's mounts do not propagate to the node",
-        )],
+        ignored: &[
+            ignored("bindMountOptions", NonZero, "the volume is mounted without these options"),
+            ignored(
+                "mountPropagation",
+                Only("Bidirectional"),
+                "the container's mounts do not propagate to the node",
+            ),
+        ],
     },
     TypeSupport {
         types: "core.v1.Volume",
-        supported: "configMap downwardAPI hostPath name secret",
-        partial: "emptyDir projected",
+        supported: "hostPath name",
+        partial: "configMap downwardAPI emptyDir projected secret",
         ignored: &[
             ignored("csi ephemeral fc image iscsi nfs persistentVolumeClaim", NonZero, UNSUPPORTED_VOLUME),
             ignored(
@@ -149,18 +156,84 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.EmptyDirVolumeSource",
         supported: "sizeLimit",
         partial: "",
-        ignored: &[ignored("medium", AllBut("Memory"), "the volume is on the node's disk")],
+        ignored: &[
+            ignored("medium", AllBut("Memory"), "the volume is on the node's disk"),
+            ignored("mode", AllBut("511"), "every user may write to the directory"),
+        ],
     },
     TypeSupport {
         types: "core.v1.ProjectedVolumeSource",
         supported: "defaultMode",
         partial: "sources",
-        ignored: &[],
+        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
     },
     TypeSupport {
         types: "core.v1.VolumeProjection",
-        supported: "configMap downwardAPI secret serviceAccountToken",
-        partial: "",
+        supported: "",
+        partial: "configMap downwardAPI secret serviceAccountToken",
         ignored: &[ignored("clusterTrustBundle podCertificate", NonZero, UNSUPPORTED_VOLUME)],
+    },
+    TypeSupport {
+        types: "core.v1.ConfigMapVolumeSource",
+        supported: "defaultMode name optional",
+        partial: "items",
+        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
+    },
+    TypeSupport {
+        types: "core.v1.SecretVolumeSource",
+        supported: "defaultMode optional secretName",
+        partial: "items",
+        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
+    },
+    TypeSupport {
+        types: "core.v1.DownwardAPIVolumeSource",
+        supported: "defaultMode",
+        partial: "items",
+        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
+    },
+    TypeSupport {
+        types: "core.v1.ConfigMapProjection core.v1.SecretProjection",
+        supported: "name optional",
+        partial: "items",
+        ignored: &[],
+    },
+    TypeSupport { types: "core.v1.DownwardAPIProjection", supported: "", partial: "items", ignored: &[] },
+    TypeSupport {
+        types: "core.v1.KeyToPath",
+        supported: "key mode path",
+        partial: "",
+        ignored: &[ignored("user", NonZero, FILE_OWNER)],
+    },
+    TypeSupport {
+        types: "core.v1.DownwardAPIVolumeFile",
+        supported: "fieldRef mode path resourceFieldRef",
+        partial: "",
+        ignored: &[ignored("user", NonZero, FILE_OWNER)],
+    },
+    TypeSupport {
+        types: "core.v1.ServiceAccountTokenProjection",
+        supported: "audience expirationSeconds path",
+        partial: "",
+        ignored: &[ignored("user", NonZero, FILE_OWNER)],
+    },
+    TypeSupport {
+        types: "core.v1.Probe",
+        supported: "\
+            exec failureThreshold initialDelaySeconds periodSeconds successThreshold tcpSocket \
+            terminationGracePeriodSeconds timeoutSeconds",
+        partial: "grpc httpGet",
+        ignored: &[],
+    },
+    TypeSupport {
+        types: "core.v1.HTTPGetAction",
+        supported: "host httpHeaders path port scheme",
+        partial: "",
+        ignored: &[ignored("protocol", AllBut("HTTP1"), "the request uses HTTP/1.1")],
+    },
+    TypeSupport {
+        types: "core.v1.GRPCAction",
+        supported: "port service",
+        partial: "",
+        ignored: &[ignored("mode", AllBut("Plaintext"), "the probe does not use TLS")],
     },
 ];

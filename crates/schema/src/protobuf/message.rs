@@ -8,7 +8,8 @@ use serde_json::{Map, Value};
 use super::scalars;
 use super::wire::{FieldReader, Payload};
 use super::{MAX_DEPTH, ProtobufError};
-use crate::schema_table::{self, FieldSchema, Shape, TypeSchema};
+use crate::normal_form::is_omitted;
+use crate::schema_table::{self, FieldSchema, JSON_SCHEMA, Shape, TypeSchema};
 
 /// Decodes a message of a type.
 pub(super) fn decode(schema: &TypeSchema, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
@@ -74,7 +75,8 @@ impl MessageDecoder {
             }
             shape => {
                 let value = self.value(shape, payload)?;
-                if !(value.is_null() || is_omitted_zero(field, &value)) {
+                // Clients always send the zero of fields that are not pointers in Go.
+                if !is_omitted(field, &value) {
                     map.insert(field.name.to_owned(), value);
                 }
                 Ok(())
@@ -160,10 +162,10 @@ impl MessageDecoder {
                 ((1, payload), SchemaAlternatives::Bool) => found = Value::Bool(payload.varint()? != 0),
                 ((2, payload), SchemaAlternatives::Bool)
                 | ((1, payload), SchemaAlternatives::Schemas | SchemaAlternatives::Strings) => {
-                    found = self.decode_type(SCHEMA, payload.bytes()?)?;
+                    found = self.decode_type(JSON_SCHEMA, payload.bytes()?)?;
                 }
                 ((2, payload), SchemaAlternatives::Schemas) => {
-                    items.push(self.decode_type(SCHEMA, payload.bytes()?)?)
+                    items.push(self.decode_type(JSON_SCHEMA, payload.bytes()?)?)
                 }
                 ((2, payload), SchemaAlternatives::Strings) => items.push(payload.text()?.into()),
                 _ => {}
@@ -172,8 +174,6 @@ impl MessageDecoder {
         Ok(if items.is_empty() { found } else { items.into() })
     }
 }
-
-const SCHEMA: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
 
 /// Parts of a custom resource's schema that are either a schema or the alternative named here.
 #[derive(Clone, Copy)]
@@ -185,17 +185,11 @@ enum SchemaAlternatives {
 
 impl SchemaAlternatives {
     fn for_type(name: &str) -> Option<Self> {
-        Some(match name.strip_prefix(SCHEMA)? {
+        Some(match name.strip_prefix(JSON_SCHEMA)? {
             "OrBool" => Self::Bool,
             "OrArray" => Self::Schemas,
             "OrStringArray" => Self::Strings,
             _ => return None,
         })
     }
-}
-
-/// Whether JSON omits the value. Clients always send the zero of fields that are not pointers in Go.
-fn is_omitted_zero(field: &FieldSchema, value: &Value) -> bool {
-    let zero = *value == "" || *value == 0 || *value == 0.0 || *value == false;
-    zero && !field.required && !field.pointer
 }

@@ -56,6 +56,7 @@ fn field_line(line: &'static str) -> Option<FieldSchema> {
         list: None,
         atomic: false,
         pointer: false,
+        omit_empty: false,
         values: "",
     };
     for word in words {
@@ -63,6 +64,7 @@ fn field_line(line: &'static str) -> Option<FieldSchema> {
         match flag {
             "required" => field.required = true,
             "pointer" => field.pointer = true,
+            "omitempty" => field.omit_empty = true,
             "default" => field.default = Some(value),
             "patch" => field.patch_strategy = value,
             "merge-key" => field.merge_key = value,

@@ -9,11 +9,10 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
 );
 
-/// The canonical base64 of the same bytes. `None` if `text` is already canonical, or is not base64.
+/// The canonical base64 of the same bytes. `None` if `text` is not base64.
 pub(super) fn canonical(text: &str) -> Option<String> {
     let joined = text.replace(['\r', '\n'], "");
-    let encoded = STANDARD.encode(LENIENT.decode(joined).ok()?);
-    (encoded != text).then_some(encoded)
+    Some(STANDARD.encode(LENIENT.decode(joined).ok()?))
 }
 
 #[cfg(test)]
@@ -31,13 +30,13 @@ mod tests {
         ] {
             let canonical = canonical(text).unwrap_or_else(|| panic!("{text:?}"));
             assert_eq!(STANDARD.decode(&canonical).as_deref(), Ok(bytes.as_bytes()), "{text:?}");
-            assert_eq!(super::canonical(&canonical), None, "{text:?}");
+            assert_eq!(super::canonical(&canonical), Some(canonical), "{text:?}");
         }
     }
 
     #[test]
-    fn canonical_and_invalid_base64_is_unchanged() {
-        for text in ["", "ZQ==", "ZQ", "ZQ=", "Z Q==", "ZQ==\t", "pa$$word", "2026-11-24T10:00:00Z", "_-8="] {
+    fn invalid_base64_is_rejected() {
+        for text in ["ZQ", "ZQ=", "Z Q==", "ZQ==\t", "pa$$word", "2026-11-24T10:00:00Z", "_-8="] {
             assert_eq!(canonical(text), None, "{text:?}");
         }
     }

@@ -40,7 +40,7 @@ fn build_request(
     let headers = request.headers_mut();
     let authority = HeaderValue::from_str(&format!("{host}:{port}"));
     headers.insert(HOST, authority.map_err(|error| format!("{host:?}: {error}"))?);
-    headers.insert(USER_AGENT, HeaderValue::from_static("kube-probe/1.35"));
+    headers.insert(USER_AGENT, HeaderValue::from_static("kube-probe/1.37"));
     headers.insert(ACCEPT, HeaderValue::from_static("*/*"));
     // The probe's headers replace the defaults. One name may occur several times.
     let mut custom = HeaderMap::new();
@@ -153,7 +153,7 @@ mod tests {
         let expected = [
             "accept: text/plain",
             "host: 192.0.2.1:80",
-            "user-agent: kube-probe/1.35",
+            "user-agent: kube-probe/1.37",
             "x-shop: a",
             "x-shop: b",
         ];

@@ -15,7 +15,7 @@ use serde_json::Value;
 use xebec_kinds::openapi;
 
 /// The Kubernetes release that the tables are generated from.
-const RELEASE: &str = "v1.35";
+const RELEASE: &str = "v1.37";
 
 static DOCUMENTS: LazyLock<BTreeMap<String, Document>> = LazyLock::new(|| {
     let all = openapi::group_versions().into_iter();

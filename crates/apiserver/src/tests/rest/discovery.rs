@@ -110,5 +110,5 @@ async fn discovery_describes_a_resource_completely() {
         assert_eq!(rest.get(missing).await.code, 404, "{missing}");
     }
     let version = rest.call(TestRequest::new("GET", "/version").anonymous()).await.json();
-    assert_eq!((&version["major"], &version["minor"]), (&json!("1"), &json!("35")));
+    assert_eq!((&version["major"], &version["minor"]), (&json!("1"), &json!("37")));
 }

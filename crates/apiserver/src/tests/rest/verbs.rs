@@ -308,7 +308,7 @@ async fn unsupported_methods_and_media_types() {
     ] {
         assert_eq!(output(&rest.call(TestRequest::new(method, path)).await), expected, "{method} {path}");
     }
-    let accept = TestRequest::new("GET", MAPS).header("accept", "application/vnd.kubernetes.protobuf");
+    let accept = TestRequest::new("GET", MAPS).header("accept", "text/html");
     assert_eq!(
         rest.call(accept).await.failure(),
         "406 NotAcceptable: only the following media types are accepted: application/json, application/yaml"

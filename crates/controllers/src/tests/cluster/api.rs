@@ -74,6 +74,7 @@ impl TestCluster {
         let mut object = object.clone();
         let row = self.row(&object);
         row.strategy.prepare_create(&mut object);
+        row.normalize(&mut object);
         row.strategy.default_fields(&mut object);
         self.revision += 1;
         object.set(&["metadata", "uid"], format!("uid-{}", self.revision));

@@ -5,6 +5,7 @@ use anyhow::{Result, anyhow};
 use xebec_api::object::Object;
 use xebec_client::Patch;
 use xebec_kinds::resource::Resource;
+use xebec_schema::equality::is_same_template;
 
 use super::history;
 use crate::session::Session;
@@ -23,7 +24,7 @@ pub(super) async fn run(
         let stored = find_revision(&revisions, to_revision)?;
         let template =
             history::template(stored).ok_or_else(|| anyhow!("revision {} has no template", stored.name()))?;
-        if object.get(&["spec", "template"]) == Some(&template) {
+        if object.get(&["spec", "template"]).is_some_and(|current| is_same_template(current, &template)) {
             return Ok("skipped rollback (current template already matches)");
         }
         if let Some(data) = stored.get(&["data"]) {

@@ -214,7 +214,7 @@ fn nodes_and_namespaces() {
             "Node",
             json!({"spec": spec, "status": {"conditions": [{"type": "Ready", "status": ready}],
             "addresses": [{"type": "InternalIP", "address": "10.99.0.21"}],
-            "nodeInfo": {"kubeletVersion": "v1.35.0-xebec", "osImage": "Debian 12", "kernelVersion": "6.1", "containerRuntimeVersion": "xebec://0.1"}}}),
+            "nodeInfo": {"kubeletVersion": "v1.37.0-xebec", "osImage": "Debian 12", "kernelVersion": "6.1", "containerRuntimeVersion": "xebec://0.1"}}}),
         );
         node["metadata"]["labels"] =
             json!({"node-role.kubernetes.io/worker": "", "node-role.kubernetes.io/edge": ""});
@@ -222,8 +222,8 @@ fn nodes_and_namespaces() {
     };
     expect![[r#"
         NAME | STATUS | ROLES | AGE | VERSION | INTERNAL-IP | EXTERNAL-IP | OS-IMAGE | KERNEL-VERSION | CONTAINER-RUNTIME
-        a | Ready | edge,worker | 2d2h | v1.35.0-xebec | 10.99.0.21 | <none> | Debian 12 | 6.1 | xebec://0.1
-        a | NotReady,SchedulingDisabled | edge,worker | 2d2h | v1.35.0-xebec | 10.99.0.21 | <none> | Debian 12 | 6.1 | xebec://0.1
+        a | Ready | edge,worker | 2d2h | v1.37.0-xebec | 10.99.0.21 | <none> | Debian 12 | 6.1 | xebec://0.1
+        a | NotReady,SchedulingDisabled | edge,worker | 2d2h | v1.37.0-xebec | 10.99.0.21 | <none> | Debian 12 | 6.1 | xebec://0.1
         a | Unknown | <none> | 2d2h |  | <none> | <none> | <unknown> | <unknown> | <unknown>"#]].assert_eq(&table(
         &[
             node(json!({}), "True"),

@@ -14,6 +14,7 @@ mod job;
 mod limit_range;
 mod namespace;
 mod network_policy;
+mod newer_kinds;
 mod node;
 mod pod;
 mod pod_disruption_budget;

@@ -1,0 +1,11 @@
+//! The release of Kubernetes whose API Xebec serves.
+
+/// The minor version. The major version is 1.
+pub const MINOR: &str = "37";
+
+/// The version that masters and nodes report, such as `v1.37.0+xebec.0.1.0`. Clients and charts compare it
+/// with versions of Kubernetes, and ignore the part after the `+`.
+#[must_use]
+pub fn version() -> String {
+    format!("v1.{MINOR}.0+xebec.{}", env!("CARGO_PKG_VERSION"))
+}

@@ -1,0 +1,154 @@
+//! The normal form, in which objects are stored: without the zero values that a Go client drops when it
+//! writes an object back, and with times as Go prints them.
+//!
+//! Stored objects may predate it. They are never rewritten for their form alone.
+
+use std::borrow::Cow;
+
+use serde_json::{Map, Value};
+use xebec_api::time;
+
+use crate::equality::{is_same_field, is_zero};
+use crate::schema_table::{FieldSchema, MICRO_TIME, Shape, TIME, TypeSchema};
+
+type JsonMap = Map<String, Value>;
+
+/// How many levels of structs [`keep_unchanged`] searches for unchanged parts. The deepest part that matters
+/// is the pod template of a CronJob, `spec.jobTemplate.spec.template`.
+const MAX_PART_DEPTH: usize = 4;
+
+/// Brings a value of a type into the normal form. Unknown fields and embedded JSON stay as they are.
+pub fn normalize(schema: &TypeSchema, map: &mut JsonMap) {
+    map.retain(|name, value| {
+        let Some(field) = schema.field(name) else { return true };
+        normalize_value(&field.shape, value);
+        !is_omitted(field, value)
+    });
+}
+
+fn normalize_value(shape: &Shape, value: &mut Value) {
+    match (shape.for_value(value), value) {
+        (Shape::List(item), Value::Array(items)) => items.iter_mut().for_each(|it| normalize_value(item, it)),
+        (Shape::Map(item), Value::Object(map)) => map.values_mut().for_each(|it| normalize_value(item, it)),
+        (shape, Value::Object(map)) => {
+            if let Some(schema) = shape.struct_type() {
+                normalize(schema, map);
+            }
+        }
+        (Shape::Type(name), Value::String(text)) => {
+            if let Cow::Owned(canonical) = canonical_time(name, text) {
+                *text = canonical;
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Whether the normal form lacks a field with this value. Go writes a struct even if it is empty.
+pub(crate) fn is_omitted(field: &FieldSchema, value: &Value) -> bool {
+    let is_struct = matches!(field.shape, Shape::Type(_)) && value.is_object();
+    value.is_null() || (field.omit_empty && !is_struct && is_zero(Some(field), value))
+}
+
+/// A time in UTC with the precision of its type. Returns values of other types unchanged.
+pub(crate) fn canonical_time<'t>(type_name: &str, text: &'t str) -> Cow<'t, str> {
+    let (pattern, print): (&str, fn(_) -> String) = match type_name {
+        TIME => ("0000-00-00T00:00:00Z", time::rfc3339),
+        MICRO_TIME => ("0000-00-00T00:00:00.000000Z", time::rfc3339_micro),
+        _ => return text.into(),
+    };
+    if text.bytes().map(|byte| if byte.is_ascii_digit() { b'0' } else { byte }).eq(pattern.bytes()) {
+        return text.into();
+    }
+    time::parse(text).map_or(text.into(), |time| print(time).into())
+}
+
+/// Gives the parts of `new` that mean the same as in `old` the exact JSON that they have there.
+///
+/// An update without effect then equals the stored object, and one that only scales a Deployment keeps the
+/// bytes of its template. Controllers hash those, and masters of earlier releases compare them.
+pub fn keep_unchanged(schema: &TypeSchema, new: &mut JsonMap, old: &JsonMap) {
+    new.retain(|name, value| old.contains_key(name) || !is_zero(schema.field(name), value));
+    for (name, value) in old {
+        if !new.contains_key(name) && is_zero(schema.field(name), value) {
+            new.insert(name.clone(), value.clone());
+        }
+    }
+    keep_unchanged_parts(schema, new, old, MAX_PART_DEPTH);
+}
+
+fn keep_unchanged_parts(schema: &TypeSchema, new: &mut JsonMap, old: &JsonMap, levels: usize) {
+    for (name, value) in new {
+        let Some(stored) = old.get(name).filter(|stored| *stored != value) else { continue };
+        let field = schema.field(name);
+        if is_same_field(field, Some(value), Some(stored)) {
+            value.clone_from(stored);
+        } else if levels > 1
+            && let Some(part) = field.and_then(|field| field.shape.struct_type())
+            && let (Value::Object(new), Value::Object(old)) = (value, stored)
+        {
+            keep_unchanged_parts(part, new, old, levels - 1);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::equality::is_equivalent;
+    use crate::schema_table;
+
+    fn replica_set() -> &'static TypeSchema {
+        schema_table::for_kind("apps/v1", "ReplicaSet").expect("a schema")
+    }
+
+    fn map(value: Value) -> JsonMap {
+        serde_json::from_value(value).expect("a map")
+    }
+
+    fn verbose() -> JsonMap {
+        map(json!({
+            "metadata": {"annotations": {}, "labels": {"a": ""}, "creationTimestamp": "2026-11-24T11:00:00.5+01:00"},
+            "spec": {"replicas": 0, "minReadySeconds": 0, "template": {"spec": {
+                "hostNetwork": false, "hostUsers": false, "tolerations": [],
+                "volumes": [{"name": "v", "emptyDir": {"medium": ""}}],
+                "containers": [{"args": [""], "resources": {"limits": {}}}]}}},
+            "status": {"replicas": 0, "readyReplicas": 0},
+        }))
+    }
+
+    fn normal() -> JsonMap {
+        map(json!({
+            "metadata": {"labels": {"a": ""}, "creationTimestamp": "2026-11-24T10:00:00Z"},
+            "spec": {"replicas": 0, "template": {"spec": {
+                "hostUsers": false,
+                "volumes": [{"name": "v", "emptyDir": {}}],
+                "containers": [{"args": [""], "resources": {}}]}}},
+            "status": {"replicas": 0},
+        }))
+    }
+
+    #[test]
+    fn only_what_go_omits_is_dropped() {
+        for mut object in [verbose(), normal()] {
+            assert!(is_equivalent(replica_set(), &object, &normal()));
+            normalize(replica_set(), &mut object);
+            assert_eq!(object, normal());
+        }
+    }
+
+    #[test]
+    fn unchanged_parts_keep_their_stored_form() {
+        let mut same = normal();
+        same.remove("status");
+        keep_unchanged(replica_set(), &mut same, &verbose());
+        assert_eq!(same, verbose());
+
+        let mut scaled = normal();
+        scaled["spec"]["replicas"] = 2.into();
+        keep_unchanged(replica_set(), &mut scaled, &verbose());
+        assert_eq!(scaled["spec"], json!({"replicas": 2, "template": verbose()["spec"]["template"]}));
+    }
+}
