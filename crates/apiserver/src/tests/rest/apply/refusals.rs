@@ -69,7 +69,7 @@ async fn creating_needs_the_permission_to_create() {
     }
     let by = |user| rest.call(request(MAP, user, config_map(json!({"a": "1"}))).by(user, "crew"));
     assert!(by("ann").await.failure().contains("cannot create"));
-    apply(rest, MAP, "one", config_map(json!({}))).await;
+    apply(rest, MAP, "one", config_map(json!({"b": "1"}))).await;
     assert_eq!((by("ann").await.code, by("bob").await.code), (200, 403));
 }
 
