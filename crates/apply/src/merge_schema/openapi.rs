@@ -1,10 +1,9 @@
 //! The merge schemas of custom kinds, compiled from their `openAPIV3Schema`.
 
 use serde_json::Value;
+use xebec_schema::schema_table::OBJECT_META;
 
 use super::{ItemIdentity, ListType, MapType, MergeSchema, ScalarType, SchemaBuilder, TypeRef, ValueType};
-
-const OBJECT_META: &str = "apimachinery.pkg.apis.meta.v1.ObjectMeta";
 
 impl MergeSchema {
     /// The schema of one version of a custom kind. A missing or malformed part allows any value.
