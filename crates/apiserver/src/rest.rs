@@ -57,12 +57,14 @@ use crate::ApiServer;
 pub(crate) struct RestApi {
     pub(crate) server: Arc<ApiServer>,
     proxy_pools: proxy::ProxyPools,
+    openapi: Arc<tokio::sync::Mutex<openapi::DocumentCache>>,
 }
 
 /// The REST API of a server. As for gRPC, requests must have the client certificate of their connection
 /// in their extensions.
 pub fn router(server: Arc<ApiServer>) -> Router {
-    let api = Arc::new(RestApi { server, proxy_pools: proxy::ProxyPools::default() });
+    let api =
+        Arc::new(RestApi { server, proxy_pools: proxy::ProxyPools::default(), openapi: Arc::default() });
     Router::new()
         .route("/version", get(version::serve))
         .route("/version/", get(version::serve))

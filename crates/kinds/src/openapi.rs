@@ -1,66 +1,54 @@
 //! OpenAPI documents: the schemas and paths of each group and version, generated from the schema
-//! table and the resource table.
+//! table and the registry of kinds.
 //!
 //! This module is pure and returns values. The server encodes, hashes and caches them.
 
+mod body_type;
 mod components;
 mod operations;
 mod paths;
+mod v2_document;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
+use xebec_api::release;
 
+use crate::registry::KindRegistry;
 use crate::resource::Resource;
 use crate::resource_table;
 
-/// A group and version that the API serves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct GroupVersion {
-    /// The group, `""` for the core group.
-    pub group: &'static str,
-    /// The version, such as `v1`.
-    pub version: &'static str,
-}
-
-impl GroupVersion {
-    /// The path prefix, such as `api/v1` or `apis/apps/v1`.
-    #[must_use]
-    pub fn path(self) -> String {
-        let Self { group, version } = self;
-        if group.is_empty() { format!("api/{version}") } else { format!("apis/{group}/{version}") }
-    }
-
-    fn from_resource(row: &'static Resource) -> Self {
-        Self { group: row.group(), version: row.version() }
-    }
-}
-
-/// All groups and versions, in order.
+/// The resources to describe, by the path of their group and version, such as `api/v1` or `apis/apps/v1`.
 #[must_use]
-pub fn group_versions() -> Vec<GroupVersion> {
-    let mut all: Vec<GroupVersion> =
-        resource_table::all_versions().map(AsRef::as_ref).map(GroupVersion::from_resource).collect();
-    all.sort();
-    all.dedup();
-    all
+pub fn resources_by_path(kinds: &KindRegistry) -> BTreeMap<String, Vec<Arc<Resource>>> {
+    let mut resources: BTreeMap<String, Vec<Arc<Resource>>> = BTreeMap::new();
+    for row in kinds.all_versions().chain(resource_table::reviews()) {
+        resources.entry(group_path(row)).or_default().push(row.clone());
+    }
+    resources
 }
 
-/// The OpenAPI 3 document of a group and version. `release` is the version of the API.
+fn group_path(row: &Resource) -> String {
+    format!("{}/{}", if row.group().is_empty() { "api" } else { "apis" }, row.api_version())
+}
+
+/// The OpenAPI 3 document of these resources.
 #[must_use]
-pub fn v3(group_version: GroupVersion, release: &str) -> Value {
-    let rows: Vec<&Resource> = resource_table::all_versions()
-        .map(AsRef::as_ref)
-        .filter(|row| GroupVersion::from_resource(row) == group_version)
-        .collect();
+pub fn v3(rows: &[Arc<Resource>]) -> Value {
     let mut paths = Map::new();
-    for row in &rows {
-        paths::add(&mut paths, row);
-    }
-    json!({
-        "openapi": "3.0.0",
-        "info": {"title": "Kubernetes", "version": release},
-        "paths": paths,
-        "components": {"schemas": components::for_resources(&rows)},
-    })
+    rows.iter().for_each(|row| paths::add(&mut paths, row));
+    let info = json!({"title": "Kubernetes", "version": format!("v1.{}", release::MINOR)});
+    let mut document = json!({"openapi": "3.0.0", "info": info});
+    document["paths"] = paths.into();
+    document["components"]["schemas"] = components::for_resources(rows).into();
+    document
+}
+
+/// The OpenAPI 2 document of these resources.
+#[must_use]
+pub fn v2(rows: &[Arc<Resource>]) -> Value {
+    v2_document::convert(v3(rows))
 }
 
 #[cfg(test)]
@@ -73,28 +61,20 @@ mod tests {
     use super::*;
 
     fn document(path: &str) -> Value {
-        let group_version = group_versions()
-            .into_iter()
-            .find(|group_version| group_version.path() == path)
-            .expect("a group and version");
-        v3(group_version, "v1.35.4")
+        v3(&resources_by_path(&KindRegistry::default())[path])
     }
 
     #[test]
     fn every_resource_is_described() {
-        let paths: Vec<String> = group_versions().into_iter().map(GroupVersion::path).collect();
+        let paths: Vec<String> = resources_by_path(&KindRegistry::default()).into_keys().collect();
         assert_eq!(
             paths[..3],
             ["api/v1", "apis/admissionregistration.k8s.io/v1", "apis/apiextensions.k8s.io/v1"]
         );
         for row in resource_table::all() {
-            let document = document(&GroupVersion::from_resource(row).path());
+            let document = document(&group_path(row));
             let namespace_segment = if row.namespaced { "/namespaces/{namespace}" } else { "" };
-            let path = format!(
-                "/{}{namespace_segment}/{}/{{name}}",
-                GroupVersion::from_resource(row).path(),
-                row.plural()
-            );
+            let path = format!("/{}{namespace_segment}/{}/{{name}}", group_path(row), row.plural());
             let patch = &document["paths"][&path]["patch"];
             let kind = json!({"group": row.group(), "version": row.version(), "kind": row.kind()});
             assert_eq!(patch["x-kubernetes-group-version-kind"], kind, "{path}");
@@ -120,8 +100,8 @@ mod tests {
                 _ => {}
             }
         }
-        for group_version in group_versions() {
-            let document = v3(group_version, "");
+        for (group_version, rows) in resources_by_path(&KindRegistry::default()) {
+            let document = v3(&rows);
             let mut found = BTreeSet::new();
             collect_references(&document, &mut found);
             assert!(found.len() > 5, "{group_version:?}");
@@ -189,12 +169,13 @@ mod tests {
             .flatten()
             .filter_map(|parameter| parameter["name"].as_str())
             .collect();
-        assert_eq!(queries, ["dryRun", "fieldManager", "fieldValidation"]);
+        assert_eq!(queries, ["dryRun", "fieldManager", "fieldValidation", "force"]);
         let types: Vec<&String> =
             patch["requestBody"]["content"].as_object().expect("types").keys().collect();
         assert_eq!(
             types,
             [
+                "application/apply-patch+yaml",
                 "application/json-patch+json",
                 "application/merge-patch+json",
                 "application/strategic-merge-patch+json"

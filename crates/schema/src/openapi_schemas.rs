@@ -1,6 +1,9 @@
 //! The OpenAPI schemas of types and of all types that they refer to, from the schema table.
 
+pub mod custom_schema;
 mod descriptions;
+pub mod v2_protobuf;
+pub mod v2_schema;
 
 use std::collections::BTreeSet;
 
@@ -10,6 +13,8 @@ use crate::schema_table::{self, FieldSchema, GroupVersionKind, ListType, Scalar,
 
 /// The prefix of type names outside the schema table.
 pub const PREFIX: &str = "io.k8s.";
+/// The extension by which clients find the schema of a kind.
+pub const GROUP_VERSION_KIND: &str = "x-kubernetes-group-version-kind";
 
 /// The schemas of these types and of all types that they refer to, by name.
 #[must_use]
@@ -40,6 +45,18 @@ pub fn kind(kind: GroupVersionKind) -> Value {
     json!({"group": kind.group, "version": kind.version, "kind": kind.kind})
 }
 
+/// Visits the schemas directly below a schema.
+fn for_each_child(keywords: &mut Map<String, Value>, visit: fn(&mut Value)) {
+    for (keyword, value) in keywords {
+        match (keyword.as_str(), value) {
+            ("properties", Value::Object(fields)) => fields.values_mut().for_each(visit),
+            ("allOf" | "anyOf" | "oneOf", Value::Array(schemas)) => schemas.iter_mut().for_each(visit),
+            ("items" | "additionalProperties" | "not", schema) => visit(schema),
+            _ => {}
+        }
+    }
+}
+
 fn type_schema(definition: &TypeSchema) -> Value {
     let mut schema = match &definition.scalar {
         Some(shape) => scalar_type(definition, shape),
@@ -56,7 +73,7 @@ fn type_schema(definition: &TypeSchema) -> Value {
         schema["required"] = required.into();
     }
     if !definition.kinds.is_empty() {
-        schema["x-kubernetes-group-version-kind"] = definition.kinds.iter().copied().map(kind).collect();
+        schema[GROUP_VERSION_KIND] = definition.kinds.iter().copied().map(kind).collect();
     }
     if definition.atomic {
         schema["x-kubernetes-map-type"] = "atomic".into();

@@ -1,91 +1,106 @@
-//! `/openapi/v3`: an index of documents with their hashes, and the documents.
+//! `/openapi/v2`, one document, and `/openapi/v3`, an index and a document for each group and version.
 //!
 //! A client may cache a document that it requests by its current hash. A request with an old hash
 //! is redirected.
 
 mod documents;
-mod v2;
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{Path, Request};
+use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use axum::routing::get;
 use http::header::{
-    CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH, LOCATION,
-    VARY,
+    ACCEPT, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH,
+    LOCATION, VARY,
 };
 use http::{HeaderMap, StatusCode};
 use serde_json::{Map, Value, json};
 use xebec_api::error::{ApiError, Reason};
+use xebec_kinds::registry::KindRegistry;
 
-use self::documents::Document;
+pub(super) use self::documents::DocumentCache;
+use self::documents::{Document, DocumentFormat};
 use super::{Query, Reply, RestApi, compression, no_such_resource};
+
+/// As in Kubernetes. Clients request `…v2@v1.0+protobuf`, which is not a valid media type.
+const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new()
-        .route("/openapi/v2", get(v2::document))
+        .route("/openapi/v2", get(v2_document))
         .route("/openapi/v3", get(index))
         .route("/openapi/v3/", get(index))
         .route("/openapi/v3/{*path}", get(document))
 }
 
-async fn index(request: Request) -> Response {
+async fn v2_document(State(api): State<Arc<RestApi>>, request: Request) -> Response {
+    let is_protobuf = |value: &HeaderValue| value.to_str().is_ok_and(|value| value.contains("proto-openapi"));
+    let (format, media_type) = if request.headers().get_all(ACCEPT).iter().any(is_protobuf) {
+        (DocumentFormat::V2Protobuf, V2_PROTOBUF)
+    } else {
+        (DocumentFormat::V2Json, "application/json")
+    };
+    match with_documents(&api, move |cache, kinds| cache.v2(kinds, format)).await {
+        Ok(document) => send(&document, media_type, &request),
+        Err(error) => Reply::for_request(&request).fail(&error),
+    }
+}
+
+async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     let reply = Reply::for_request(&request);
-    if let Err(error) = generate_documents().await {
-        return reply.fail(&error);
-    }
-    let paths: Map<String, Value> = documents::all()
-        .iter()
-        .map(|(path, document)| (path.clone(), json!({"serverRelativeURL": address(path, document)})))
-        .collect();
-    reply.send(StatusCode::OK, &json!({"paths": paths}))
-}
-
-async fn document(Path(path): Path<String>, request: Request) -> Response {
-    let reply = Reply::for_request(&request);
-    if let Err(error) = generate_documents().await {
-        return reply.fail(&error);
-    }
-    match documents::all().get(path.trim_end_matches('/')) {
-        Some(document) => send(&path, document, &request),
-        None => reply.fail(&no_such_resource()),
+    let paths = with_documents(&api, |cache, kinds| -> Map<String, Value> {
+        let link = |(path, document): (&String, &Document)| {
+            (path.clone(), json!({"serverRelativeURL": format!("/openapi/v3/{path}?hash={}", document.hash)}))
+        };
+        cache.v3(kinds).iter().map(link).collect()
+    });
+    match paths.await {
+        Ok(paths) => reply.send(StatusCode::OK, &json!({"paths": paths})),
+        Err(error) => reply.fail(&error),
     }
 }
 
-/// Generates the documents in a blocking task, so that other requests are not delayed.
-async fn generate_documents() -> Result<(), ApiError> {
-    let created = tokio::task::spawn_blocking(|| documents::all().len()).await;
-    created.map(|_| ()).map_err(|error| ApiError::new(Reason::InternalError, format!("OpenAPI: {error}")))
+async fn document(State(api): State<Arc<RestApi>>, Path(path): Path<String>, request: Request) -> Response {
+    let found =
+        with_documents(&api, move |cache, kinds| cache.v3(kinds).get(path.trim_end_matches('/')).cloned());
+    match found.await.and_then(|found| found.ok_or_else(no_such_resource)) {
+        Ok(document) => send(&document, "application/json", &request),
+        Err(error) => Reply::for_request(&request).fail(&error),
+    }
 }
 
-fn address(path: &str, document: &Document) -> String {
-    format!("/openapi/v3/{path}?hash={}", document.hash)
+/// Reads the cache in a blocking task, one at a time, so that generating documents delays no other requests.
+async fn with_documents<T: Send + 'static>(
+    api: &RestApi,
+    read: impl FnOnce(&mut DocumentCache, &KindRegistry) -> T + Send + 'static,
+) -> Result<T, ApiError> {
+    let mut cache = api.openapi.clone().lock_owned().await;
+    let kinds = api.server.kinds(&api.server.state());
+    let result = tokio::task::spawn_blocking(move || read(&mut cache, &kinds)).await;
+    result.map_err(|error| ApiError::new(Reason::InternalError, format!("OpenAPI: {error}")))
 }
 
-fn send(path: &str, document: &Document, request: &Request) -> Response {
+fn send(document: &Document, media_type: &str, request: &Request) -> Response {
     let requested = Query::from_uri(request.uri()).get("hash").to_owned();
     if !requested.is_empty() && requested != document.hash {
-        return build_response(
-            StatusCode::MOVED_PERMANENTLY,
-            Body::empty(),
-            &[(LOCATION, &address(path, document))],
-        );
+        let current = format!("{}?hash={}", request.uri().path(), document.hash);
+        return build_response(StatusCode::MOVED_PERMANENTLY, Body::empty(), &[(LOCATION, &current)]);
     }
     let tag = format!("\"{}\"", document.hash);
     let caching =
         if requested.is_empty() { "no-cache, private" } else { "public, immutable, max-age=31536000" };
-    let mut headers = vec![(ETAG, tag.as_str()), (CACHE_CONTROL, caching), (VARY, "Accept-Encoding")];
+    let mut headers = vec![(ETAG, tag.as_str()), (CACHE_CONTROL, caching), (VARY, "Accept, Accept-Encoding")];
     let request_headers = request.headers();
     if has_tag(request_headers, &tag) {
         return build_response(StatusCode::NOT_MODIFIED, Body::empty(), &headers);
     }
-    headers.push((CONTENT_TYPE, "application/json"));
+    headers.push((CONTENT_TYPE, media_type));
     if compression::accepts_gzip(request_headers) {
         headers.push((CONTENT_ENCODING, "gzip"));
-        return build_response(StatusCode::OK, document.gzip().into(), &headers);
+        return build_response(StatusCode::OK, document.gzip.clone().into(), &headers);
     }
     build_response(StatusCode::OK, document.plain().into(), &headers)
 }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::Value;
-use xebec_kinds::openapi;
+use xebec_kinds::{openapi, resource_table};
 use xebec_why::similar_name;
 
 use crate::output::{Output, wrap};
@@ -42,9 +42,10 @@ struct VersionSchemas(Value);
 
 impl VersionSchemas {
     fn load(group: &str, version: &str) -> Option<Self> {
-        let known =
-            openapi::group_versions().into_iter().find(|it| it.group == group && it.version == version)?;
-        Some(Self(openapi::v3(known, "").pointer("/components/schemas")?.clone()))
+        let rows =
+            resource_table::all_versions().filter(|row| row.group() == group && row.version() == version);
+        let rows: Vec<_> = rows.cloned().collect();
+        Some(Self(openapi::v3(&rows).pointer("/components/schemas")?.clone()))
     }
 
     fn kind_schema(&self, kind: &str, group: &str) -> Option<&Value> {

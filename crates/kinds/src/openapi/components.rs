@@ -1,41 +1,46 @@
 //! The `components` of a document: the schemas that its paths refer to.
 
+use std::sync::Arc;
+
 use serde_json::{Map, Value, json};
-use xebec_schema::openapi_schemas::{PREFIX, reachable_from, reference};
-use xebec_schema::schema_table::{self, TypeSchema};
+use xebec_schema::openapi_schemas::{GROUP_VERSION_KIND, PREFIX, custom_schema, reachable_from, reference};
+use xebec_schema::schema_table::{self, DELETE_OPTIONS, LIST_META, OBJECT_META, TypeSchema};
 
-use super::paths;
+use super::body_type::{BodyType, subresource_schema};
 use crate::resource::Resource;
+use crate::resource_table;
 
-/// The body of a delete.
-pub(super) const DELETE_OPTIONS: &str = "apimachinery.pkg.apis.meta.v1.DeleteOptions";
 /// The response of operations that return no object.
 pub(super) const STATUS: &str = "apimachinery.pkg.apis.meta.v1.Status";
-const LIST_META: &str = "apimachinery.pkg.apis.meta.v1.ListMeta";
 /// The schemas that every document needs.
-const COMMON_TYPES: &[&str] = &[DELETE_OPTIONS, STATUS, LIST_META];
+const COMMON_TYPES: &[&str] = &[DELETE_OPTIONS, STATUS, LIST_META, OBJECT_META];
 /// The body of a patch, which can be any object.
 pub(super) const PATCH: &str = "apimachinery.pkg.apis.meta.v1.Patch";
 
 /// The schemas of these resources, their lists and patches, and all types that they refer to.
-pub(super) fn for_resources(rows: &[&Resource]) -> Map<String, Value> {
+pub(super) fn for_resources(rows: &[Arc<Resource>]) -> Map<String, Value> {
     let mut roots: Vec<&TypeSchema> =
         COMMON_TYPES.iter().filter_map(|name| schema_table::get(name)).collect();
     let mut schemas = Map::new();
     for row in rows {
-        let Some(definition) = schema_table::for_kind(&row.api_version(), row.kind()) else { continue };
-        roots.push(definition);
-        roots.extend(paths::bodies(row).filter_map(|(version, kind)| schema_table::for_kind(version, kind)));
-        schemas.insert(format!("{PREFIX}{}List", definition.name), list_schema(row, definition));
+        roots.extend(row.schema());
+        roots.extend(row.subresources.iter().filter_map(|name| subresource_schema(name)));
+        let (object, list) = (BodyType::new(row, row.kind()), BodyType::new(row, &row.list_kind()));
+        if !resource_table::is_review(row) {
+            schemas.insert(list.name, list_schema(row, &object, &list.kind));
+        }
+        if let Some(custom) = &row.custom {
+            let mut schema = custom_schema::from_definition(custom.schema.to_value());
+            schema[GROUP_VERSION_KIND] = json!([object.kind]);
+            schemas.insert(object.name, schema);
+        }
     }
     schemas.insert(format!("{PREFIX}{PATCH}"), json!({"type": "object"}));
     schemas.extend(reachable_from(roots));
     schemas
 }
 
-fn list_schema(row: &Resource, definition: &TypeSchema) -> Value {
-    let name = format!("{}List", row.kind());
-    let kind = json!([{"group": row.group(), "version": row.version(), "kind": name}]);
+fn list_schema(row: &Resource, item: &BodyType, kind: &Value) -> Value {
     json!({
         "type": "object",
         "description": format!("A list of {} objects.", row.kind()),
@@ -44,8 +49,8 @@ fn list_schema(row: &Resource, definition: &TypeSchema) -> Value {
             "apiVersion": {"type": "string"},
             "kind": {"type": "string"},
             "metadata": reference(LIST_META),
-            "items": {"type": "array", "items": reference(definition.name)},
+            "items": {"type": "array", "items": item.reference()},
         },
-        "x-kubernetes-group-version-kind": kind,
+        GROUP_VERSION_KIND: [kind],
     })
 }

@@ -1,35 +1,30 @@
 //! Describes one operation on a path. Clients read the kind, `fieldValidation` and the patch types.
 
 use serde_json::{Map, Value, json};
-use xebec_schema::openapi_schemas::{PREFIX, kind, reference};
-use xebec_schema::schema_table::GroupVersionKind;
+use xebec_schema::openapi_schemas::{GROUP_VERSION_KIND, reference};
+use xebec_schema::schema_table::DELETE_OPTIONS;
 
+use super::body_type::BodyType;
 use super::components::{self, PATCH};
-
-/// The object in a request or response body.
-#[derive(Clone, Copy)]
-pub(super) struct BodyType {
-    /// The name of its type in the schema table.
-    pub(super) name: &'static str,
-    /// Its kind.
-    pub(super) kind: GroupVersionKind,
-}
+use crate::resource::Resource;
 
 /// An operation on a path.
 #[derive(Clone, Copy)]
-pub(super) struct Operation {
+pub(super) struct Operation<'a> {
+    pub(super) row: &'a Resource,
     /// The action: `get`, `list`, `post`, `put`, `patch`, `delete` or `deletecollection`.
     pub(super) action: &'static str,
-    pub(super) body: BodyType,
+    pub(super) body: &'a BodyType,
 }
 
 /// The media types of responses and of complete objects in requests.
 const OBJECT_TYPES: &[&str] = &["application/json", "application/yaml"];
-/// The media types of patches.
+/// The media types of patches. The first is for built-in kinds only.
 const PATCH_TYPES: &[&str] = &[
+    "application/strategic-merge-patch+json",
     "application/json-patch+json",
     "application/merge-patch+json",
-    "application/strategic-merge-patch+json",
+    "application/apply-patch+yaml",
 ];
 
 const LIST_PARAMETERS: &[(&str, &str)] = &[
@@ -49,7 +44,16 @@ const WRITE_PARAMETERS: &[(&str, &str)] =
 const DELETE_PARAMETERS: &[(&str, &str)] =
     &[("dryRun", "string"), ("gracePeriodSeconds", "integer"), ("propagationPolicy", "string")];
 
-impl Operation {
+impl Operation<'_> {
+    /// The HTTP method, in lower case.
+    pub(super) fn method(self) -> &'static str {
+        match self.action {
+            "list" => "get",
+            "deletecollection" => "delete",
+            action => action,
+        }
+    }
+
     pub(super) fn describe(self) -> Value {
         let queries = match self.action {
             "list" => LIST_PARAMETERS,
@@ -59,23 +63,23 @@ impl Operation {
         };
         let parameters: Vec<Value> = queries
             .iter()
+            .chain((self.action == "patch").then_some(&("force", "boolean")))
             .map(|(name, value_type)| json!({"name": name, "in": "query", "schema": {"type": value_type, "uniqueItems": true}}))
             .collect();
         let mut operation = json!({
             "responses": self.responses(),
             "x-kubernetes-action": self.action,
-            "x-kubernetes-group-version-kind": kind(self.body.kind),
+            GROUP_VERSION_KIND: self.body.kind,
         });
         if !parameters.is_empty() {
             operation["parameters"] = parameters.into();
         }
-        let object_schema = reference(self.body.name);
+        let object_schema = self.body.reference();
         let body = match self.action {
             "post" | "put" => Some(content(OBJECT_TYPES, &object_schema)),
+            "patch" if self.row.custom.is_some() => Some(content(&PATCH_TYPES[1..], &reference(PATCH))),
             "patch" => Some(content(PATCH_TYPES, &reference(PATCH))),
-            "delete" | "deletecollection" => {
-                Some(content(OBJECT_TYPES, &reference(components::DELETE_OPTIONS)))
-            }
+            "delete" | "deletecollection" => Some(content(OBJECT_TYPES, &reference(DELETE_OPTIONS))),
             _ => None,
         };
         if let Some(content) = body {
@@ -86,11 +90,9 @@ impl Operation {
 
     fn responses(self) -> Value {
         let schema = match self.action {
-            "list" => {
-                json!({"$ref": format!("#/components/schemas/{PREFIX}{}List", self.body.name)})
-            }
+            "list" => BodyType::new(self.row, &self.row.list_kind()).reference(),
             "deletecollection" | "delete" => reference(components::STATUS),
-            _ => reference(self.body.name),
+            _ => self.body.reference(),
         };
         let code = if self.action == "post" { "201" } else { "200" };
         json!({
