@@ -10,7 +10,7 @@ pub(super) const SUPPORTED: &str = "\
     Lease RuntimeClass FlowSchema PriorityLevelConfiguration \
     SelfSubjectReview TokenReview TokenRequest \
     LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview \
-    Binding Eviction";
+    APIService Binding Eviction";
 
 /// Kinds without effect, and the reason.
 pub(super) const IGNORED: &[(&str, &str)] = &[

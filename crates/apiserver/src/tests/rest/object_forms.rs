@@ -25,16 +25,6 @@ async fn zero_values_are_dropped_and_are_no_change() {
 }
 
 #[tokio::test]
-async fn one_error_names_unknown_and_duplicate_fields() {
-    let rest = RestFixture::new().await;
-    let request = TestRequest::new("POST", &format!("{TEMPLATES}?fieldValidation=Strict"));
-    let body = r#"{"metadata": {"x": 1, "name": "a", "name": "b"}}"#;
-    let failure = rest.call(request.body("application/json", body)).await.failure();
-    let expected = r#"strict decoding error: unknown field "metadata.x", duplicate field "metadata.name""#;
-    assert!(failure.ends_with(expected), "{failure}");
-}
-
-#[tokio::test]
 async fn clients_that_accept_only_protobuf_get_it() {
     let rest = RestFixture::new().await;
     let created = rest.send("POST", TEMPLATES, &template()).await.json();

@@ -147,3 +147,13 @@ fn merges_webhooks_by_name() {
         assert_eq!(merged.get(&["webhooks"]), Some(&expected), "{kind}");
     }
 }
+
+#[test]
+fn zero_values_that_the_server_drops_are_no_change() {
+    let manifest =
+        Object::from_typed(&json!({"apiVersion": "v1", "kind": "Pod", "spec": {"hostPID": false}}));
+    let mut live = with_last_applied(&manifest);
+    assert_eq!(three_way_merge(&manifest, &live), live, "as earlier releases stored it");
+    live.remove(&["spec", "hostPID"]);
+    assert_eq!(three_way_merge(&manifest, &live), live);
+}
