@@ -13,7 +13,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("cel", &["api"]),
     ("apply", &["api", "schema"]),
     ("crd", &["api", "cel", "schema"]),
-    ("admission", &["api", "apply", "cel", "schema"]),
+    ("admission", &["api", "cel", "schema"]),
     ("kinds", &["api", "schema"]),
     ("state", &[]),
     ("scheduler", &["api"]),

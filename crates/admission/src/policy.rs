@@ -1,0 +1,124 @@
+//! [`Policy`]: a ValidatingAdmissionPolicy or a MutatingAdmissionPolicy. They differ only in what they
+//! do with a request that matches.
+
+pub(crate) mod binding;
+pub(crate) mod mutation;
+mod validation;
+pub(crate) mod verdict;
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_cel::{Activation, Environment, Type};
+
+use self::mutation::Mutation;
+use self::validation::{AuditAnnotation, Validation};
+use crate::expression::{Expression, MatchConditions, request_environment};
+use crate::fields::{items, text, top_level};
+use crate::{ExpressionInput, RequestMatcher};
+
+/// A compiled policy.
+#[derive(Debug)]
+pub struct Policy {
+    /// Its name.
+    pub name: String,
+    /// The requests that it can be bound to.
+    pub matcher: RequestMatcher,
+    /// The `apiVersion` and `kind` of its parameters.
+    pub param_kind: Option<(String, String)>,
+    /// Whether a request goes on if an expression or a binding is faulty.
+    pub ignores_failures: bool,
+    /// Whether it runs again if others change the object after it.
+    pub is_reinvoked: bool,
+    /// Its mutations, in their order.
+    pub mutations: Vec<Mutation>,
+    conditions: MatchConditions,
+    variables: Vec<(String, Expression)>,
+    validations: Vec<Validation>,
+    annotations: Vec<AuditAnnotation>,
+}
+
+impl Policy {
+    /// Compiles a policy for objects of any type.
+    #[must_use]
+    pub fn compile(policy: &Object) -> Self {
+        Self::compile_typed(policy, &Type::Dyn, &Type::Dyn)
+    }
+
+    pub(crate) fn compile_typed(policy: &Object, object: &Type, params: &Type) -> Self {
+        let spec = top_level(policy, "spec");
+        let mut environment = request_environment(object);
+        let param_kind = spec.get("paramKind").filter(|kind| kind.is_object());
+        if param_kind.is_some() {
+            environment = environment.with("params", params.clone());
+        }
+        let conditions = MatchConditions::compile(&environment, "spec", spec);
+        if spec["mutations"].is_array() {
+            environment = environment.with_patch_types();
+        }
+        let variables =
+            compile_list(spec, "variables", |path, item| compile_variable(&mut environment, path, item));
+        Self {
+            name: policy.name().to_owned(),
+            matcher: RequestMatcher::new(&spec["matchConstraints"], "resourceRules"),
+            param_kind: param_kind.map(|kind| (text(&kind["apiVersion"]).into(), text(&kind["kind"]).into())),
+            ignores_failures: spec["failurePolicy"] == "Ignore",
+            is_reinvoked: spec["reinvocationPolicy"] == "IfNeeded",
+            mutations: compile_list(spec, "mutations", |path, item| {
+                Mutation::compile(&environment, path, item)
+            }),
+            conditions,
+            variables,
+            validations: compile_list(spec, "validations", |path, item| {
+                Validation::compile(&environment, path, item)
+            }),
+            annotations: compile_list(spec, "auditAnnotations", |path, item| {
+                AuditAnnotation::compile(&environment, path, item)
+            }),
+        }
+    }
+
+    /// Whether its match conditions are true.
+    ///
+    /// # Errors
+    /// Why a condition failed.
+    pub fn conditions_hold(&self, input: ExpressionInput<'_>) -> Result<bool, String> {
+        self.conditions.hold(input)
+    }
+
+    pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        let variables = self.variables.iter().map(|(_, expression)| expression);
+        let validations = self.validations.iter().flat_map(Validation::expressions);
+        let annotations = self.annotations.iter().map(|annotation| &annotation.value);
+        let mutations = self.mutations.iter().map(|mutation| &mutation.expression);
+        self.conditions.0.iter().chain(variables).chain(validations).chain(annotations).chain(mutations)
+    }
+
+    fn activation<'a>(&'a self, input: ExpressionInput<'a>) -> Activation<'a> {
+        let mut activation = input.activation();
+        for (name, expression) in &self.variables {
+            activation.bind_variable(name, expression.program.as_ref().map_err(String::as_str));
+        }
+        activation
+    }
+}
+
+/// Compiles each item of a list in the spec, given its path.
+fn compile_list<T>(spec: &Value, field: &str, mut compile: impl FnMut(&str, &Value) -> T) -> Vec<T> {
+    items(&spec[field])
+        .enumerate()
+        .map(|(index, item)| compile(&format!("spec.{field}[{index}]"), item))
+        .collect()
+}
+
+/// Compiles a variable, and declares it for the expressions that follow.
+fn compile_variable(environment: &mut Environment, path: &str, variable: &Value) -> (String, Expression) {
+    let name = text(&variable["name"]);
+    let expression =
+        Expression::compile(environment, format!("{path}.expression"), &variable["expression"], &[]);
+    let result = expression.program.as_ref().map_or(Type::Dyn, |program| program.result_type().clone());
+    environment.declare_variable(name, result);
+    (name.to_owned(), expression)
+}
+
+#[cfg(test)]
+mod tests;

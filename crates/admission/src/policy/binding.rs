@@ -1,0 +1,80 @@
+//! [`PolicyBinding`]: puts a policy into effect for some requests, with its parameters.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+
+use crate::RequestMatcher;
+use crate::fields::{text, texts, top_level};
+
+/// A compiled binding of a validating or mutating policy.
+#[derive(Debug)]
+pub struct PolicyBinding {
+    /// Its name.
+    pub name: String,
+    /// The name of its policy.
+    pub policy: String,
+    /// Narrows the requests that the policy matches.
+    pub matcher: RequestMatcher,
+    /// Selects the parameters. The policy runs once for each.
+    pub params: Option<ParamReference>,
+    /// The `validationActions`.
+    pub(super) actions: Vec<String>,
+}
+
+/// The `paramRef` of a binding.
+#[derive(Debug)]
+pub struct ParamReference {
+    /// The name of the one parameter, `""` for all that match the selector.
+    pub name: String,
+    /// Selects the parameters by their labels.
+    pub selector: LabelSelector,
+    /// Whether it is a failure if there is no parameter.
+    pub is_required: bool,
+    namespace: String,
+}
+
+impl PolicyBinding {
+    /// Compiles a binding.
+    #[must_use]
+    pub fn compile(binding: &Object) -> Self {
+        let spec = top_level(binding, "spec");
+        Self {
+            name: binding.name().to_owned(),
+            policy: text(&spec["policyName"]).to_owned(),
+            matcher: RequestMatcher::for_binding(&spec["matchResources"]),
+            params: spec.get("paramRef").filter(|reference| reference.is_object()).map(ParamReference::new),
+            actions: texts(&spec["validationActions"]),
+        }
+    }
+}
+
+impl ParamReference {
+    fn new(reference: &Value) -> Self {
+        Self {
+            name: text(&reference["name"]).to_owned(),
+            selector: LabelSelector::from_object(&reference["selector"]),
+            is_required: reference["parameterNotFoundAction"] == "Deny",
+            namespace: text(&reference["namespace"]).to_owned(),
+        }
+    }
+
+    /// The namespace of the parameters for a request in the namespace `requested`.
+    ///
+    /// # Errors
+    /// Why the reference does not fit the scope of the parameters' kind.
+    pub fn resolve_namespace<'a>(
+        &'a self,
+        is_namespaced: bool,
+        requested: &'a str,
+    ) -> Result<&'a str, &'static str> {
+        match (is_namespaced, self.namespace.as_str(), requested) {
+            (false, "", _) => Ok(""),
+            (false, ..) => Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`"),
+            (true, "", "") => {
+                Err("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources")
+            }
+            (true, "", namespace) | (true, namespace, _) => Ok(namespace),
+        }
+    }
+}
