@@ -217,7 +217,8 @@ fn account_user(claims: &TokenClaims) -> User {
     user(&claims.namespace, &claims.account, &claims.account_uid, extra(claims))
 }
 
-fn user(namespace: &str, name: &str, uid: &str, extra: BTreeMap<String, Vec<String>>) -> User {
+/// The user of a ServiceAccount.
+pub(crate) fn user(namespace: &str, name: &str, uid: &str, extra: BTreeMap<String, Vec<String>>) -> User {
     User {
         name: format!("{ACCOUNT_USER_PREFIX}{namespace}:{name}"),
         groups: account_groups(namespace),

@@ -8,7 +8,7 @@
 //!  decode ─► mutating admission ─► defaulting ─► validation ─► quota ─► propose ─► audit
 //! ```
 //!
-//! A write is decided purely, from one applied [`xebec_state::State`], as a transaction with
+//! A write is decided from one applied [`xebec_state::State`], as a transaction with
 //! preconditions. `pipeline/propose.rs` proposes it and decides again if the state changed in
 //! between. A read waits for a barrier and then reads a snapshot.
 

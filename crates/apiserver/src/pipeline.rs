@@ -8,6 +8,7 @@ mod authentication;
 mod authorization;
 pub(crate) mod decode;
 pub(crate) mod defaulting;
+mod dynamic_admission;
 mod flow_control;
 mod mutating_admission;
 mod plugins;
@@ -16,52 +17,29 @@ mod propose;
 pub(crate) mod quota;
 mod validation;
 mod warnings;
+mod write_request;
 
 use std::future::ready;
-use std::sync::Arc;
 
-use jiff::Timestamp;
+use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_kinds::warnings::deprecated_version;
-use xebec_state::State;
 
 pub(crate) use authorization::{Selectors, refused};
+pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use flow_control::FlowControl;
 pub(crate) use propose::WriteDecision;
+pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
-    external_ips, ingress_class, limits, node_restriction, pod_security, pull_secrets, requestor,
-    runtime_class, signer_access, signing_request,
+    external_ips, ingress_class, limits, node_restriction, param_access, pod_security, policy_expressions,
+    pull_secrets, requestor, runtime_class, signer_access, signing_request,
 };
-use crate::{ApiServer, ApiServerSettings, RequestContext, Target, Verb};
-
-/// What the stages share while they decide a write. A write that is decided again gets a new context.
-pub(crate) struct AdmissionContext<'a> {
-    pub(crate) server: &'a ApiServer,
-    pub(crate) ctx: &'a RequestContext,
-    pub(crate) target: &'a Target,
-    pub(crate) state: &'a Arc<State>,
-    pub(crate) now: Timestamp,
-}
-
-impl<'a> AdmissionContext<'a> {
-    pub(crate) fn new(
-        server: &'a ApiServer,
-        ctx: &'a RequestContext,
-        target: &'a Target,
-        state: &'a Arc<State>,
-    ) -> Self {
-        let now = server.settings().clock.now();
-        Self { server, ctx, target, state, now }
-    }
-
-    pub(crate) fn settings(&self) -> &ApiServerSettings {
-        self.server.settings()
-    }
-}
+use crate::object_rules::metadata;
+use crate::{ApiServer, RequestContext, Target, Verb};
 
 /// Runs the stages between decode and propose on an object with complete metadata.
 pub(crate) async fn admit(
@@ -71,22 +49,47 @@ pub(crate) async fn admit(
 ) -> Result<(), ApiError> {
     let without_effect = warnings::find_without_effect(admission, new, old);
     node_restriction::run(admission, new, old)?;
+    mutate(admission, new, old)?;
+    let operation = if old.is_some() { Operation::Update } else { Operation::Create };
+    // For a subresource, the caller has shown the request's own body, such as a Scale.
+    let mut dynamic = if admission.target.subresource.is_empty() {
+        DynamicAdmission::new(admission, operation)
+    } else {
+        None
+    };
+    if let Some(dynamic) = &mut dynamic {
+        dynamic.mutate(new, old, &|new| mutate(admission, new, old)).await?;
+    }
+    validation::run(admission, new, old)?;
+    pod_security::check(admission, new, old)?;
+    external_ips::check(admission, new, old)?;
+    limits::check(admission, new, old)?;
+    param_access::check(admission, new, old)?;
+    policy_expressions::check(admission, new, old)?;
+    if let Some(dynamic) = &mut dynamic {
+        let mut result = new.clone();
+        if let Some(old) = old {
+            metadata::bump_generation(admission, &mut result, old);
+        }
+        dynamic.validate(Some(result), old).await?;
+    }
+    warnings::add(admission, without_effect, new, old);
+    Ok(())
+}
+
+/// The server's own changes to an object. They run again after a webhook or policy has changed it, so
+/// each must be idempotent.
+fn mutate(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) -> Result<(), ApiError> {
     mutating_admission::run(admission, new, old)?;
     runtime_class::apply(admission, new, old)?;
     pull_secrets::copy(admission, new, old)?;
     requestor::record(admission, new, old);
     ingress_class::set_default(admission, new, old)?;
     defaulting::run(admission, new);
-    limits::give_defaults(admission, new, old)?;
-    validation::run(admission, new, old)?;
-    pod_security::check(admission, new, old)?;
-    external_ips::check(admission, new, old)?;
-    limits::check(admission, new, old)?;
-    warnings::add(admission, without_effect, new, old);
-    Ok(())
+    limits::give_defaults(admission, new, old)
 }
 
-/// The same for an update through a subresource, which changes only one part and the metadata.
+/// Like [`admit`], for an update through a subresource, which changes only one part and the metadata.
 pub(crate) async fn admit_subresource(
     admission: &AdmissionContext<'_>,
     new: &mut Object,

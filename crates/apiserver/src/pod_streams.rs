@@ -14,6 +14,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
+use serde_json::json;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
@@ -94,6 +95,9 @@ impl ApiServer {
         input: BoxStream<'static, exec_request::Message>,
     ) -> Result<ProcessOutputStream, ApiError> {
         let pod = self.streaming_pod(ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "exec").await?;
+        let options = json!({"container": start.container, "command": start.command,
+            "stdin": start.stdin, "stdout": true, "stderr": !start.tty, "tty": start.tty});
+        self.admit_stream(ctx, &pod, "exec", "PodExecOptions", options).await?;
         pod::check_not_completed(&pod, "exec into")?;
         if start.command.is_empty() {
             return Err(ApiError::new(
@@ -122,6 +126,9 @@ impl ApiServer {
         input: BoxStream<'static, attach_request::Message>,
     ) -> Result<ProcessOutputStream, ApiError> {
         let pod = self.streaming_pod(ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "attach").await?;
+        let options =
+            json!({"container": start.container, "stdin": start.stdin, "stdout": true, "stderr": true});
+        self.admit_stream(ctx, &pod, "attach", "PodAttachOptions", options).await?;
         pod::check_not_completed(&pod, "attach to")?;
         start.container = pod::container(&pod, &start.container)?;
         start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
@@ -146,6 +153,7 @@ impl ApiServer {
         pod_uid: &str,
     ) -> Result<PodPorts, ApiError> {
         let pod = self.streaming_pod(ctx, pod::STREAM_VERB, namespace, name, "portforward").await?;
+        self.admit_stream(ctx, &pod, "portforward", "PodPortForwardOptions", json!({})).await?;
         pod::uid(&pod, pod_uid)?;
         if xebec_api::pod::phase(&pod) != "Running" {
             let phase = xebec_api::pod::phase(&pod);

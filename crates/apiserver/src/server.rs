@@ -14,7 +14,7 @@ use crate::compiled::Compiled;
 use crate::metrics::{NodeUsage, UsageCache};
 use crate::monitoring::ServerMetrics;
 use crate::pagination::history::RevisionHistory;
-use crate::pipeline::FlowControl;
+use crate::pipeline::{AdmissionRegistry, FlowControl};
 use crate::pod_streams::NodeDialer;
 use crate::watch_hub::WatchHub;
 use crate::{ApiServerSettings, Store};
@@ -24,6 +24,7 @@ pub struct ApiServer {
     store: Arc<dyn Store>,
     settings: ApiServerSettings,
     kinds: Compiled<KindRegistry>,
+    admission: AdmissionRegistry,
     authorizer: Authorizer,
     flow: FlowControl,
     history: RevisionHistory,
@@ -57,6 +58,7 @@ impl ApiServer {
             store,
             settings,
             kinds: Compiled::default(),
+            admission: AdmissionRegistry::default(),
             authorizer,
             flow,
             history,
@@ -102,6 +104,10 @@ impl ApiServer {
     /// together.
     pub(crate) fn started_at(&self) -> Instant {
         self.started_at
+    }
+
+    pub(crate) fn admission_registry(&self) -> &AdmissionRegistry {
+        &self.admission
     }
 
     pub(crate) fn flow(&self) -> &FlowControl {

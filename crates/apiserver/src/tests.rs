@@ -1,6 +1,7 @@
 //! The server on an in-memory store, with a fixed clock and sequential ids.
 
 mod account_secrets;
+mod admission;
 mod allocation;
 mod call_gate;
 mod cluster_policy;

@@ -31,6 +31,7 @@ use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
 use crate::{ApiServer, Target};
 
+pub(crate) use patch::operations as json_patch_operations;
 pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
 
 /// The stored object of a target.

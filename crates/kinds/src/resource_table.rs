@@ -145,6 +145,22 @@ static TABLE: SharedRows = LazyLock::new(|| {
         },
         row!(discovery::v1::EndpointSlice, "endpointslice", [], NAMESPACED, [], EndpointSlice),
         row!(
+            admissionregistration::v1::MutatingAdmissionPolicy,
+            "mutatingadmissionpolicy",
+            [],
+            CLUSTER,
+            [],
+            MutatingAdmissionPolicy
+        ),
+        row!(
+            admissionregistration::v1::MutatingAdmissionPolicyBinding,
+            "mutatingadmissionpolicybinding",
+            [],
+            CLUSTER,
+            [],
+            MutatingAdmissionPolicyBinding
+        ),
+        row!(
             admissionregistration::v1::MutatingWebhookConfiguration,
             "mutatingwebhookconfiguration",
             [],

@@ -53,8 +53,8 @@ mod volume_source;
 mod webhook_client;
 
 pub(crate) use admission_registration::{
-    MutatingWebhookConfiguration, ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding,
-    ValidatingWebhookConfiguration,
+    MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, MutatingWebhookConfiguration,
+    ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration,
 };
 pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;

@@ -97,6 +97,14 @@ pub(crate) fn on_update(admission: &AdmissionContext<'_>, new: &mut Object, old:
     }
 }
 
+/// Restores the fields that a webhook or policy cannot change.
+pub(crate) fn on_mutation(admission: &AdmissionContext<'_>, mutated: &mut Object, before: &Object) {
+    on_update(admission, mutated, before);
+    for field in ["resourceVersion", "managedFields"] {
+        copy(mutated, before, &["metadata", field]);
+    }
+}
+
 /// The stored object with one part replaced, for the update of a subresource.
 pub(crate) fn with_part(old: &Object, new: &Object, part: &[&str]) -> Object {
     let mut merged = old.clone();

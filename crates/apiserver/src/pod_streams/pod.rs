@@ -33,6 +33,18 @@ impl ApiServer {
         self.get(&RequestContext::internal("streams"), &target.subresource("")).await
     }
 
+    /// Asks webhooks and policies about a stream, whose options are of the kind `kind`.
+    pub(super) async fn admit_stream(
+        &self,
+        ctx: &RequestContext,
+        pod: &Object,
+        subresource: &str,
+        kind: &str,
+        options: Value,
+    ) -> Result<(), ApiError> {
+        self.admit_connect(ctx, &Target::from_object(pod)?.subresource(subresource), kind, options).await
+    }
+
     /// Checks whether a stream could be opened, without opening it.
     ///
     /// # Errors

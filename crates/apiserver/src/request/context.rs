@@ -75,6 +75,8 @@ pub struct RequestContext {
     /// The leader's term, set by the leader's own loops. Such writes are never forwarded and fail after
     /// the term has ended.
     pub fence: Option<u64>,
+    /// Whether a master makes the request for its own needs. Webhooks and policies do not see it.
+    pub is_internal: bool,
     /// The owner of the fields that a write changes.
     pub field_manager: String,
     /// Validates the request without writing anything.
@@ -133,6 +135,7 @@ impl RequestContext {
             audit_id,
             audit: AuditTrail::default(),
             fence: None,
+            is_internal: false,
             field_manager,
             dry_run: false,
             field_validation: FieldValidation::default(),
@@ -143,7 +146,7 @@ impl RequestContext {
     /// The context of a leader's loop, such as `deployment-controller`, in its term.
     #[must_use]
     pub fn system(component: &str, term: u64) -> Self {
-        Self { fence: Some(term), ..Self::internal(component) }
+        Self { fence: Some(term), is_internal: false, ..Self::internal(component) }
     }
 
     /// The context of this master itself, at bootstrap or when it registers something. It has all
@@ -157,6 +160,7 @@ impl RequestContext {
         };
         let mut context = Self::new(user, format!("xebec:{component}"));
         context.field_manager = component.to_owned();
+        context.is_internal = true;
         context
     }
 

@@ -13,6 +13,8 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::header::{ACCEPT_ENCODING, HOST, LOCATION};
 use http::{HeaderName, Method, StatusCode};
+use percent_encoding::percent_decode_str;
+use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::{Object, list};
 
@@ -86,7 +88,17 @@ async fn authorized_object<'a>(
         .check_access(ctx, &AccessRequest::new(verb, "", &resource, &target.namespace, &target.name))
         .await?;
     let address = ProxyAddress::parse(&target.name)?;
-    let object = Target { name: address.name.to_owned(), ..target.clone() }.subresource("");
+    let target = Target { name: address.name.to_owned(), ..target.clone() };
+    let kind = format!("{}ProxyOptions", target.row.kind());
+    server
+        .admit_connect(
+            ctx,
+            &target,
+            &kind,
+            json!({"path": percent_decode_str(&path.rest).decode_utf8_lossy()}),
+        )
+        .await?;
+    let object = target.subresource("");
     Ok((address, server.get(&RequestContext::internal("proxy"), &object).await?))
 }
 

@@ -47,11 +47,27 @@ fn selector() -> Value {
     json!({"matchLabels": {"app": "a"}})
 }
 
+fn pod_rules() -> Value {
+    let rule = json!({"operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]});
+    json!({"resourceRules": [rule]})
+}
+
 fn body(row: &Resource) -> Value {
     let role_ref = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"});
     let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
     match row.kind() {
         "Pod" => json!({"spec": pod_spec("Always")}),
+        "ValidatingAdmissionPolicy" => {
+            json!({"spec": {"matchConstraints": pod_rules(), "validations": [{"expression": "true"}]}})
+        }
+        "MutatingAdmissionPolicy" => {
+            json!({"spec": {"matchConstraints": pod_rules(), "reinvocationPolicy": "Never",
+            "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": "[]"}}]}})
+        }
+        "ValidatingAdmissionPolicyBinding" => {
+            json!({"spec": {"policyName": "p", "validationActions": ["Deny"]}})
+        }
+        "MutatingAdmissionPolicyBinding" => json!({"spec": {"policyName": "p"}}),
         "PodTemplate" => json!({"template": template("Always")}),
         "Deployment" | "ReplicaSet" | "DaemonSet" => {
             json!({"spec": {"selector": selector(), "template": template("Always")}})

@@ -13,7 +13,7 @@ use crate::object_rules::depth;
 use crate::object_rules::managed_fields::{FieldOwners, WrittenKind};
 use crate::object_rules::metadata::NewIdentity;
 use crate::pipeline::decode::{self, BodyKind};
-use crate::pipeline::{AdmissionContext, Selectors, WriteDecision};
+use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, WriteRequest};
 use crate::request::option_parsing;
 use crate::{ApiServer, RequestContext, Target, Verb};
 
@@ -60,9 +60,8 @@ impl ApiServer {
         let configuration = read_configuration(target, body)?;
         let identity = NewIdentity::generate(&*self.settings().ids, &configuration);
         let request = &ApplyRequest { target, configuration, scope, force, identity };
-        let stored = &target.stored();
-        let decide =
-            |state| async move { request.decide(&AdmissionContext::new(self, ctx, stored, &state)).await };
+        let write = &WriteRequest::new(self, ctx, target);
+        let decide = |state| async move { request.decide(&write.on(&state)).await };
         let applied = self.commit(ctx, decide).await?;
         Ok(AppliedObject { object: stored_form::decode(target, applied.object), ..applied })
     }

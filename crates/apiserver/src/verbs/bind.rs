@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures::future::join_all;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
@@ -15,7 +16,7 @@ use xebec_kinds::resource_table;
 use xebec_state::{Key, Precondition, State, Transaction};
 
 use super::{read, revision};
-use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, audit};
+use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, WriteRequest, audit};
 use crate::store::codec;
 use crate::{ApiServer, Binding, RequestContext, Target, Verb};
 
@@ -30,6 +31,12 @@ impl ApiServer {
         let mut outcomes = Vec::with_capacity(bindings.len());
         for batch in bindings.chunks(BATCH_SIZE) {
             let (probe, _) = pod_target(&batch[0]);
+            if self.has_dynamic_admission(&probe) {
+                let creates: Vec<_> =
+                    batch.iter().map(|binding| Box::pin(self.bind_one(ctx, binding))).collect();
+                outcomes.extend(join_all(creates).await);
+                continue;
+            }
             let handler = self.commit_bindings(ctx, batch);
             match self.run(ctx, Verb::Create, &probe, Selectors::default(), handler).await {
                 Ok(batch) => outcomes.extend(batch),
@@ -37,6 +44,13 @@ impl ApiServer {
             }
         }
         outcomes
+    }
+
+    /// Binds a pod as another scheduler would, so that webhooks and policies see its Binding.
+    async fn bind_one(&self, ctx: &RequestContext, binding: &Binding) -> BindResult {
+        let body =
+            json!({"metadata": {"uid": binding.uid}, "target": {"kind": "Node", "name": binding.node}});
+        self.create(ctx, &pod_target(binding).0, Object::from_typed(&body)).await.map(drop)
     }
 
     /// Creates a binding through the subresource `binding`.
@@ -98,8 +112,8 @@ impl ApiServer {
         let mut outcomes = Vec::with_capacity(bindings.len());
         for binding in bindings {
             let (target, node) = pod_target(binding);
-            let admission = AdmissionContext::new(self, ctx, &target, state);
-            let outcome = bind(&admission, binding, &node).map(|(pod, at)| {
+            let write = WriteRequest::new(self, ctx, &target);
+            let outcome = bind(&write.on(state), binding, &node).map(|(pod, at)| {
                 nodes.insert(&binding.node, node);
                 transaction.preconditions.push(Precondition::AtRevision(target.key(), at));
                 transaction.operations.push(codec::put(target.key(), &pod));

@@ -3,6 +3,7 @@
 use std::future::ready;
 use std::sync::Arc;
 
+use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
@@ -11,7 +12,7 @@ use xebec_state::{Precondition, State};
 use super::{allocate, method_not_allowed, require_active_namespace, store_object, stored_form};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata::{self, NewIdentity};
-use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, decode};
+use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, WriteRequest, decode};
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
@@ -42,7 +43,11 @@ impl ApiServer {
         };
         let handler = move |mut object: Object| async move {
             ctx.audit.record_request_object(&object);
-            check_subresource_body(ctx, target, &mut object)?;
+            if resource_table::subresource_kind(&target.subresource).is_some() {
+                let check = |body: &mut Object| check_subresource_body(ctx, target, body);
+                check(&mut object)?;
+                self.admit_unstored(ctx, target, Operation::Create, &mut object, &check).await?;
+            }
             match target.subresource.as_str() {
                 "" if resource_table::is_review(&target.row) => self.review(ctx, target, object).await,
                 "" => self.create_object(ctx, target, object).await,
@@ -64,11 +69,12 @@ impl ApiServer {
     ) -> Result<Object, ApiError> {
         decode::run(ctx, &mut object, requested, decode::BodyKind::Whole)?;
         let object = &stored_form::encode(requested, object, None)?;
-        let target = &Target { name: object.name().to_owned(), ..requested.stored() };
+        let target = &Target { name: object.name().to_owned(), ..requested.clone() };
         let identity = &NewIdentity::generate(&*self.settings().ids, object);
+        let write = &WriteRequest::new(self, ctx, target);
         let created = self.commit(ctx, |state| async move {
             let state = &state;
-            let admission = AdmissionContext::new(self, ctx, target, state);
+            let admission = write.on(state);
             decide(&admission, object.clone(), identity, FieldOwners::Compared).await
         });
         created.await.map(|created| stored_form::decode(requested, created))
@@ -117,12 +123,13 @@ fn check_name_is_free(state: &Arc<State>, target: &Target) -> Result<(), ApiErro
 
 impl ApiServer {
     /// Creates an object unless its name is taken. A master does this at bootstrap with
-    /// [`crate::system_objects::all`].
+    /// [`crate::system_objects::all`], so no webhook or policy is asked.
     ///
     /// # Errors
     /// [`ApiError`], but never `AlreadyExists`.
     pub async fn apply_missing(&self, ctx: &RequestContext, object: Object) -> Result<(), ApiError> {
         let target = Target::from_object(&object)?;
+        let ctx = &RequestContext { is_internal: true, ..ctx.clone() };
         match self.create(ctx, &target, object).await {
             Err(error) if error.reason != Reason::AlreadyExists => Err(error),
             _ => Ok(()),

@@ -17,7 +17,7 @@ use xebec_state::{Operation, Precondition, Transaction};
 use super::{allocate, method_not_allowed, read_converted, revision, store_object, stored_form};
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
-use crate::pipeline::{AdmissionContext, Selectors, WriteDecision};
+use crate::pipeline::{AdmissionContext, DynamicAdmission, Selectors, WriteDecision, WriteRequest};
 use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb};
 
 const FOREGROUND: &str = "foregroundDeletion";
@@ -67,12 +67,16 @@ impl ApiServer {
         if !target.subresource.is_empty() {
             return Err(method_not_allowed(target, "delete"));
         }
-        let stored = &target.stored();
+        let write = &WriteRequest::new(self, ctx, target);
         let deleted = self.commit(ctx, |state| async move {
             let state = &state;
-            let admission = AdmissionContext::new(self, ctx, stored, state);
-            let old = read_converted(self, state, stored).await?;
-            decide(&admission, &old, options).await
+            let admission = write.on(state);
+            let old = read_converted(self, state, admission.target).await?;
+            let decision = decide(&admission, &old, options).await?;
+            if let Some(mut dynamic) = DynamicAdmission::new(&admission, xebec_admission::Operation::Delete) {
+                dynamic.admit_delete(&old, options).await?;
+            }
+            Ok(decision)
         });
         deleted.await.map(|deleted| stored_form::decode(target, deleted))
     }

@@ -12,7 +12,7 @@ use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read, revision};
-use crate::pipeline::AdmissionContext;
+use crate::pipeline::WriteRequest;
 use crate::request::option_parsing;
 use crate::store::codec;
 use crate::{ApiServer, DeleteOptions, RequestContext, Target};
@@ -30,9 +30,10 @@ impl ApiServer {
         let (options, is_dry_run) = delete_options(eviction)?;
         let ctx = &RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
         let (pod, options) = (&target.clone().subresource(""), &options);
+        let write = &WriteRequest::new(self, ctx, pod);
         self.commit(ctx, |state| async move {
             let state = &state;
-            let admission = AdmissionContext::new(self, ctx, pod, state);
+            let admission = write.on(state);
             let old = read(state, pod)?;
             let updated_budget = update_budget(state, &old)?;
             let mut decision = delete::decide(&admission, &old, options).await?;

@@ -3,7 +3,7 @@
 //!
 //! A patch with `metadata.resourceVersion` applies to that version only.
 
-mod operations;
+pub(crate) mod operations;
 
 use std::borrow::Borrow;
 use std::future::ready;
@@ -16,7 +16,7 @@ use xebec_schema::{schema_table, strategic_merge};
 use super::{read_converted, scale, stored_form, update};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::pipeline::decode::BodyKind;
-use crate::pipeline::{AdmissionContext, Selectors};
+use crate::pipeline::{Selectors, WriteRequest};
 use crate::{ApiServer, Patch, RequestContext, Target, Verb};
 
 const NO_STRATEGIC_MERGE: &str = "this kind supports only merge and JSON patches, and server-side apply";
@@ -49,11 +49,12 @@ impl ApiServer {
         };
         let handler = move |patch: P| async move {
             ctx.audit.record_patch(patch.borrow());
-            let (stored, patch) = (&target.stored(), patch.borrow());
+            let patch = patch.borrow();
+            let write = &WriteRequest::new(self, ctx, target);
             let patched = self.commit(ctx, |state| async move {
                 let state = &state;
-                let admission = AdmissionContext::new(self, ctx, stored, state);
-                let old = read_converted(self, state, stored).await?;
+                let admission = write.on(state);
+                let old = read_converted(self, state, admission.target).await?;
                 let base = match target.subresource.as_str() {
                     "scale" => scale::from_object(&target.row, &old),
                     _ => stored_form::decode(target, old.clone()),

@@ -13,7 +13,9 @@ use super::{
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata;
 use crate::pipeline::decode::BodyKind;
-use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, decode};
+use crate::pipeline::{
+    self, AdmissionContext, DynamicAdmission, Selectors, WriteDecision, WriteRequest, decode,
+};
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
@@ -46,11 +48,12 @@ impl ApiServer {
         let handler = move |mut object: Object| async move {
             ctx.audit.record_request_object(&object);
             check_body(ctx, &mut object, target, BodyKind::Whole)?;
-            let (stored, object) = (&target.stored(), &object);
+            let object = &object;
+            let write = &WriteRequest::new(self, ctx, target);
             let updated = self.commit(ctx, |state| async move {
                 let state = &state;
-                let admission = AdmissionContext::new(self, ctx, stored, state);
-                let old = read_converted(self, state, stored).await?;
+                let admission = write.on(state);
+                let old = read_converted(self, state, admission.target).await?;
                 let request = stored_form::encode(target, object.clone(), Some(&old))?;
                 decide(&admission, request, &old, FieldOwners::Compared).await
             });
@@ -77,11 +80,12 @@ pub(super) fn check_body(
 /// Decides the transaction that replaces the stored object `old` by `request`.
 pub(super) async fn decide(
     admission: &AdmissionContext<'_>,
-    request: Object,
+    mut request: Object,
     old: &Object,
     owners: FieldOwners,
 ) -> Result<WriteDecision<Object>, ApiError> {
     metadata::check_preconditions(admission, &request, old)?;
+    let dynamic = mutate_subresource(admission, &mut request, old).await?;
     let part = |path: &[&str]| subresource::merge(&admission.target.row, old, &request, path);
     let mut new = match admission.target.subresource.as_str() {
         "status" => part(&["status"]),
@@ -104,6 +108,10 @@ pub(super) async fn decide(
         pipeline::admit_subresource(admission, &mut new, old).await?;
         subresource::default_status(&admission.target.row, &mut new);
         owners.record(admission, &mut new, Some(old)).await;
+    }
+    if let Some(mut dynamic) = dynamic {
+        let (new, old) = (response(admission, new.clone()), response(admission, old.clone()));
+        dynamic.validate(Some(new), Some(&old)).await?;
     }
     let extra = if whole { allocate(admission, Some(old), Some(&mut new))? } else { Default::default() };
     new.set(&["metadata", "resourceVersion"], old.resource_version());
@@ -130,6 +138,24 @@ pub(super) async fn decide(
         decision.finish = Box::new(move |revisions| scale::from_object(&row, &inner(revisions)));
     }
     Ok(decision)
+}
+
+/// Lets webhooks and policies change the body of a write to a subresource, and returns them for
+/// validating the result.
+async fn mutate_subresource<'a>(
+    admission: &AdmissionContext<'a>,
+    request: &mut Object,
+    old: &Object,
+) -> Result<Option<Box<DynamicAdmission<'a>>>, ApiError> {
+    if admission.target.subresource.is_empty() {
+        return Ok(None);
+    }
+    let mut dynamic = DynamicAdmission::new(admission, xebec_admission::Operation::Update);
+    if let Some(dynamic) = &mut dynamic {
+        let check = |body: &mut Object| check_body(admission.ctx, body, admission.target, BodyKind::Whole);
+        dynamic.mutate(request, Some(&response(admission, old.clone())), &check).await?;
+    }
+    Ok(dynamic)
 }
 
 /// The object as the target shows it.

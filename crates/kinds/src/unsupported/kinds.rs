@@ -8,6 +8,8 @@ pub(super) const SUPPORTED: &str = "\
     Ingress IngressClass EndpointSlice PodDisruptionBudget \
     ClusterRole ClusterRoleBinding Role RoleBinding \
     Lease RuntimeClass FlowSchema PriorityLevelConfiguration \
+    MutatingWebhookConfiguration MutatingAdmissionPolicy MutatingAdmissionPolicyBinding \
+    ValidatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding \
     SelfSubjectReview TokenReview TokenRequest \
     LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview \
     APIService Binding Eviction";
@@ -18,8 +20,6 @@ pub(super) const IGNORED: &[(&str, &str)] = &[
     ("StatefulSet Job", "no pods are created from it"),
     ("CronJob", "no Jobs are created from it"),
     ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
-    ("MutatingWebhookConfiguration ValidatingWebhookConfiguration", "its webhooks are not called"),
-    ("ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding", "requests are not validated against it"),
     ("PersistentVolumeClaim", "it gets no volume, and pods that mount it wait"),
     ("PersistentVolume", "no claim is bound to it"),
     ("StorageClass VolumeAttributesClass", "no volumes are provisioned"),

@@ -105,3 +105,21 @@ async fn refusals_say_why() {
     let failure = rest.call(stranger).await.failure();
     assert!(failure.contains("User \"eve\" cannot create resource \"pods/proxy\""), "{failure}");
 }
+
+#[tokio::test]
+async fn a_policy_can_deny_a_proxied_path() {
+    let ((rest, _), proxy) = (web_cluster().await, format!("{NAMESPACE}/services/web:main/proxy"));
+    let rule = json!({"operations": ["CONNECT"], "apiGroups": [""], "apiVersions": ["v1"],
+        "resources": ["services/proxy"], "resourceNames": ["web"]});
+    let policy = json!({"matchConstraints": {"resourceRules": [rule]},
+        "validations": [{"expression": "object.kind == 'ServiceProxyOptions' && object.path != '/admin'"}]});
+    let binding = json!({"policyName": "p", "validationActions": ["Deny"]});
+    for (plural, spec) in
+        [("validatingadmissionpolicies", policy), ("validatingadmissionpolicybindings", binding)]
+    {
+        rest.api.create(plural, object(json!({"metadata": {"name": "p"}, "spec": spec}))).await;
+    }
+    for (path, code) in [("page", 200), ("admin", 422), ("%61dmin", 422)] {
+        assert_eq!(rest.get(&format!("{proxy}/{path}")).await.code, code, "{path}");
+    }
+}

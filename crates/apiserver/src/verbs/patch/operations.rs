@@ -21,7 +21,22 @@ const MAX_MOVED_BYTES: usize = 32 << 20;
 /// # Errors
 /// `BadRequest` for an invalid patch or one that nests too deeply, `RequestEntityTooLarge` over the
 /// limits, and `Invalid` if an operation does not apply to the document.
-pub(super) fn apply(document: &mut Value, patch: &Value) -> Result<(), ApiError> {
+pub(crate) fn apply(document: &mut Value, patch: &Value) -> Result<(), ApiError> {
+    apply_until_failure(document, patch)?.map_or(Ok(()), |failure| Err(rejected(&failure)))
+}
+
+/// The patched document, or the original one if a `test` fails. Policies make patches conditional this way.
+pub(crate) fn apply_if_tests_pass(document: &Value, patch: &Value) -> Result<Value, ApiError> {
+    let mut patched = document.clone();
+    match apply_until_failure(&mut patched, patch)? {
+        None => Ok(patched),
+        Some(failure) if patch[failure.operation]["op"] == "test" => Ok(document.clone()),
+        Some(failure) => Err(rejected(&failure)),
+    }
+}
+
+/// Returns the failure of the first operation that does not apply.
+fn apply_until_failure(document: &mut Value, patch: &Value) -> Result<Option<PatchError>, ApiError> {
     let count = patch.as_array().map_or(0, Vec::len);
     if count > MAX_OPERATIONS {
         let message =
@@ -37,10 +52,23 @@ pub(super) fn apply(document: &mut Value, patch: &Value) -> Result<(), ApiError>
         if nests_too_deep(document, operation) {
             return Err(depth::too_deep());
         }
-        json_patch::patch_unsafe(document, std::slice::from_ref(operation))
-            .map_err(|error| rejected(number, error))?;
+        create_replaced_field(document, operation);
+        if let Err(mut failure) = json_patch::patch_unsafe(document, std::slice::from_ref(operation)) {
+            failure.operation = number;
+            return Ok(Some(failure));
+        }
     }
-    Ok(())
+    Ok(None)
+}
+
+/// Unlike the RFC, Kubernetes lets `replace` set a missing field, and webhooks rely on that.
+fn create_replaced_field(document: &mut Value, operation: &PatchOperation) {
+    if let PatchOperation::Replace(replace) = operation
+        && let Some((parent, field)) = replace.path.split_back()
+        && let Some(Value::Object(map)) = document.pointer_mut(parent.as_str())
+    {
+        map.entry(field.decoded()).or_insert(Value::Null);
+    }
 }
 
 /// The value that an operation adds to the document, and its path.
@@ -108,8 +136,7 @@ fn too_large_error() -> ApiError {
     ApiError::new(Reason::RequestEntityTooLarge, message)
 }
 
-fn rejected(number: usize, mut error: PatchError) -> ApiError {
-    error.operation = number;
+fn rejected(error: &PatchError) -> ApiError {
     ApiError::new(Reason::Invalid, format!("the server rejected the JSON patch: {error}"))
 }
 
@@ -120,6 +147,14 @@ mod tests {
 
     fn patched(mut document: Value, patch: Value) -> Result<Value, String> {
         apply(&mut document, &patch).map(|()| document).map_err(|error| error.message)
+    }
+
+    #[test]
+    fn replace_sets_a_missing_field_but_creates_no_parent() {
+        let replace = |path: &str| {
+            apply_if_tests_pass(&json!({}), &json!([{"op": "replace", "path": path, "value": 1}])).ok()
+        };
+        assert_eq!([replace("/a~1b"), replace("/a/b")], [Some(json!({"a/b": 1})), None]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Validation of each kind, one file each, by the complete output.
 
+mod admission_registration;
 mod config_data;
 mod container_restart;
 mod custom_resource_definition;

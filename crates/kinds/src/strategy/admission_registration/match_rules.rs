@@ -1,0 +1,100 @@
+//! Validates the fields that select requests: rules, selectors and the names of match conditions.
+
+use std::collections::BTreeSet;
+
+use xebec_api::error::FieldError;
+use xebec_api::name;
+
+use crate::field_ref::FieldRef;
+use crate::strategy::pod_template::validate_label_selector;
+
+pub(super) const ALL_OPERATIONS: &[&str] = &["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
+/// A delete has no object that a policy could change.
+pub(super) const MUTATING_OPERATIONS: &[&str] = &["*", "CONNECT", "CREATE", "UPDATE"];
+
+const MAX_MATCH_CONDITIONS: usize = 64;
+
+/// Validates the `matchConstraints` of a policy or the `matchResources` of a binding.
+pub(super) fn validate_match_resources(
+    resources: &FieldRef<'_>,
+    operations: &[&str],
+    errors: &mut Vec<FieldError>,
+) {
+    validate_selectors(resources, errors);
+    for (field, operations) in [("resourceRules", operations), ("excludeResourceRules", ALL_OPERATIONS)] {
+        for rule in resources.items(field) {
+            let names = rule.items("resourceNames");
+            names.iter().for_each(|name| name.validate(name::path_segment, errors));
+            validate_unique(names, errors);
+            validate_rule(&rule, operations, errors);
+        }
+    }
+}
+
+pub(super) fn validate_selectors(parent: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    parent.key("matchPolicy").validate_one_of(&["Equivalent", "Exact"], errors);
+    validate_label_selector(&parent.key("namespaceSelector"), errors);
+    validate_label_selector(&parent.key("objectSelector"), errors);
+}
+
+pub(super) fn validate_rule(rule: &FieldRef<'_>, operations: &[&str], errors: &mut Vec<FieldError>) {
+    for (field, wildcard, noun) in [
+        ("operations", "*", "operations"),
+        ("apiGroups", "*", "API groups"),
+        ("apiVersions", "*", "API versions"),
+        ("resources", "*/*", "resources"),
+    ] {
+        let (list, items) = (rule.key(field), rule.items(field));
+        if items.is_empty() {
+            errors.push(list.required(""));
+        } else if items.len() > 1 && items.iter().any(|item| item.text() == wildcard) {
+            errors.push(list.invalid(&format!("if '{wildcard}' is present, must not specify other {noun}")));
+        }
+    }
+    rule.items("operations").iter().for_each(|operation| operation.require_one_of(operations, errors));
+    let names = rule.items("apiVersions").into_iter().chain(rule.items("resources"));
+    errors.extend(names.filter(FieldRef::is_empty).map(|name| name.required("")));
+    validate_overlaps(&rule.key("resources"), errors);
+    rule.key("scope").validate_one_of(&["*", "Cluster", "Namespaced"], errors);
+}
+
+/// Rejects a resource that an earlier wildcard covers.
+fn validate_overlaps(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let mut earlier = BTreeSet::new();
+    for item in resources.elements() {
+        let text = item.text();
+        let wildcards = match text.split_once('/') {
+            Some((resource, subresource)) => vec![format!("{resource}/*"), format!("*/{subresource}")],
+            None if text == "*" => Vec::new(),
+            None => vec!["*".to_owned()],
+        };
+        if let Some(wildcard) = wildcards.iter().find(|wildcard| earlier.contains(wildcard.as_str())) {
+            errors.push(item.invalid(&format!("if '{wildcard}' is present, must not specify {text}")));
+        }
+        earlier.insert(text);
+    }
+}
+
+pub(super) fn validate_match_conditions(parent: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_max_items(&parent.key("matchConditions"), MAX_MATCH_CONDITIONS, errors);
+    let conditions = parent.items("matchConditions");
+    conditions.iter().for_each(|condition| condition.key("name").require(name::qualified, errors));
+    validate_unique(conditions.iter().map(|condition| condition.key("name")), errors);
+}
+
+pub(super) fn validate_max_items(list: &FieldRef<'_>, max: usize, errors: &mut Vec<FieldError>) {
+    let count = list.value.as_array().map_or(0, Vec::len);
+    if count > max {
+        let message = format!("Too many: {count}: must have at most {max} items");
+        errors.push(FieldError::new("FieldValueTooMany", list.path.clone(), message));
+    }
+}
+
+pub(super) fn validate_unique<'a>(
+    names: impl IntoIterator<Item = FieldRef<'a>>,
+    errors: &mut Vec<FieldError>,
+) {
+    let mut seen = BTreeSet::new();
+    let repeated = names.into_iter().filter(|name| !name.is_empty() && !seen.insert(name.text()));
+    errors.extend(repeated.map(|name| name.duplicate()));
+}

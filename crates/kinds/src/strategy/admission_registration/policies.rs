@@ -1,0 +1,123 @@
+//! Validates admission policies.
+
+use xebec_api::error::FieldError;
+use xebec_api::name::{self, RuleResult};
+use xebec_api::object::Object;
+
+use super::match_rules::{
+    ALL_OPERATIONS, MUTATING_OPERATIONS, validate_match_conditions, validate_match_resources,
+    validate_max_items, validate_unique,
+};
+use super::{FAILURE_POLICIES, REINVOCATION_POLICIES};
+use crate::field_ref::FieldRef;
+
+const MAX_AUDIT_ANNOTATIONS: usize = 20;
+const MAX_VALUE_EXPRESSION_BYTES: usize = 5 * 1024;
+const RESERVED_WORDS: &str = "true false null in as break const continue else for function if import let \
+    loop package namespace return var void while";
+
+pub(super) fn validate_validating(policy: &Object) -> Vec<FieldError> {
+    let spec = FieldRef::field(policy, "spec");
+    let mut errors = validate_shared_fields(&spec, ALL_OPERATIONS);
+    let (validations, annotations) = (spec.key("validations"), spec.key("auditAnnotations"));
+    if validations.is_empty() && annotations.is_empty() {
+        errors.push(validations.required("validations or auditAnnotations must contain at least one item"));
+    }
+    for validation in validations.elements() {
+        validation.key("message").validate_unless_empty(single_line, &mut errors);
+        let reasons = ["Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized"];
+        validation.key("reason").validate_one_of(&reasons, &mut errors);
+    }
+    validate_audit_annotations(policy.name(), &annotations, &mut errors);
+    errors
+}
+
+pub(super) fn validate_mutating(policy: &Object) -> Vec<FieldError> {
+    let spec = FieldRef::field(policy, "spec");
+    let mut errors = validate_shared_fields(&spec, MUTATING_OPERATIONS);
+    let mutations = spec.key("mutations");
+    if mutations.is_empty() {
+        errors.push(mutations.required("mutations must contain at least one item"));
+    }
+    mutations.elements().iter().for_each(|mutation| validate_mutation(mutation, &mut errors));
+    spec.key("reinvocationPolicy").require_one_of(REINVOCATION_POLICIES, &mut errors);
+    errors
+}
+
+fn validate_shared_fields(spec: &FieldRef<'_>, operations: &[&str]) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    spec.key("failurePolicy").validate_one_of(FAILURE_POLICIES, &mut errors);
+    let param_kind = spec.key("paramKind");
+    if param_kind.is_set() {
+        param_kind.key("apiVersion").require(api_version, &mut errors);
+        param_kind.key("kind").require(kind_name, &mut errors);
+    }
+    let constraints = spec.key("matchConstraints");
+    if constraints.key("resourceRules").is_empty() {
+        errors.push(constraints.key("resourceRules").required(""));
+    }
+    validate_match_resources(&constraints, operations, &mut errors);
+    validate_match_conditions(spec, &mut errors);
+    let variables = spec.items("variables");
+    variables.iter().for_each(|variable| variable.key("name").require(identifier, &mut errors));
+    errors
+}
+
+fn validate_audit_annotations(policy: &str, list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_max_items(list, MAX_AUDIT_ANNOTATIONS, errors);
+    let annotations = list.elements();
+    for annotation in &annotations {
+        let (key, value) = (annotation.key("key"), annotation.key("valueExpression"));
+        let problem = name::qualified(&format!("{policy}/{}", key.text())).err();
+        errors.extend(problem.map(|detail| key.invalid(&detail)));
+        if value.text().trim().len() > MAX_VALUE_EXPRESSION_BYTES {
+            errors.push(value.too_long(MAX_VALUE_EXPRESSION_BYTES));
+        }
+    }
+    validate_unique(annotations.iter().map(|annotation| annotation.key("key")), errors);
+}
+
+fn validate_mutation(mutation: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let patch_type = mutation.text_of("patchType");
+    let (own, other) = match patch_type {
+        "ApplyConfiguration" => (mutation.key("applyConfiguration"), mutation.key("jsonPatch")),
+        "JSONPatch" => (mutation.key("jsonPatch"), mutation.key("applyConfiguration")),
+        _ => {
+            return errors
+                .push(mutation.key("patchType").not_supported(&["ApplyConfiguration", "JSONPatch"]));
+        }
+    };
+    if !own.is_set() {
+        errors.push(own.required(&format!("must be specified when patchType is {patch_type}")));
+    }
+    if other.is_set() {
+        errors.push(other.invalid(&format!("must not be specified when patchType is {patch_type}")));
+    }
+}
+
+fn api_version(text: &str) -> RuleResult {
+    match text.split_once('/') {
+        Some((group, version)) => name::dns_subdomain(group).and(name::dns1035_label(version)),
+        None => name::dns1035_label(text),
+    }
+}
+
+fn kind_name(text: &str) -> RuleResult {
+    name::dns1035_label(&text.to_lowercase())
+        .map_err(|detail| format!("may have mixed case, but should otherwise match: {detail}"))
+}
+
+fn identifier(text: &str) -> RuleResult {
+    let is_valid = text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        && !text.starts_with(|c: char| c.is_ascii_digit())
+        && !RESERVED_WORDS.split(' ').any(|word| word == text);
+    if is_valid { Ok(()) } else { Err("must be a valid CEL identifier".into()) }
+}
+
+fn single_line(text: &str) -> RuleResult {
+    match text.trim() {
+        "" => Err("must be non-empty if specified".into()),
+        text if text.contains(['\n', '\r']) => Err("must not contain line breaks".into()),
+        _ => Ok(()),
+    }
+}

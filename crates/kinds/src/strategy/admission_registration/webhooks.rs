@@ -1,0 +1,48 @@
+//! Validates webhook configurations.
+
+use xebec_api::error::FieldError;
+use xebec_api::name::{self, RuleResult};
+use xebec_api::object::Object;
+
+use super::match_rules::{
+    ALL_OPERATIONS, validate_match_conditions, validate_rule, validate_selectors, validate_unique,
+};
+use super::{FAILURE_POLICIES, REINVOCATION_POLICIES};
+use crate::field_ref::FieldRef;
+use crate::strategy::webhook_client;
+
+pub(super) fn validate(configuration: &Object) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let webhooks = FieldRef::field(configuration, "webhooks").elements();
+    webhooks.iter().for_each(|webhook| validate_webhook(webhook, &mut errors));
+    validate_unique(webhooks.iter().map(|webhook| webhook.key("name")), &mut errors);
+    errors
+}
+
+fn validate_webhook(webhook: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    webhook.key("name").require(fully_qualified_name, errors);
+    webhook.items("rules").iter().for_each(|rule| validate_rule(rule, ALL_OPERATIONS, errors));
+    validate_selectors(webhook, errors);
+    validate_match_conditions(webhook, errors);
+    webhook.key("failurePolicy").validate_one_of(FAILURE_POLICIES, errors);
+    webhook.key("reinvocationPolicy").validate_one_of(REINVOCATION_POLICIES, errors);
+    let side_effects = webhook.key("sideEffects");
+    if side_effects.is_empty() {
+        errors.push(side_effects.required("must specify one of None, NoneOnDryRun"));
+    }
+    side_effects.validate_one_of(&["None", "NoneOnDryRun"], errors);
+    let timeout = webhook.key("timeoutSeconds");
+    if timeout.int().is_some_and(|seconds| !(1..=30).contains(&seconds)) {
+        errors.push(timeout.invalid("the timeout value must be between 1 and 30 seconds"));
+    }
+    webhook_client::validate_config(&webhook.key("clientConfig"), errors);
+    webhook_client::validate_review_versions(&webhook.key("admissionReviewVersions"), errors);
+}
+
+fn fully_qualified_name(text: &str) -> RuleResult {
+    name::dns_subdomain(text)?;
+    if text.split('.').count() < 3 {
+        return Err("should be a domain with at least three segments separated by dots".into());
+    }
+    Ok(())
+}
