@@ -22,6 +22,8 @@ use crate::leader::work_queue::{WorkOutcome, WorkQueue};
 
 /// The number of plans that execute concurrently.
 const MAX_CONCURRENT_PLANS: usize = 32;
+/// The number of further plans that execute in place of those that wait for a slow webhook.
+const MAX_STALLED_PLANS: usize = 1024;
 /// The number of keys to reconcile before yielding the thread.
 const MAX_ITEMS_PER_TURN: usize = 64;
 
@@ -44,6 +46,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     let node_returned = term.context.node_returned.clone();
     let store = term.context.api.store().clone();
     let mut revisions = store.revisions();
+    let mut stalled_calls = term.context.api.stalled_webhook_calls();
     let state = store.state();
     let queue =
         WorkQueue::new(term.queue_metrics.recorder(controllers.iter().map(|controller| controller.name())));
@@ -60,14 +63,18 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     loop {
         revisions.borrow_and_update();
         driver.refresh();
-        let has_more = driver.reconcile_ready(Instant::now());
-        let due = driver.queue.next_due().unwrap_or_else(|| Instant::now() + Duration::from_secs(60));
+        let max_plans = MAX_CONCURRENT_PLANS + MAX_STALLED_PLANS.min(*stalled_calls.borrow_and_update());
+        let has_more = driver.reconcile_ready(Instant::now(), max_plans);
+        // While all slots are taken, a key that is due has to wait for one.
+        let due = driver.queue.next_due().filter(|_| driver.plans.len() < max_plans);
+        let due = due.unwrap_or_else(|| Instant::now() + Duration::from_secs(60));
         tokio::select! {
             biased;
             () = cancellation.cancelled() => break,
             () = tokio::task::yield_now(), if has_more => {}
             Some(joined) = driver.plans.join_next(), if !driver.plans.is_empty() => driver.finish(joined),
             changed = revisions.changed() => if changed.is_err() { break },
+            Ok(()) = stalled_calls.changed() => {}
             () = node_returned.notified() => driver.add_nodes(),
             () = tokio::time::sleep_until(due) => {}
         }
@@ -126,9 +133,9 @@ impl ControllerDriver {
     }
 
     /// Reconciles ready keys, up to the limit per turn. Returns true if there may be more.
-    fn reconcile_ready(&mut self, now: Instant) -> bool {
+    fn reconcile_ready(&mut self, now: Instant, max_plans: usize) -> bool {
         for _ in 0..MAX_ITEMS_PER_TURN {
-            if self.plans.len() >= MAX_CONCURRENT_PLANS {
+            if self.plans.len() >= max_plans {
                 return false;
             }
             let Some(work) = self.queue.pop(now) else { return false };
@@ -193,9 +200,9 @@ impl ControllerDriver {
 }
 
 /// Whether the plan was refused and cannot succeed before someone changes an object. Controllers
-/// report such refusals.
-fn is_refusal(error: &ApiError) -> bool {
-    matches!(error.reason, Reason::Forbidden | Reason::Invalid | Reason::BadRequest)
+/// report such refusals. A webhook that cannot be called refuses with `InternalError`.
+pub(super) fn is_refusal(error: &ApiError) -> bool {
+    matches!(error.reason, Reason::Forbidden | Reason::Invalid | Reason::BadRequest | Reason::InternalError)
 }
 
 /// Logs a failed plan. Conflicts with other writers are normal, so they appear only at debug level.

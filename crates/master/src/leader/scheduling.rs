@@ -1,6 +1,8 @@
 //! The scheduler's loop. One pass places all pending pods on one state, and writes their bindings in
 //! one log entry. The next pass runs when pods, nodes or namespaces change.
 
+mod background_writes;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +21,9 @@ use xebec_scheduler::{
 };
 use xebec_state::{Key, State};
 
+use self::background_writes::BackgroundWrites;
 use crate::leader::LeaderTerm;
+use crate::leader::driver::is_refusal;
 use crate::leader::events;
 use crate::leader::node_occupancy::NodeOccupancy;
 use crate::leader::state_changes::{self, StateChanges};
@@ -35,14 +39,21 @@ const EVENT_REPEAT_INTERVAL: Duration = Duration::from_secs(300);
 const MAX_CONCURRENT_EVENTS: usize = 32;
 
 struct Scheduler {
-    term: LeaderTerm,
-    context: RequestContext,
+    writer: DecisionWriter,
+    background: BackgroundWrites,
     state: Arc<State>,
     /// The keys of the pods without a node.
     pending: BTreeSet<Key>,
     /// The nodes, with the pods that are bound to them.
     occupancy: NodeOccupancy,
     namespaces: NamespaceLabels,
+}
+
+/// Writes the results of a pass: bindings, conditions and Events.
+#[derive(Clone)]
+struct DecisionWriter {
+    term: LeaderTerm,
+    context: RequestContext,
     /// Whether this pass repeats the Events of unschedulable pods.
     repeat_events: bool,
 }
@@ -60,14 +71,15 @@ async fn run_until_stopped(term: LeaderTerm) {
     let context = RequestContext::system("scheduler", term.number);
     let (pending, occupancy, namespaces) =
         (pending(&state), NodeOccupancy::from_state(&state), namespaces(&state));
+    let writer = DecisionWriter { term, context, repeat_events: false };
     let mut scheduler =
-        Scheduler { pending, occupancy, namespaces, repeat_events: false, state, context, term };
+        Scheduler { writer, background: BackgroundWrites::default(), state, pending, occupancy, namespaces };
     let mut needs_pass = true;
     let mut last_repeat = Instant::now();
     loop {
         let mut pass = PassOutcome::AllBound;
         if needs_pass {
-            scheduler.term.scheduler_metrics.set_pending(scheduler.pending.len(), 0);
+            scheduler.writer.term.scheduler_metrics.set_pending(scheduler.pending.len(), 0);
         }
         if needs_pass && !scheduler.pending.is_empty() {
             pass = scheduler.pass().await;
@@ -81,15 +93,21 @@ async fn run_until_stopped(term: LeaderTerm) {
             (false, true) => Duration::MAX,
             (false, false) => EVENT_REPEAT_INTERVAL.saturating_sub(last_repeat.elapsed()),
         };
-        if let Ok(Err(_)) = tokio::time::timeout(wait, revisions.changed()).await {
-            return;
-        }
+        let has_finished_writes = tokio::select! {
+            biased;
+            Some(()) = scheduler.background.finish_next() => true,
+            changed = tokio::time::timeout(wait, revisions.changed()) => match changed {
+                Ok(Err(_)) => return,
+                _ => false,
+            },
+        };
         revisions.borrow_and_update();
-        scheduler.repeat_events = last_repeat.elapsed() >= EVENT_REPEAT_INTERVAL;
-        if scheduler.repeat_events {
+        let repeat_events = last_repeat.elapsed() >= EVENT_REPEAT_INTERVAL;
+        scheduler.writer.repeat_events = repeat_events;
+        if repeat_events {
             last_repeat = Instant::now();
         }
-        needs_pass = scheduler.refresh(store.state()) || failed || scheduler.repeat_events;
+        needs_pass = scheduler.refresh(store.state()) || failed || repeat_events || has_finished_writes;
     }
 }
 
@@ -138,27 +156,55 @@ impl Scheduler {
 
     /// Schedules all pending pods, and writes the results.
     async fn pass(&mut self) -> PassOutcome {
-        let (metrics, started_at) = (&self.term.scheduler_metrics, Instant::now());
+        let (metrics, started_at) = (&self.writer.term.scheduler_metrics, Instant::now());
         let pods: Vec<Object> = self
             .pending
             .iter()
+            .filter(|key| !self.background.contains(key))
             .filter_map(|key| self.state.get(key).and_then(state_changes::object_from_entry))
             .collect();
         let infos: Vec<Arc<PodInfo>> = pods.iter().map(|pod| Arc::new(PodInfo::from_object(pod))).collect();
-        let decisions = schedule(&self.occupancy.nodes(), &infos, &self.namespaces);
+        let mut nodes = self.occupancy.nodes();
+        self.background.reserve(&mut nodes, &self.pending);
+        let decisions = schedule(&nodes, &infos, &self.namespaces);
         metrics.record_algorithm(started_at.elapsed());
-        let bound = self.bind(&pods, &decisions, started_at).await;
+        let unschedulable = decisions
+            .iter()
+            .filter(|decision| matches!(decision.outcome, SchedulingOutcome::Unschedulable { .. }))
+            .count();
+        metrics.set_pending(0, unschedulable);
+        (0..unschedulable).for_each(|_| metrics.record_attempt("unschedulable", started_at.elapsed()));
+        if self.writer.passes_webhooks() {
+            self.background.start(&self.writer, pods, decisions, started_at);
+            if unschedulable == 0 { PassOutcome::AllBound } else { PassOutcome::SomeUnschedulable }
+        } else {
+            self.writer.write(&pods, &decisions, started_at).await
+        }
+    }
+}
+
+impl DecisionWriter {
+    fn passes_webhooks(&self) -> bool {
+        let written = [("pods", "binding"), ("pods", "status"), ("events", "")];
+        written.iter().any(|(plural, subresource)| self.term.context.api.has_webhooks(plural, subresource))
+    }
+
+    async fn write(
+        &self,
+        pods: &[Object],
+        decisions: &[SchedulingDecision],
+        started_at: Instant,
+    ) -> PassOutcome {
+        let bound = self.bind(pods, decisions, started_at).await;
         let unschedulable: Vec<(&Object, &str)> = decisions
             .iter()
             .filter_map(|decision| match &decision.outcome {
                 SchedulingOutcome::Unschedulable { message } => {
-                    Some((find_pod(&pods, decision)?, message.as_str()))
+                    Some((find_pod(pods, decision)?, message.as_str()))
                 }
                 SchedulingOutcome::Bind { .. } => None,
             })
             .collect();
-        metrics.set_pending(0, unschedulable.len());
-        unschedulable.iter().for_each(|_| metrics.record_attempt("unschedulable", started_at.elapsed()));
         let mut reported = true;
         for chunk in unschedulable.chunks(MAX_CONCURRENT_EVENTS) {
             let reports =
@@ -183,11 +229,15 @@ impl Scheduler {
             let Binding { namespace, name, node, .. } = binding;
             let result = if outcome.is_ok() { "scheduled" } else { "error" };
             self.term.scheduler_metrics.record_attempt(result, started_at.elapsed());
+            let pod = pods.iter().find(|pod| pod.uid() == binding.uid);
             match outcome {
                 Ok(()) => {
-                    let pod = pods.iter().find(|pod| pod.uid() == binding.uid);
                     let message = format!("Successfully assigned {namespace}/{name} to {node}");
                     events.extend(pod.map(|pod| event(pod, EventType::Normal, "Scheduled", message)));
+                }
+                Err(error) if is_refusal(error) => {
+                    let message = format!("Binding rejected: {error}");
+                    events.extend(pod.map(|pod| event(pod, EventType::Warning, "FailedScheduling", message)));
                 }
                 Err(error) => tracing::debug!(namespace, name, node, "failed to bind a pod: {error}"),
             }
@@ -201,9 +251,7 @@ impl Scheduler {
     /// Writes to a pod's status and to an Event why it is unschedulable, unless the status says so
     /// already. Returns false if this has to be tried again.
     async fn report_unschedulable(&self, pod: &Object, message: &str) -> bool {
-        let current = xebec_api::pod::condition(pod, "PodScheduled");
-        let is_reported =
-            current.is_some_and(|current| current["status"] == "False" && current["message"] == message);
+        let is_reported = is_reported(pod, message);
         if is_reported && !self.repeat_events {
             return true;
         }
@@ -221,6 +269,12 @@ impl Scheduler {
         // For other errors, the pod or the term has changed or will change.
         !matches!(error.reason, Reason::ServiceUnavailable | Reason::Timeout | Reason::TooManyRequests)
     }
+}
+
+/// Whether a pod's status says that it is unschedulable for this reason.
+fn is_reported(pod: &Object, message: &str) -> bool {
+    let current = xebec_api::pod::condition(pod, "PodScheduled");
+    current.is_some_and(|current| current["status"] == "False" && current["message"] == message)
 }
 
 fn pending(state: &State) -> BTreeSet<Key> {

@@ -1,6 +1,8 @@
 //! Tests of the leader's loops with a store in memory and paused time. Without leadership they write
 //! nothing.
 
+mod slow_webhooks;
+
 use std::sync::Arc;
 use std::time::Duration;
 
