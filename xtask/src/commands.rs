@@ -1,7 +1,7 @@
 //! Runs cargo and other programs for the tasks.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use cargo_metadata::MetadataCommand;
@@ -34,4 +34,13 @@ pub(crate) fn run_checked(command: &mut Command) -> Result<()> {
         command.status().with_context(|| format!("cannot run {}", command.get_program().display()))?;
     ensure!(status.success(), "{} failed", command.get_program().display());
     Ok(())
+}
+
+/// Runs a program that must succeed, and returns its standard output without the last line end.
+pub(crate) fn read_output(command: &mut Command) -> Result<String> {
+    let program = command.get_program().display().to_string();
+    let output =
+        command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot run {program}"))?;
+    ensure!(output.status.success(), "{program} failed");
+    Ok(String::from_utf8(output.stdout)?.trim_end().to_owned())
 }

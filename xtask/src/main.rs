@@ -4,6 +4,7 @@
 
 mod bench;
 mod commands;
+mod conformance;
 mod facts;
 mod package;
 mod verify;
@@ -23,6 +24,8 @@ enum Task {
     Package(package::PackageArgs),
     /// Install, upgrade, reboot and remove the packages on two virtual hosts. Needs root.
     HostTest(package::PackageArgs),
+    /// Run Kubernetes' conformance tests on three masters and two nodes. Needs root and `go`.
+    Conformance(conformance::ConformanceArgs),
     /// Measure speed and size of the release binary, beside its peers. Needs root.
     Bench {
         /// Arguments of `xebec-bench`: subjects, --rounds, --seconds.
@@ -37,6 +40,7 @@ fn main() -> ExitCode {
         Task::Facts => facts::run(),
         Task::Package(args) => package::run(args).map(drop),
         Task::HostTest(args) => package::test_on_hosts(args),
+        Task::Conformance(args) => conformance::run(args),
         Task::Bench { args } => bench::run(&args),
     };
     match outcome {

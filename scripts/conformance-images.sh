@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# Packs the images of the conformance suite from Kubernetes' source and this machine's programs,
+# so that the suite needs no registry. Prints their folder.
+#
+#   conformance-images.sh XEBEC
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "$0")/lib.sh"
+# shellcheck source=scripts/images.sh
+source "$ROOT/scripts/images.sh"
+
+[ $# = 1 ] || { usage && exit 2; }
+XEBEC=$1
+install_packages "${PACKAGES[@]}" nginx-light:nginx netcat-openbsd:nc.openbsd dnsutils:dig openssl:openssl >&2
+PROGRAMS=$("$ROOT/scripts/kubernetes-programs.sh" e2e.test agnhost nonewprivs sample-apiserver etcd)
+NAMES=$("$PROGRAMS/e2e.test" --list-images | sort -u)
+ARCHIVES=$PROGRAMS/images-$(cat "$0" "$ROOT/scripts/images.sh" | cksum | cut -d' ' -f1)
+
+# suite_image PATH ROOT_FUNCTION PACK_OPTIONS…: packs every tag of an image that the suite names.
+suite_image() {
+    local path=$1 fill=$2 name archive root
+    shift 2
+    grep -F "/$path:" <<<"$NAMES" | while read -r name; do
+        archive=$ARCHIVES/${name##*/}.tar
+        [ ! -e "$archive" ] || continue
+        root=$(mktemp -d)
+        install -d "$root" "$root/etc" "$root/bin"
+        install -d -m 1777 "$root/tmp"
+        printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/false >"$root/etc/passwd"
+        printf '%s\n' root:x:0: nogroup:x:65534: >"$root/etc/group"
+        "$fill" "$root"
+        "$XEBEC" image pack "$root" --name "$name" "$@" --output "$archive.part" >/dev/null
+        mv "$archive.part" "$archive"
+        rm -rf "$root"
+    done
+}
+
+shell_root() { busybox_root "$1" /bin/busybox; }
+
+network_tools_root() {
+    local program
+    shell_root "$1"
+    for program in bash curl dig getent nc.openbsd nslookup; do
+        add_program "$1" "$(command -v $program)" "/bin/${program%.*}"
+    done
+}
+
+pause_root() {
+    printf '%s\n' '#include <signal.h>' '#include <unistd.h>' 'void stop(int number) { _exit(0); }' \
+        'int main() { signal(SIGTERM, stop); for (;;) pause(); }' | cc -static -o "$1/pause" -x c -
+}
+
+agnhost_root() {
+    network_tools_root "$1"
+    cp "$PROGRAMS/agnhost" "$1"
+    ln -s agnhost "$1/agnhost-2"
+    mkdir "$1/uploads"
+    openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=localhost -days 3650 \
+        -keyout "$1/localhost.key" -out "$1/localhost.crt" 2>/dev/null
+    chmod a+r "$1/localhost.key"
+}
+
+nautilus_root() {
+    cp "$PROGRAMS/agnhost" "$1"
+    echo '{"image": "nautilus.jpg"}' >"$1/data.json"
+}
+
+nginx_root() {
+    shell_root "$1"
+    add_program "$1" "$(command -v nginx)" /bin/nginx
+    install -D "$1/www/index.html" "$1/usr/share/nginx/html/index.html"
+    mkdir -p "$1"/{etc/nginx,run,var/lib/nginx,var/log/nginx}
+    echo 'daemon off; events {} http { server { listen 80; } }' >"$1/etc/nginx/nginx.conf"
+}
+
+nonewprivs_root() { install -m 4755 "$PROGRAMS/nonewprivs" "$1"; }
+sample_apiserver_root() { cp "$PROGRAMS/sample-apiserver" "$1"; }
+etcd_root() { install -D "$PROGRAMS/etcd" "$1/usr/local/bin/etcd"; }
+
+mkdir -p "$ARCHIVES"
+suite_image pause pause_root --entrypoint /pause
+suite_image busybox shell_root --cmd sh
+suite_image nonroot shell_root --cmd sh --user 1234
+suite_image glibc-dns-testing network_tools_root --cmd sh
+suite_image e2e-test-images/agnhost agnhost_root --entrypoint /agnhost --cmd pause
+suite_image nautilus nautilus_root --entrypoint /agnhost --cmd test-webserver
+suite_image nginx nginx_root --cmd nginx
+suite_image nonewprivs nonewprivs_root --cmd /nonewprivs
+suite_image sample-apiserver sample_apiserver_root --entrypoint /sample-apiserver
+suite_image etcd etcd_root --cmd etcd
+echo "$ARCHIVES"

@@ -1,0 +1,77 @@
+//! `cargo xtask conformance`: runs Kubernetes' conformance suite on the demo cluster. A run passes only if
+//! each selected test has the result that `tests/conformance/expected-failures.txt` predicts.
+
+mod demo_cluster;
+mod selection;
+mod suite;
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Result, ensure};
+use clap::Args;
+
+use self::demo_cluster::DemoCluster;
+use self::selection::is_expected_failure;
+use self::suite::{ConformanceSuite, TestResults};
+use crate::commands::{WorkspaceDirs, build_release};
+
+/// Arguments of `conformance`.
+#[derive(Args)]
+pub(crate) struct ConformanceArgs {
+    /// Parts of test names. By default, every test that is not an expected failure.
+    names: Vec<String>,
+    /// Run the tests of tests/conformance/quick.txt.
+    #[arg(long, conflicts_with = "names")]
+    quick: bool,
+    /// A binary to use instead of a release build, with `guestbook` beside it.
+    #[arg(long)]
+    binary: Option<PathBuf>,
+    /// The number of tests that run at the same time.
+    #[arg(long, default_value_t = 6)]
+    jobs: u32,
+    /// The time limit for the parallel tests, and again for the serial ones.
+    #[arg(long, default_value_t = 60)]
+    minutes: u32,
+}
+
+/// Builds the suite, boots a cluster, runs the selected tests and prints their results.
+///
+/// # Errors
+/// If a step fails, or a test has an unexpected result.
+pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
+    let dirs = WorkspaceDirs::locate()?;
+    let (scripts, reports) = (dirs.root.join("scripts"), dirs.target.join("conformance"));
+    let suite = ConformanceSuite::build(&scripts)?;
+    let all = suite.test_names()?;
+    let selected = selection::select(&all, &args.names, args.quick)?;
+    let binary = match &args.binary {
+        Some(binary) => std::path::absolute(binary)?,
+        None => build_release(&dirs.target, &["xebec", "guestbook"])?.join("xebec"),
+    };
+    fs::create_dir_all(&reports)?;
+    let cluster = DemoCluster::boot(&scripts, &binary, &reports)?;
+    println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());
+    let (serial, parallel): (Vec<&str>, Vec<&str>) =
+        selected.iter().partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
+    let mut results = TestResults::new();
+    for (batch, names, jobs) in [("parallel", parallel, args.jobs), ("serial", serial, 1)] {
+        results.extend(suite.run(&cluster.kubeconfig(), &names, jobs, args.minutes, &reports.join(batch))?);
+    }
+    let surprises: Vec<String> = selected.iter().filter_map(|name| find_surprise(name, &results)).collect();
+    surprises.iter().for_each(|surprise| println!("{surprise}"));
+    let passed = selected.iter().filter(|name| matches!(results.get(**name), Some(Ok(())))).count();
+    println!("{passed} of {} selected tests passed", selected.len());
+    ensure!(surprises.is_empty(), "{} tests had an unexpected result", surprises.len());
+    Ok(())
+}
+
+/// Describes the result of a test if it is not the expected one.
+fn find_surprise(name: &str, results: &TestResults) -> Option<String> {
+    match (results.get(name), is_expected_failure(name)) {
+        (None, _) => Some(format!("NOT RUN {name}")),
+        (Some(Err(message)), false) => Some(format!("FAILED {name}\n    {message}")),
+        (Some(Ok(())), true) => Some(format!("PASSED {name}\n    remove it from expected-failures.txt")),
+        (Some(_), _) => None,
+    }
+}

@@ -1,0 +1,68 @@
+//! The cluster of a conformance run: the demo, with the images of the suite.
+
+use std::fs::{self, File};
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::commands::{read_output, run_checked};
+
+/// Short, because it holds Unix sockets.
+const DEMO_DIR: &str = "/var/lib/xebec-conformance";
+
+/// Three masters and two nodes. Dropping it saves their logs and removes them.
+pub(super) struct DemoCluster<'a> {
+    scripts: &'a Path,
+    reports: &'a Path,
+    /// The lock of the end-to-end tests, which use the same network namespaces.
+    _machine_lock: File,
+}
+
+impl<'a> DemoCluster<'a> {
+    pub(super) fn boot(scripts: &'a Path, binary: &Path, reports: &'a Path) -> Result<Self> {
+        let lock = File::create("/run/xebec-demo.lock").context("run this as root")?;
+        lock.lock()?;
+        ensure!(!Path::new("/run/netns/xeb-m1").exists(), "a demo is running: end it with scripts/down.sh");
+        let archives = read_output(Command::new(scripts.join("conformance-images.sh")).arg(binary))?;
+        let cluster = Self { scripts, reports, _machine_lock: lock };
+        // An interrupted run leaves its data behind.
+        cluster.remove()?;
+        let images = Path::new(DEMO_DIR).join("images");
+        fs::create_dir_all(&images)?;
+        for archive in fs::read_dir(archives)? {
+            let archive = archive?;
+            symlink(archive.path(), images.join(archive.file_name()))?;
+        }
+        run_checked(cluster.script("up.sh").env("XEBEC_BIN", binary))?;
+        Ok(cluster)
+    }
+
+    pub(super) fn kubeconfig(&self) -> PathBuf {
+        Path::new(DEMO_DIR).join("admin.kubeconfig")
+    }
+
+    fn remove(&self) -> Result<()> {
+        run_checked(&mut self.script("down.sh"))
+    }
+
+    fn script(&self, name: &str) -> Command {
+        let mut command = Command::new(self.scripts.join(name));
+        command.env("XEBEC_DEMO_DIR", DEMO_DIR).stdout(Stdio::null());
+        command
+    }
+}
+
+impl Drop for DemoCluster<'_> {
+    fn drop(&mut self) {
+        for host in fs::read_dir(DEMO_DIR).into_iter().flatten().flatten() {
+            // Only the folders of hosts have a log.
+            let _ =
+                fs::copy(host.path().join("log"), self.reports.join(host.file_name()).with_extension("log"));
+        }
+        if let Err(error) = self.remove() {
+            eprintln!("xtask: {error:#}");
+        }
+    }
+}

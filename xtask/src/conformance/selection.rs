@@ -1,0 +1,49 @@
+//! Selects tests by the lists in `tests/conformance/` or by parts of their names.
+
+use anyhow::{Result, bail};
+
+const EXPECTED_FAILURES: &str = include_str!("../../../tests/conformance/expected-failures.txt");
+const QUICK_TESTS: &str = include_str!("../../../tests/conformance/quick.txt");
+
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
+pub(super) fn is_expected_failure(name: &str) -> bool {
+    entries(EXPECTED_FAILURES).any(|entry| entry == name)
+}
+
+/// The tests to run. Expected failures run only if `names` asks for them, because most of them wait for
+/// many minutes.
+pub(super) fn select<'a>(all: &'a [String], names: &[String], quick: bool) -> Result<Vec<&'a str>> {
+    let parts: Vec<&str> =
+        if quick { entries(QUICK_TESTS).collect() } else { names.iter().map(String::as_str).collect() };
+    let mut named = parts.iter().copied().chain(entries(EXPECTED_FAILURES));
+    if let Some(unknown) = named.find(|part| !all.iter().any(|name| name.contains(part))) {
+        bail!("no conformance test has {unknown:?} in its name");
+    }
+    let is_named = |name: &&str| parts.is_empty() || parts.iter().any(|part| name.contains(part));
+    let selected = all.iter().map(String::as_str).filter(is_named);
+    Ok(selected.filter(|name| !names.is_empty() || !is_expected_failure(name)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expected_failures_run_only_by_name() {
+        let all: Vec<String> = entries(EXPECTED_FAILURES).chain(["works"]).map(String::from).collect();
+        assert_eq!(select(&all, &[], false).expect("selected"), ["works"]);
+        assert_eq!(select(&all, &all[..1], false).expect("selected"), [&all[0]]);
+        assert!(select(&all, &["misspelled".into()], false).is_err());
+    }
+
+    /// The list cannot grow without lowering the published number.
+    #[test]
+    fn the_manual_counts_every_expected_failure() {
+        const SUITE_SIZE: usize = 462;
+        let claim = format!("{} of {SUITE_SIZE}", SUITE_SIZE - entries(EXPECTED_FAILURES).count());
+        assert!(include_str!("../../../docs/compatibility.md").contains(&claim), "{claim}");
+    }
+}

@@ -1,0 +1,96 @@
+//! Runs Kubernetes' `e2e.test` through ginkgo, and reads its report.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result};
+use serde_json::Value;
+
+use crate::commands::read_output;
+
+/// How much of a failure is printed. The log has all of it.
+const MAX_MESSAGE_WORDS: usize = 60;
+
+/// The result of each test that ran, by name.
+pub(super) type TestResults = BTreeMap<String, Result<(), String>>;
+
+/// The built programs of the suite.
+pub(super) struct ConformanceSuite {
+    programs: PathBuf,
+}
+
+impl ConformanceSuite {
+    pub(super) fn build(scripts: &Path) -> Result<Self> {
+        let mut script = Command::new(scripts.join("kubernetes-programs.sh"));
+        Ok(Self { programs: read_output(script.args(["e2e.test", "ginkgo", "kubectl"]))?.into() })
+    }
+
+    pub(super) fn test_names(&self) -> Result<Vec<String>> {
+        let list = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-conformance-tests"))?;
+        let tests: Vec<Value> = serde_yaml_ng::from_str(&list)?;
+        Ok(tests.iter().map(|test| text(&test["codename"]).to_owned()).collect())
+    }
+
+    /// Runs tests and writes `output` with the extensions `log` and `json`.
+    pub(super) fn run(
+        &self,
+        kubeconfig: &Path,
+        names: &[&str],
+        jobs: u32,
+        minutes: u32,
+        output: &Path,
+    ) -> Result<TestResults> {
+        // Without a focus, ginkgo would run every test of Kubernetes.
+        if names.is_empty() {
+            return Ok(TestResults::new());
+        }
+        let (log, report) = (output.with_extension("log"), output.with_extension("json"));
+        let log_file = File::create(&log)?;
+        // An earlier report must not pass for this one.
+        File::create(&report)?;
+        // The exit status says less than the report.
+        Command::new(self.programs.join("ginkgo"))
+            .args([
+                "--no-color",
+                "--silence-skips",
+                &format!("--procs={jobs}"),
+                &format!("--timeout={minutes}m"),
+            ])
+            .args(names.iter().map(|name| format!(r"--focus=\Q{name}\E")))
+            .arg(format!("--json-report={}", report.display()))
+            .arg(self.programs.join("e2e.test"))
+            .args(["--", "--provider=skeleton", &format!("--kubeconfig={}", kubeconfig.display())])
+            .arg(format!("--kubectl-path={}", self.programs.join("kubectl").display()))
+            .stderr(log_file.try_clone()?)
+            .stdout(log_file)
+            .status()
+            .context("cannot run ginkgo")?;
+        let report: Value = serde_json::from_slice(&fs::read(report)?)
+            .with_context(|| format!("the suite wrote no report: see {}", log.display()))?;
+        Ok(items(&report[0]["SpecReports"]).filter_map(read_result).collect())
+    }
+}
+
+fn read_result(test: &Value) -> Option<(String, Result<(), String>)> {
+    let result = match text(&test["State"]) {
+        "skipped" | "pending" => return None,
+        "passed" => Ok(()),
+        _ => Err(join(text(&test["Failure"]["Message"]).split_whitespace().take(MAX_MESSAGE_WORDS))),
+    };
+    let name = items(&test["ContainerHierarchyTexts"]).chain([&test["LeafNodeText"]]).map(text);
+    Some((join(name.filter(|part| !part.is_empty())), result))
+}
+
+fn join<'a>(words: impl Iterator<Item = &'a str>) -> String {
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
