@@ -24,6 +24,7 @@ mod horizontal_pod_autoscaler;
 pub(crate) mod horizontal_pod_autoscaler_v1;
 mod ingress;
 mod ingress_class;
+mod ip_address;
 mod job;
 mod limit_range;
 mod namespace;
@@ -60,8 +61,7 @@ pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;
 pub(crate) use cluster_trust_bundle::ClusterTrustBundle;
 pub(crate) use columns_only::{
-    ControllerRevision, CsiDriver, IpAddress, Lease, PersistentVolume, RuntimeClass, ServiceCidr,
-    VolumeAttachment,
+    ControllerRevision, CsiDriver, Lease, PersistentVolume, RuntimeClass, ServiceCidr, VolumeAttachment,
 };
 pub(crate) use config_map::ConfigMap;
 pub(crate) use cron_job::CronJob;
@@ -78,6 +78,7 @@ pub(crate) use horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 pub(crate) use horizontal_pod_autoscaler_v1::HorizontalPodAutoscalerV1;
 pub(crate) use ingress::Ingress;
 pub(crate) use ingress_class::IngressClass;
+pub(crate) use ip_address::IpAddress;
 pub(crate) use job::Job;
 pub(crate) use limit_range::LimitRange;
 pub(crate) use namespace::Namespace;

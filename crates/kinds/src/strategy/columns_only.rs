@@ -98,11 +98,6 @@ columns_only!(
     ServiceCidr { "CIDRS": ["spec", "cidrs"] }
 );
 
-columns_only!(
-    /// The strategy of IPAddresses.
-    IpAddress { "PARENTREF": ["spec", "parentRef", "name"] }
-);
-
 /// Prints a string, a number or a list of strings; `<none>` if there is no value. In a list of maps,
 /// the path continues in the first item.
 pub(super) fn cell(object: &Object, path: &[&str]) -> String {

@@ -9,6 +9,7 @@ mod probes;
 mod resources;
 mod restart;
 mod scheduling;
+mod sysctls;
 mod validate;
 mod volumes;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 
-use super::{containers, network, scheduling, volumes};
+use super::{containers, network, scheduling, sysctls, volumes};
 use crate::field_ref::FieldRef;
 
 /// The owner of a pod spec. Workloads restrict some fields.
@@ -37,6 +37,7 @@ pub(in crate::strategy) fn validate(spec: &FieldRef<'_>, owner: PodOwner) -> Vec
         spec.key(field).validate_unless_empty(name::dns_label, &mut errors);
     }
     validate_security_context(&spec.key("securityContext"), &mut errors);
+    sysctls::validate(spec, &mut errors);
     scheduling::validate(spec, &mut errors);
     network::validate_host_aliases(spec, &mut errors);
     validate_host_ports(spec, &mut errors);

@@ -1,0 +1,40 @@
+//! IPAddresses, whose name is the address.
+
+use std::net::IpAddr;
+
+use xebec_api::object::Object;
+
+use super::columns_only::cell;
+use crate::resource::{Column, Strategy};
+
+/// The strategy of IPAddresses.
+pub(crate) struct IpAddress;
+
+impl Strategy for IpAddress {
+    fn validate_name(&self, name: &str) -> Result<(), String> {
+        match name.parse::<IpAddr>() {
+            Ok(address) if address.to_string() == name => Ok(()),
+            Ok(address) => Err(format!("must be in canonical form (\"{address}\")")),
+            Err(_) => Err("must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()),
+        }
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        const { &[Column::new("PARENTREF")] }
+    }
+
+    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+        vec![cell(object, &["spec", "parentRef", "name"])]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_a_canonical_address() {
+        let names = ["10.0.0.1", "fe80::1", "fe80:0::1", "web"];
+        assert_eq!(names.map(|name| IpAddress.validate_name(name).is_ok()), [true, true, false, false]);
+    }
+}
