@@ -37,6 +37,9 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
         "hostIPs": [{"ip": input.host_ip}],
         "conditions": conditions::pod_conditions(input, &init, &containers, phase),
     });
+    if let Some(generation) = input.pod.metadata.generation {
+        status["observedGeneration"] = generation.into();
+    }
     // A pod that the node rejected has no container statuses.
     if input.history.failure.is_none() || has_started(input) {
         status["containerStatuses"] = values(&containers);

@@ -62,13 +62,13 @@ impl CriLog {
         self.write(&records)
     }
 
-    /// Writes incomplete lines.
+    /// Writes incomplete lines as partial records, so that readers add no line end.
     pub(super) fn finish(&mut self, now: Timestamp) -> io::Result<()> {
         let mut records = Vec::new();
         for stream in 0..STREAMS.len() {
             let line = std::mem::take(&mut self.partial[stream]);
             if !line.is_empty() {
-                record(&mut records, stream, 'F', &line, now);
+                record(&mut records, stream, 'P', &line, now);
             }
         }
         self.write(&records)
@@ -125,7 +125,7 @@ mod tests {
             2026-01-01T00:00:00.000000042Z stderr F other
             2026-01-01T00:00:00.000000042Z stderr F 
             2026-01-01T00:00:00.000000042Z stdout F two
-            2026-01-01T00:00:00.000000042Z stdout F rest
+            2026-01-01T00:00:00.000000042Z stdout P rest
             2026-01-01T00:00:00.000000042Z stdout P X
             2026-01-01T00:00:00.000000042Z stdout F xxx
         "#]]

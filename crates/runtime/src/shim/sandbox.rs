@@ -120,8 +120,10 @@ fn write_files(config: &ShimConfig) -> io::Result<()> {
 fn hosts_file(spec: &SandboxSpec, ips: &[IpAddr], host: &str) -> String {
     let mut text = String::new();
     if spec.host_network {
+        text.push_str("# Kubernetes-managed hosts file (host network).\n");
         text.push_str(host);
     } else {
+        text.push_str("# Kubernetes-managed hosts file.\n");
         text.push_str("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
         text.push_str("fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\n");
         text.push_str("fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n");
@@ -176,6 +178,7 @@ mod tests {
         spec.host_network = true;
         let host = hosts_file(&spec, &[], "127.0.0.1 localhost\n");
         expect![[r#"
+            # Kubernetes-managed hosts file.
             127.0.0.1	localhost
             ::1	localhost ip6-localhost ip6-loopback
             fe00::0	ip6-localnet
@@ -185,6 +188,7 @@ mod tests {
             10.42.0.7	web-0.web.default.svc.cluster.local	web-0
             10.0.0.1	a	b
             ---
+            # Kubernetes-managed hosts file (host network).
             127.0.0.1 localhost
             10.0.0.1	a	b
         "#]]
