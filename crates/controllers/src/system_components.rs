@@ -22,7 +22,8 @@ use crate::ensure::ensure;
 use crate::fields::object;
 use crate::plan::Plan;
 use crate::resources::{
-    CONFIG_MAPS, DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, NAMESPACES, SERVICE_ACCOUNTS, SERVICES,
+    CONFIG_MAPS, DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, ENDPOINTS, NAMESPACES, SERVICE_ACCOUNTS,
+    SERVICE_CIDRS, SERVICES,
 };
 use crate::view::ClusterView;
 
@@ -47,7 +48,7 @@ impl Controller for SystemComponents {
             }
             DAEMON_SETS | SERVICE_ACCOUNTS if object.name() == manifests::PROXY => true,
             DEPLOYMENTS | SERVICES | SERVICE_ACCOUNTS if dns_servers::is_managed(object) => true,
-            SERVICES | ENDPOINT_SLICES => {
+            SERVICES | ENDPOINTS | ENDPOINT_SLICES => {
                 object.namespace() == "default" && belongs_to_kubernetes_service(object)
             }
             _ => false,
@@ -70,6 +71,8 @@ impl Controller for SystemComponents {
             ensure(view, SERVICES, service, &mut plan);
         }
         ensure_kubernetes_slices(view, &masters, &mut plan);
+        ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&masters), &mut plan);
+        ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::proxy_account(), &mut plan);
         ensure(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);

@@ -19,7 +19,7 @@ use crate::view::ClusterView;
 
 const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 /// The label that disables mirroring, for users who write the slices themselves.
-const SKIP_LABEL: &str = "endpointslice.kubernetes.io/skip-mirror";
+pub(crate) const SKIP_LABEL: &str = "endpointslice.kubernetes.io/skip-mirror";
 
 /// The EndpointSlice mirroring controller.
 pub(crate) struct EndpointSliceMirroring;

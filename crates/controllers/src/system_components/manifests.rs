@@ -9,6 +9,7 @@ use xebec_api::well_known::SERVICE_NAME;
 
 use super::privileges;
 use crate::endpoint_slice::MANAGED_BY;
+use crate::endpoint_slice::mirroring::SKIP_LABEL;
 use crate::ensure::object;
 use crate::view::ClusterSettings;
 
@@ -41,11 +42,10 @@ pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String])
 
 /// One slice per port. The first one has the name of the Service.
 pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
-    let mut ports: BTreeMap<u16, Vec<Value>> = BTreeMap::new();
-    for (host, port) in masters.iter().filter_map(|master| split_host_port(master)) {
-        let endpoint = json!({"addresses": [host], "conditions": {"ready": true, "serving": true, "terminating": false}});
-        ports.entry(port).or_default().push(endpoint);
-    }
+    let ports = group_by_port(
+        masters,
+        |host| json!({"addresses": [host], "conditions": {"ready": true, "serving": true, "terminating": false}}),
+    );
     let first = ports.keys().next().copied();
     let name =
         |port| if Some(port) == first { KUBERNETES.to_owned() } else { format!("{KUBERNETES}-{port}") };
@@ -62,6 +62,34 @@ pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
             }))
         })
         .collect()
+}
+
+/// The masters for clients that read no slices, such as Prometheus.
+pub(super) fn kubernetes_endpoints(masters: &[String]) -> Object {
+    let subsets = group_by_port(masters, |host| json!({"ip": host})).into_iter().map(|(port, addresses)| {
+        json!({"addresses": addresses, "ports": [{"name": "https", "port": port, "protocol": "TCP"}]})
+    });
+    object(json!({
+        "apiVersion": "v1", "kind": "Endpoints",
+        "metadata": {"namespace": "default", "name": KUBERNETES, "labels": {SKIP_LABEL: "true"}},
+        "subsets": subsets.collect::<Value>(),
+    }))
+}
+
+/// Publishes the Service network.
+pub(super) fn service_cidr(settings: &ClusterSettings) -> Object {
+    object(json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
+        "metadata": {"name": KUBERNETES}, "spec": {"cidrs": [settings.service_cidr]},
+    }))
+}
+
+fn group_by_port(masters: &[String], describe: fn(&str) -> Value) -> BTreeMap<u16, Vec<Value>> {
+    let mut ports: BTreeMap<u16, Vec<Value>> = BTreeMap::new();
+    for (host, port) in masters.iter().filter_map(|master| split_host_port(master)) {
+        ports.entry(port).or_default().push(describe(host));
+    }
+    ports
 }
 
 fn split_host_port(master: &str) -> Option<(&str, u16)> {
