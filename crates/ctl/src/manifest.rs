@@ -91,7 +91,11 @@ pub(crate) async fn read_documents(session: &Session, files: &ManifestArgs) -> R
             sources.iter().map(|s| s.display().to_string()).collect::<Vec<_>>().join(", ")
         );
     }
-    Ok(parsed.into_iter().map(|document| resolve_document(session, document)).collect())
+    let mut documents = Vec::new();
+    for document in parsed {
+        documents.push(resolve_document(session, document).await);
+    }
+    Ok(documents)
 }
 
 fn list_manifest_files(source: &Path, recursive: bool) -> Result<Vec<PathBuf>> {
@@ -123,7 +127,7 @@ fn is_manifest(path: &Path) -> bool {
 }
 
 /// Looks up the kind of a document and sets its namespace.
-fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocument {
+async fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocument {
     let (position, mut object) = parsed.map_err(|(position, message)| format!("{position}: {message}"))?;
     for field in ["apiVersion", "kind"] {
         if object.text(&[field]).is_empty() {
@@ -134,7 +138,9 @@ fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocume
             return Err(format!("{position}: {field}: missing{hint}"));
         }
     }
-    let resource = resource_table::by_kind(object.api_version(), object.kind()).ok_or_else(|| {
+    session.custom_kinds.add_defined_by(&object);
+    let found = session.find_kind(object.api_version(), object.kind()).await;
+    let resource = found.map_err(|error| format!("{position}: {error}"))?.ok_or_else(|| {
         let (version, kind) = (object.api_version(), object.kind());
         format!("{position}: unknown kind {kind:?} in {version:?}: {}", suggest_kind(version, kind))
     })?;

@@ -3,12 +3,17 @@
 mod certificate_expiry;
 pub(crate) mod connection;
 pub(crate) mod container_process;
+mod custom_kinds;
 mod server_warnings;
 pub(crate) mod update;
+
+use std::sync::Arc;
 
 use xebec_api::object::Object;
 use xebec_client::Client;
 use xebec_kinds::resource::Resource;
+
+use self::custom_kinds::CustomKinds;
 
 /// A connection to a cluster, for one run of the program.
 #[derive(Clone)]
@@ -20,6 +25,7 @@ pub(crate) struct Session {
     pub(crate) namespace_is_forced: bool,
     /// The current time in Unix seconds, for ages.
     pub(crate) now: fn() -> i64,
+    pub(crate) custom_kinds: Arc<CustomKinds>,
 }
 
 impl Session {

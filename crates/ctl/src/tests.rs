@@ -70,6 +70,7 @@ async fn run_xctl_with_output(mut out: Output, sink: &CapturedOutput, client: Cl
         namespace: cli.global.namespace.clone().unwrap_or_else(|| "default".to_owned()),
         namespace_is_forced: cli.global.namespace.is_some(),
         // Five seconds after the time in the fixture of the fake API server.
+        custom_kinds: Default::default(),
         now: || xebec_api::time::parse("2026-11-24T10:00:05Z").map_or(0, |time| time.as_second()),
     };
     let outcome = crate::commands::execute(&session, cli.command, &mut out).await;

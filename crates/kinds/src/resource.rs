@@ -131,7 +131,8 @@ impl Resource {
     }
 
     /// Whether a lower-case word is one of the names, with or without the group.
-    pub(crate) fn is_named(&self, word: &str) -> bool {
+    #[must_use]
+    pub fn is_named(&self, word: &str) -> bool {
         let (name, group) = word.split_once('.').unwrap_or((word, self.group()));
         self.group() == group
             && (self.plural() == name

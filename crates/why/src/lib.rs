@@ -22,6 +22,7 @@ use causes::terminating;
 pub use evidence::cluster_facts::{ClusterFacts, LogKey};
 pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
+use kinds::generic::built_in_kind;
 use kinds::{
     config_map, disruption_budget, generic, ingress, job, load_balancer, namespace, node, pod, service,
     volume_claim, workload,
@@ -30,7 +31,7 @@ pub use similar::similar_name;
 
 /// Explains the state of an object.
 pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    match object.kind() {
+    match built_in_kind(object).unwrap_or_default() {
         "Pod" => pod::explain(facts, object),
         "Namespace" => namespace::explain(facts, object),
         _ if object.is_terminating() => terminating::explain(facts, object),

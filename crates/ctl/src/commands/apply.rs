@@ -61,7 +61,7 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
     let mut printer = ChangePrinter::default();
     let session = &args.ownership.writing_session(session, args.output_args.dry_run)?;
     let selector = LabelSelector::parse(&args.prune.selector)?;
-    let mut pruner = Pruner::new(session, &args.prune)?;
+    let mut pruner = Pruner::new(session, &args.prune).await?;
     for document in manifest::read_documents(session, &args.files).await? {
         let outcome = match document {
             Ok((_, object)) if !selector.matches(&object) => continue,
@@ -75,6 +75,7 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
         };
         match outcome {
             Ok((resource, (object, applied))) => {
+                session.await_established(&object).await;
                 if let Some(pruner) = &mut pruner {
                     pruner.keep(resource, &object);
                 }

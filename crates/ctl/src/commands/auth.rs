@@ -9,7 +9,6 @@ use xebec_api::object::Object;
 use xebec_kinds::resource_table::find_review;
 
 use crate::output::{Output, text_table};
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 #[derive(Subcommand)]
@@ -76,7 +75,7 @@ async fn can_i(session: &Session, args: &CanIArgs, out: &mut Output) -> Result<E
     let (Some(verb), Some(target)) = (&args.verb, &args.target) else {
         return list_permissions(session, args.no_headers, out).await;
     };
-    let mut spec = access_review_spec(session, args, verb, target)?;
+    let mut spec = access_review_spec(session, args, verb, target).await?;
     let mut review = "selfsubjectaccessreviews";
     if args.r#as.is_some() || !args.as_group.is_empty() {
         review = "subjectaccessreviews";
@@ -91,7 +90,7 @@ async fn can_i(session: &Session, args: &CanIArgs, out: &mut Output) -> Result<E
     Ok(if allowed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn access_review_spec(session: &Session, args: &CanIArgs, verb: &str, target: &str) -> Result<Value> {
+async fn access_review_spec(session: &Session, args: &CanIArgs, verb: &str, target: &str) -> Result<Value> {
     if target.starts_with('/') {
         return Ok(json!({"nonResourceAttributes": {"verb": verb, "path": target}}));
     }
@@ -99,7 +98,7 @@ fn access_review_spec(session: &Session, args: &CanIArgs, verb: &str, target: &s
     let (group, resource, namespace) = if kind == "*" {
         ("*", "*", session.namespace.as_str())
     } else {
-        let row = resource_arg::resolve_kind(kind)?;
+        let row = session.resolve_kind(kind).await?;
         (row.group(), row.plural(), session.namespace_for(row))
     };
     let namespace = if args.all_namespaces { "" } else { namespace };

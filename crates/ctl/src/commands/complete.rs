@@ -13,7 +13,7 @@ use xebec_client::ListParams;
 use crate::cli::GlobalArgs;
 use crate::cli::completion::{self, Candidates, Shell};
 use crate::output::Output;
-use crate::selection::{pod_lookup, resource_arg};
+use crate::selection::pod_lookup;
 use crate::session::{Session, connection};
 
 /// Completion gives up after this time, so that the shell does not hang.
@@ -74,7 +74,7 @@ async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<St
         Candidates::Contexts => crate::commands::config::context_names(global),
         Candidates::Names { kind, prefix } => {
             let session = open_session(global, words)?;
-            let resource = resource_arg::resolve_kind(&kind)?;
+            let resource = session.resolve_kind(&kind).await?;
             let list = session
                 .client
                 .list(resource, session.namespace_for(resource), &ListParams::default())

@@ -154,8 +154,10 @@ async fn build_object<'a>(session: &Session, kind: &'a CreateKind) -> Result<(Ob
         CreateKind::Priorityclass(args) => (priority::build_priority_class(args), &args.output_args),
         CreateKind::Token(_) => bail!("a token is requested from the server, not built as an object"),
         CreateKind::Service(kind) => service::build_service(kind)?,
-        CreateKind::Role(args) => (role::build_role("Role", args)?, &args.output_args),
-        CreateKind::Clusterrole(args) => (role::build_role("ClusterRole", args)?, &args.output_args),
+        CreateKind::Role(args) => (role::build_role(session, "Role", args).await?, &args.output_args),
+        CreateKind::Clusterrole(args) => {
+            (role::build_role(session, "ClusterRole", args).await?, &args.output_args)
+        }
         CreateKind::Rolebinding(args) => {
             (binding::build_binding(session, "RoleBinding", args)?, &args.output_args)
         }
@@ -183,6 +185,7 @@ async fn create_from_manifests(session: &Session, args: &CreateArgs, out: &mut O
         };
         match outcome {
             Ok((resource, object)) => {
+                session.await_established(&object).await;
                 printer.print_change(&args.output_args, resource, object, "created", out)?
             }
             Err(error) => {

@@ -21,7 +21,6 @@ use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::Session;
 use page::DescriptionPage;
 
@@ -69,7 +68,7 @@ async fn fetch_objects(session: &Session, args: &DescribeArgs) -> Result<Vec<(&'
         }
         return Ok(objects);
     }
-    for arg in resource_arg::parse_resource_args(&args.words)? {
+    for arg in session.resource_args(&args.words).await? {
         let resource = arg.resource;
         if arg.names.is_empty() {
             let namespace = if args.all_namespaces { "" } else { session.namespace_for(resource) };

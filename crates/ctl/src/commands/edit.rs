@@ -14,7 +14,6 @@ use xebec_schema::text_format::yaml;
 
 use crate::manifest::{self, private_dir};
 use crate::output::{Output, warning};
-use crate::selection::resource_arg;
 use crate::session::{Session, reference, without_managed_fields};
 
 /// The comment at the top of the edited file.
@@ -35,7 +34,7 @@ pub(crate) struct EditArgs {
 
 /// Edits each named object.
 pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) -> Result<()> {
-    for (resource, name) in resource_arg::parse_named_objects(&args.words)? {
+    for (resource, name) in session.named_objects(&args.words).await? {
         let object = session.client.get(resource, session.namespace_for(resource), &name).await?;
         let message = match edit_object(session, resource, &object).await? {
             true => format!("{} edited", reference(resource, &name)),

@@ -36,7 +36,7 @@ pub(crate) struct EventsArgs {
 pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) -> Result<()> {
     let resource = resource_arg::resolve_kind("events")?;
     let namespace = if args.all_namespaces { "" } else { &session.namespace };
-    let field_selector = involved_object_selector(args)?;
+    let field_selector = involved_object_selector(session, args).await?;
     let params = ListParams { field_selector: field_selector.clone(), ..ListParams::default() };
     let mut events = session.client.list(resource, namespace, &params).await?.items;
     events.retain(|event| matches_types(args, event));
@@ -67,11 +67,11 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
 }
 
 /// The field selector for `--for TYPE/NAME`.
-fn involved_object_selector(args: &EventsArgs) -> Result<String> {
+async fn involved_object_selector(session: &Session, args: &EventsArgs) -> Result<String> {
     let Some(target) = &args.r#for else { return Ok(String::new()) };
     let (kind, name) =
         target.split_once('/').ok_or_else(|| anyhow!("--for {target:?}: expected TYPE/NAME"))?;
-    Ok(format!("involvedObject.kind={},involvedObject.name={name}", resource_arg::resolve_kind(kind)?.kind()))
+    Ok(format!("involvedObject.kind={},involvedObject.name={name}", session.resolve_kind(kind).await?.kind()))
 }
 
 fn matches_types(args: &EventsArgs, event: &Object) -> bool {

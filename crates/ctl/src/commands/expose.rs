@@ -69,7 +69,7 @@ pub(crate) enum ServiceType {
 pub(crate) async fn run(session: &Session, args: &ExposeArgs, out: &mut Output) -> Result<()> {
     let session = &args.dry_run.writing_session(session);
     let services = resource_arg::resolve_kind("services")?;
-    for (resource, name) in resource_arg::parse_named_objects(&args.words)? {
+    for (resource, name) in session.named_objects(&args.words).await? {
         let object = session.client.get(resource, session.namespace_for(resource), &name).await?;
         let mut service = build_service(resource, &object, args)?;
         if !args.dry_run.is_client() {

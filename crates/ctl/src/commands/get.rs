@@ -13,7 +13,7 @@ use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
 use crate::output::{Output, error_hints};
-use crate::selection::resource_arg::{self, ResourceArg};
+use crate::selection::resource_arg::ResourceArg;
 use crate::session::Session;
 pub(crate) use output_format::OutputFormat;
 pub(crate) use print::{full_value, print_value};
@@ -89,7 +89,7 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
     let mut groups = Vec::new();
     let mut is_named = !args.files.is_empty();
     if args.files.is_empty() {
-        let resource_args = resource_arg::parse_resource_args(&args.words)?;
+        let resource_args = session.resource_args(&args.words).await?;
         is_named = resource_args.iter().any(|arg| !arg.names.is_empty());
         if args.watch || args.watch_only {
             let [only] = resource_args.as_slice() else { bail!("-w can only watch one kind") };

@@ -13,7 +13,6 @@ use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::manifest::{self, ManifestArgs};
 use crate::output::{Output, warning};
 use crate::selection::object_selector::{self, ObjectSelector};
-use crate::selection::resource_arg;
 use crate::session::Session;
 use crate::session::update::is_unchanged;
 
@@ -58,7 +57,7 @@ pub(crate) async fn run(session: &Session, args: &PatchArgs, out: &mut Output) -
     // Report an invalid patch before the first request.
     parse_patch(&text, args.r#type, None)?;
     if args.files.is_empty() {
-        resource_arg::parse_named_objects(&args.words)?;
+        session.named_objects(&args.words).await?;
     }
     let dry_run = args.output_args.dry_run;
     let writing = dry_run.writing_session(session);

@@ -16,7 +16,6 @@ use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::update::update_with_retry;
 use crate::session::{Session, reference};
 use progress::RolloutProgress;
@@ -131,7 +130,7 @@ async fn resolve_workloads(
     args: &WorkloadArgs,
 ) -> Result<Vec<(&'static Resource, String)>> {
     let mut workloads = Vec::new();
-    for arg in resource_arg::parse_resource_args(&args.words)? {
+    for arg in session.resource_args(&args.words).await? {
         let resource = arg.resource;
         if resource.group() != "apps"
             || !matches!(resource.kind(), "Deployment" | "DaemonSet" | "StatefulSet")

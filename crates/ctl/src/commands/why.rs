@@ -16,7 +16,6 @@ use xebec_why::{ClusterFacts, Explanation};
 use crate::commands::get::{StructuredFormat, print_value};
 use crate::output::printable::printable;
 use crate::output::{Output, wrap};
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The maximum number of logs to read for one object. A second log may be needed if the cause is in
@@ -56,7 +55,7 @@ impl From<DataFormat> for StructuredFormat {
 pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> Result<ExitCode> {
     let mut explanations = Vec::new();
     kind_suggestion::reject_bare_name(session, &args.words).await?;
-    for (resource, name) in resource_arg::parse_named_objects(&args.words)? {
+    for (resource, name) in session.named_objects(&args.words).await? {
         explanations.push(explain_object(session, resource, &name).await?);
     }
     let Some(format) = args.output else {

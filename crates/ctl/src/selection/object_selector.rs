@@ -7,7 +7,6 @@ use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The options that select objects without naming them.
@@ -100,7 +99,7 @@ async fn select_objects(
         bail!("-A requires -l, --field-selector or --all: a name is only unique within a namespace");
     }
     let mut selected = Vec::new();
-    for arg in resource_arg::parse_resource_args(words)? {
+    for arg in session.resource_args(words).await? {
         let resource = arg.resource;
         match (arg.names.is_empty(), object_selector.has_query()) {
             (false, false) => {

@@ -25,25 +25,36 @@ pub(crate) struct ResourceArg {
     pub(crate) names: Vec<String>,
 }
 
-/// Parses resource arguments.
-pub(crate) fn parse_resource_args(words: &[String]) -> Result<Vec<ResourceArg>> {
+/// The words of resource arguments that name a kind.
+pub(crate) fn kind_words(words: &[String]) -> Vec<&str> {
+    if words.iter().any(|word| word.contains('/')) {
+        return words.iter().filter_map(|word| Some(word.split_once('/')?.0)).collect();
+    }
+    words.iter().take(1).flat_map(|list| list.split(',')).filter(|word| *word != "all").collect()
+}
+
+/// Parses resource arguments that name built-in kinds or the `custom` ones.
+pub(crate) fn parse_resource_args(
+    words: &[String],
+    custom: &[&'static Resource],
+) -> Result<Vec<ResourceArg>> {
     let Some((first, names)) = words.split_first() else {
         bail!("specify a kind, such as `pods` or `deployments`: `xctl api-resources` lists all kinds");
     };
     if words.iter().any(|word| word.contains('/')) {
-        return parse_type_name_pairs(words);
+        return parse_type_name_pairs(words, custom);
     }
-    let resources = resolve_kinds(first)?;
+    let resources = resolve_kinds(first, custom)?;
     if resources.len() > 1 && !names.is_empty() && first == "all" {
         bail!("`all` takes no names: use TYPE/NAME for each object");
     }
     Ok(resources.into_iter().map(|resource| ResourceArg { resource, names: names.to_vec() }).collect())
 }
 
-/// Parses resource arguments that must name each object.
-pub(crate) fn parse_named_objects(words: &[String]) -> Result<Vec<(&'static Resource, String)>> {
+/// The objects of arguments that must name each one.
+pub(crate) fn require_names(args: Vec<ResourceArg>) -> Result<Vec<(&'static Resource, String)>> {
     let mut named = Vec::new();
-    for arg in parse_resource_args(words)? {
+    for arg in args {
         if arg.names.is_empty() {
             bail!("missing {} name: expected {} NAME", arg.resource.singular(), arg.resource.singular());
         }
@@ -52,7 +63,7 @@ pub(crate) fn parse_named_objects(words: &[String]) -> Result<Vec<(&'static Reso
     Ok(named)
 }
 
-fn parse_type_name_pairs(words: &[String]) -> Result<Vec<ResourceArg>> {
+fn parse_type_name_pairs(words: &[String], custom: &[&'static Resource]) -> Result<Vec<ResourceArg>> {
     let mut all: Vec<ResourceArg> = Vec::new();
     for word in words {
         let (kind, name) = word
@@ -61,7 +72,7 @@ fn parse_type_name_pairs(words: &[String]) -> Result<Vec<ResourceArg>> {
             .ok_or_else(|| {
                 anyhow!("{word:?}: expected TYPE/NAME for every object, or one TYPE followed by names")
             })?;
-        let resource = resolve_kind(kind)?;
+        let resource = resolve_among(kind, custom)?;
         match all.iter_mut().find(|arg| std::ptr::eq(arg.resource, resource)) {
             Some(arg) => arg.names.push(name.to_owned()),
             None => all.push(ResourceArg { resource, names: vec![name.to_owned()] }),
@@ -70,12 +81,12 @@ fn parse_type_name_pairs(words: &[String]) -> Result<Vec<ResourceArg>> {
     Ok(all)
 }
 
-fn resolve_kinds(list: &str) -> Result<Vec<&'static Resource>> {
+fn resolve_kinds(list: &str, custom: &[&'static Resource]) -> Result<Vec<&'static Resource>> {
     let mut resources: Vec<&'static Resource> = Vec::new();
     for word in list.split(',').filter(|word| !word.is_empty()) {
         let words = if word == "all" { ALL_KINDS } else { &[word] };
         for word in words {
-            let resource = resolve_kind(word)?;
+            let resource = resolve_among(word, custom)?;
             if !resources.iter().any(|known| std::ptr::eq(*known, resource)) {
                 resources.push(resource);
             }
@@ -84,7 +95,14 @@ fn resolve_kinds(list: &str) -> Result<Vec<&'static Resource>> {
     Ok(resources)
 }
 
-/// Resolves a kind by its name, short name or `NAME.GROUP`.
+/// Like [`resolve_kind`], with the `custom` kinds after the built-in ones.
+pub(crate) fn resolve_among(word: &str, custom: &[&'static Resource]) -> Result<&'static Resource> {
+    let name = word.to_ascii_lowercase();
+    resolve_kind(word)
+        .or_else(|unknown| custom.iter().copied().find(|row| row.is_named(&name)).ok_or(unknown))
+}
+
+/// Resolves a built-in kind by its name, short name or `NAME.GROUP`.
 pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
     resource_table::resolve(word).map(AsRef::as_ref).ok_or_else(|| {
         let similar = resource_table::all().iter().find(|resource| {
@@ -108,7 +126,7 @@ mod tests {
 
     fn parse_and_format(words: &str) -> String {
         let words: Vec<String> = words.split_whitespace().map(String::from).collect();
-        match parse_resource_args(&words) {
+        match parse_resource_args(&words, &[]) {
             Ok(all) => {
                 let all = all.iter().map(|arg| format!("{}[{}]", arg.resource.plural(), arg.names.join(" ")));
                 all.collect::<Vec<_>>().join(" ")

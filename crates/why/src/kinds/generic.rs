@@ -2,13 +2,20 @@
 //! whether the cluster supports the kind.
 
 use xebec_api::object::Object;
-use xebec_kinds::unsupported;
+use xebec_kinds::{resource_table, unsupported};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::{object_items, text};
 use crate::evidence::{condition_health, event_time};
 use crate::explanation::Explanation;
 use crate::wording::{ago, inline_message, kind_and_name, since};
+
+/// The kind of an object, unless it is a custom one: those may be named like built-in kinds, and their
+/// group has a dot.
+pub(crate) fn built_in_kind(object: &Object) -> Option<&str> {
+    let (api_version, kind) = (object.api_version(), object.kind());
+    (!api_version.contains('.') || resource_table::by_kind(api_version, kind).is_some()).then_some(kind)
+}
 
 /// Suggests `describe`, which shows all information.
 fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
@@ -19,7 +26,7 @@ fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
 /// Explains an object of a kind that this version ignores, and suggests an alternative. `None` for
 /// other kinds.
 pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
-    let meaning = unsupported::reason_for_kind(object.kind())?;
+    let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
     let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
     Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
         "StatefulSet" => "Use a Deployment with one replica and the same template.",

@@ -64,8 +64,11 @@ impl Pruner {
     ///
     /// # Errors
     /// `--prune` without `-l` or `--all`, or an unknown kind in the allowlist.
-    pub(super) fn new(session: &Session, args: &PruneArgs) -> Result<Option<Self>> {
-        let kinds = args.prune_allowlist.iter().map(|text| parse_kind(text)).collect::<Result<Vec<_>>>()?;
+    pub(super) async fn new(session: &Session, args: &PruneArgs) -> Result<Option<Self>> {
+        let mut kinds = Vec::new();
+        for text in &args.prune_allowlist {
+            kinds.push(parse_kind(session, text).await?);
+        }
         if !args.prune {
             return Ok(None);
         }
@@ -134,7 +137,7 @@ impl Pruner {
 }
 
 /// Parses GROUP/VERSION/KIND, such as `apps/v1/Deployment`. The core group is written `core`.
-fn parse_kind(text: &str) -> Result<&'static Resource> {
+async fn parse_kind(session: &Session, text: &str) -> Result<&'static Resource> {
     let parts: Vec<&str> = text.split('/').collect();
     let [group, version, kind] = parts.as_slice() else {
         bail!(
@@ -144,7 +147,7 @@ fn parse_kind(text: &str) -> Result<&'static Resource> {
     };
     let api_version =
         if matches!(*group, "core" | "") { (*version).to_owned() } else { format!("{group}/{version}") };
-    resource_table::by_kind(&api_version, kind).map(AsRef::as_ref).ok_or_else(|| {
+    session.find_kind(&api_version, kind).await?.ok_or_else(|| {
         anyhow!("--prune-allowlist {text:?}: unknown kind: `xctl api-resources` lists all kinds")
     })
 }

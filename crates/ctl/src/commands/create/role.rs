@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
-use crate::selection::resource_arg;
+use crate::session::Session;
 
 /// The API version of roles and bindings.
 pub(super) const RBAC_API_VERSION: &str = "rbac.authorization.k8s.io/v1";
@@ -30,10 +30,10 @@ pub(crate) struct RoleArgs {
 }
 
 /// Builds the Role or ClusterRole.
-pub(super) fn build_role(kind: &str, args: &RoleArgs) -> Result<Object> {
+pub(super) async fn build_role(session: &Session, kind: &str, args: &RoleArgs) -> Result<Object> {
     let mut groups: Vec<(&str, Vec<String>)> = Vec::new();
     for word in &args.resource {
-        let (group, resource) = rule_resource(word)?;
+        let (group, resource) = rule_resource(session, word).await?;
         match groups.iter_mut().find(|(known, _)| *known == group) {
             Some((_, resources)) => resources.push(resource),
             None => groups.push((group, vec![resource])),
@@ -55,7 +55,7 @@ pub(super) fn build_role(kind: &str, args: &RoleArgs) -> Result<Object> {
 }
 
 /// Resolves a resource name to its API group and the name that rules use.
-fn rule_resource(word: &str) -> Result<(&'static str, String)> {
+async fn rule_resource(session: &Session, word: &str) -> Result<(&'static str, String)> {
     if word == "*" {
         return Ok(("*", word.to_owned()));
     }
@@ -63,6 +63,6 @@ fn rule_resource(word: &str) -> Result<(&'static str, String)> {
         Some((kind, subresource)) => (kind, format!("/{subresource}")),
         None => (word, String::new()),
     };
-    let resource = resource_arg::resolve_kind(kind)?;
+    let resource = session.resolve_kind(kind).await?;
     Ok((resource.group(), format!("{}{subresource}", resource.plural())))
 }

@@ -29,7 +29,7 @@ const MAX_SUGGESTIONS: usize = 3;
 /// Rejects a name without a kind, and suggests matching objects.
 pub(super) async fn reject_bare_name(session: &Session, words: &[String]) -> Result<()> {
     let [name] = words else { return Ok(()) };
-    if name.contains(['/', ',']) || resource_arg::resolve_kind(name).is_ok() {
+    if name.contains(['/', ',']) || session.resolve_kind(name).await.is_ok() {
         return Ok(());
     }
     let (mut exact, mut similar) = (Vec::new(), Vec::new());
