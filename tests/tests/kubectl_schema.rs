@@ -68,7 +68,9 @@ fn main() -> ExitCode {
             strategic_merge_patch_merges_lists_by_key,
             replace_and_create_take_whole_objects,
             explain_describes_fields,
-            protobuf_bodies_are_accepted
+            protobuf_bodies_are_accepted,
+            both_clients_use_a_custom_kind,
+            server_side_apply_takes_a_large_definition
         ],
     )
 }
@@ -219,4 +221,62 @@ fn protobuf_bodies_are_accepted(masters: &Masters) {
     assert_eq!(kubectl.run(&["auth", "can-i", "list", "pods"]).expect("the request succeeds"), "yes\n");
     let token = kubectl.run(&["create", "token", "robot"]).expect("a token is issued");
     assert_eq!(token.trim().split('.').count(), 3, "{token}");
+}
+
+/// A definition and an object of its kind, which is named like a built-in one.
+const FERRY_SERVICE: &str = "
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: services.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Service, plural: services, shortNames: [ferry]}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    additionalPrinterColumns: [{name: Boats, type: integer, jsonPath: .spec.boats}]
+    subresources: {scale: {specReplicasPath: .spec.boats, statusReplicasPath: .status.boats}}
+    schema:
+      openAPIV3Schema:
+        type: object
+        properties:
+          spec:
+            type: object
+            x-kubernetes-validations: [{rule: self.boats < 10, message: the harbor is full}]
+            properties: {boats: {type: integer, default: 2, description: How many sail.}}
+---
+{apiVersion: example.com/v1, kind: Service, metadata: {name: north}, spec: {}}
+";
+
+fn both_clients_use_a_custom_kind(masters: &Masters) {
+    let (xctl, kubectl) = (masters.xctl(), masters.kubectl());
+    let run = |line: &str| xctl.run(&line.split(' ').collect::<Vec<_>>()).expect(line);
+    let file = masters.dir().join("ferry.yaml");
+    std::fs::write(&file, FERRY_SERVICE).expect("the file is written");
+    let apply = format!("apply -f {}", file.display());
+    assert!(run(&apply).ends_with("service.example.com/north created\n"));
+    assert!(run(&apply).ends_with("service.example.com/north unchanged\n"));
+    assert_eq!(run("get ferry"), "NAME    BOATS\nnorth   2\n");
+    assert!(run("why ferry/north").contains("reports no problems"));
+    assert!(xctl.expect_failure(&["scale", "ferry/north", "--replicas=10"]).contains("the harbor is full"));
+    run("scale ferry/north --replicas=3");
+    let table = kubectl.run(&["get", "services.example.com"]).expect("the kind is served");
+    assert_eq!(table, "NAME    BOATS\nnorth   3\n");
+    assert!(kubectl.run(&["explain", "ferry.spec"]).expect("it has a schema").contains("How many sail."));
+    run("delete crd services.example.com");
+    assert!(xctl.expect_failure(&["get", "ferry"]).contains("unknown kind"));
+}
+
+fn server_side_apply_takes_a_large_definition(masters: &Masters) {
+    let definition =
+        FERRY_SERVICE.split("---").next().expect("a document").replace("example.com", "example.org");
+    let apply = |manager: &str, text: &str| {
+        let args = ["apply", "--server-side", "--field-manager", manager, "-f", "-"];
+        masters.kubectl().run_with_input(&args, &definition.replace("How many sail.", text))
+    };
+    apply("first", &"x".repeat(300 << 10)).expect("no annotation limits its size");
+    let conflict = apply("second", "Another text.").expect_err("the field has an owner").to_string();
+    assert!(conflict.contains(r#"conflict with "first": .spec.versions"#), "{conflict}");
 }
