@@ -47,8 +47,6 @@ pub(super) fn write_scope(target: &Target) -> Option<WriteScope> {
         "status" => (&["status"], metadata),
         "finalize" => (&["spec", "finalizers"], metadata),
         "approval" => (&["status", "conditions"], metadata),
-        "ephemeralcontainers" => (&["spec", "ephemeralContainers"], &[]),
-        "resize" => (&["spec"], &[]),
         _ => return None,
     };
     let mut fields = FieldSet::from_path(part);

@@ -92,11 +92,12 @@ pub(super) async fn decide(
         "finalize" => part(&["spec", "finalizers"]),
         "approval" => part(&["status", "conditions"]),
         "scale" => scale::apply(&admission.target.row, old, &request),
-        _ => {
+        "" => {
             let mut new = request;
             metadata::on_update(admission, &mut new, old);
             new
         }
+        _ => return Err(method_not_allowed(admission.target, "update")),
     };
     let whole = matches!(admission.target.subresource.as_str(), "" | "scale");
     // A client does not come to own a field by spelling it differently.

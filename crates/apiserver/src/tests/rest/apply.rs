@@ -212,3 +212,18 @@ async fn update_entries_are_bounded_and_can_be_reset() {
     ]]
     .assert_eq(&refusal(rest, MAP, "one", config_map(json!({"z": "2"}))).await);
 }
+
+#[tokio::test]
+async fn no_subresource_changes_the_containers_of_a_pod() {
+    let rest = serve(&fixture);
+    let path = "/api/v1/namespaces/default/pods/a";
+    let row = resource_table::find("", "pods").expect("a row");
+    let mut pod = sample(row, "a").into_value();
+    let created = apply(&rest, path, "owner", &pod).await;
+    pod["spec"]["containers"][0]["securityContext"] = json!({"privileged": true});
+    for subresource in row.subresources {
+        rest.call(request(&format!("{path}/{subresource}"), "other&force=true", &pod)).await;
+        let stored = rest.call(TestRequest::new("GET", path)).await.json();
+        assert_eq!(stored["spec"], created["spec"], "{subresource}");
+    }
+}
