@@ -133,3 +133,19 @@ async fn separately_stored_events_are_migrated() {
     api.0.move_separate_events(&admin()).await.expect("nothing to do");
     assert_eq!(api.0.state().revision(), revision);
 }
+
+#[tokio::test]
+async fn scaling_keeps_a_template_that_lacks_a_newer_default() {
+    let api = api().await;
+    let web = target("deployments", "web");
+    let mut stored = api.create("deployments", super::samples::sample(&web.row, "web")).await;
+    stored.set(&["spec", "template", "spec", "schedulerName"], "");
+    let operations = vec![codec::put(web.key(), &stored)];
+    api.0
+        .store()
+        .propose(xebec_state::Transaction { operations, ..Default::default() })
+        .await
+        .expect("stored");
+    let scaled = api.patch(&web, json!({"spec": {"replicas": 3}})).await;
+    assert_eq!(scaled.get(&["spec", "template"]), stored.get(&["spec", "template"]));
+}

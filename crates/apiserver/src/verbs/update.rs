@@ -118,6 +118,7 @@ pub(super) async fn decide(
     new.set(&["metadata", "resourceVersion"], old.resource_version());
     if whole {
         admission.target.row.normalize_changes(&mut new, old);
+        pipeline::defaulting::keep_template(admission, &mut new, old);
     }
     if xebec_apply::is_unchanged(old, &new) {
         new = old.clone();
