@@ -29,7 +29,7 @@ suite_image() {
         printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/false >"$root/etc/passwd"
         printf '%s\n' root:x:0: nogroup:x:65534: >"$root/etc/group"
         "$fill" "$root"
-        "$XEBEC" image pack "$root" --name "$name" "$@" --output "$archive.part" >/dev/null
+        "$XEBEC" image pack "$root" --name "$name" --output "$archive.part" "$@" >/dev/null
         mv "$archive.part" "$archive"
         rm -rf "$root"
     done
@@ -80,7 +80,7 @@ etcd_root() { install -D "$PROGRAMS/etcd" "$1/usr/local/bin/etcd"; }
 mkdir -p "$ARCHIVES"
 suite_image pause pause_root --entrypoint /pause
 suite_image busybox shell_root --cmd sh
-suite_image nonroot shell_root --cmd sh --user 1234
+suite_image nonroot shell_root --user 1234 --cmd sh
 suite_image glibc-dns-testing network_tools_root --cmd sh
 suite_image e2e-test-images/agnhost agnhost_root --entrypoint /agnhost --cmd pause
 suite_image nautilus nautilus_root --entrypoint /agnhost --cmd test-webserver
