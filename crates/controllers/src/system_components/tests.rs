@@ -17,6 +17,8 @@ fn new_cluster_gets_its_components_once() {
         create Namespace kube-system
         create Service kubernetes
         create EndpointSlice kubernetes
+        create Endpoints kubernetes
+        create ServiceCIDR kubernetes
         create ConfigMap masters
         create ServiceAccount kube-proxy
         create DaemonSet kube-proxy
@@ -73,6 +75,7 @@ fn defaults_are_kept_changes_reverted_and_masters_updated() {
     cluster.masters.push("10.99.0.13:7443".to_owned());
     expect![[r#"
         create EndpointSlice kubernetes-7443
+        update Endpoints kubernetes
         update ConfigMap masters
         update DaemonSet kube-proxy
     "#]]
@@ -83,6 +86,7 @@ fn defaults_are_kept_changes_reverted_and_masters_updated() {
     expect![[r#"
         update ConfigMap masters
         delete EndpointSlice kubernetes-7443
+        update Endpoints kubernetes
     "#]]
     .assert_eq(&{
         let mut lines: Vec<String> =

@@ -69,7 +69,10 @@ fn minimal(row: &Resource) -> Value {
 #[test]
 fn every_kind_accepts_a_minimal_object() {
     for row in resource_table::all() {
-        let object = admitted(&minimal(row));
+        let mut object = admitted(&minimal(row));
+        if row.kind() == "IPAddress" {
+            object.set(&["metadata", "name"], "10.0.0.1");
+        }
         assert_eq!(crate::metadata::validate(row, &object), [], "{}", row.kind());
         // Defaults must be known fields with the right types.
         assert_eq!(row.unknown_fields(&object), Ok(Vec::new()), "{}", row.kind());

@@ -215,6 +215,7 @@ async fn update_entries_are_bounded_and_can_be_reset() {
 
 #[tokio::test]
 async fn no_subresource_changes_the_containers_of_a_pod() {
+    let fixture = FakeApiServer::new().await;
     let rest = serve(&fixture);
     let path = "/api/v1/namespaces/default/pods/a";
     let row = resource_table::find("", "pods").expect("a row");
