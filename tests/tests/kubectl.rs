@@ -199,6 +199,7 @@ fn discovery_lists_every_group_and_resource() {
         resource.k8s.io/v1
         scheduling.k8s.io/v1
         storage.k8s.io/v1
+        storagemigration.k8s.io/v1
         v1
     "#]],
     );

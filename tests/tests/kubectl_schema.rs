@@ -157,7 +157,9 @@ fn strategic_merge_patch_merges_lists_by_key(masters: &Masters) {
 fn replace_and_create_take_whole_objects(masters: &Masters) {
     let kubectl = masters.kubectl();
     apply_manifest(&kubectl, WEB_CHANGED);
-    let replaced = kubectl.run_with_input(&["replace", "-f", "-"], WEB).expect("the replace succeeds");
+    // kubectl reads the resourceVersion first, and conflicts while the controller still writes the status.
+    let replaced =
+        masters.eventually("the replace succeeds", || kubectl.run_with_input(&["replace", "-f", "-"], WEB));
     assert_eq!(replaced, "deployment.apps/web replaced\n");
     let web = kubectl.json(&["get", "deployment", "web"]).expect("the object exists");
     assert_eq!(names(&web["spec"]["template"]["spec"]["containers"]), ["web", "side"]);

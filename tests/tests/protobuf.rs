@@ -53,7 +53,7 @@ fn protobuf_and_json_are_the_same_object() {
         let encoded = protobuf::encode(&decoded).unwrap_or_else(|| panic!("{name} is not encoded"));
         assert_eq!(protobuf::decode(&encoded).as_ref(), Ok(&decoded), "{name}");
         let mut decoded = Value::Object(decoded);
-        [&mut decoded, &mut expected].into_iter().for_each(strip_nulls);
+        [&mut decoded, &mut expected].into_iter().for_each(strip_unset);
         assert_eq!(decoded, expected, "{name}");
         compared.insert(name);
     }
@@ -79,15 +79,17 @@ fn text(value: &Value, key: &str) -> String {
     value[key].as_str().unwrap_or_default().to_owned()
 }
 
-/// Removes null fields, which protobuf does not encode.
-fn strip_nulls(value: &mut Value) {
+/// Removes null fields, which protobuf does not encode, and unset divisors, which the normal form drops.
+fn strip_unset(value: &mut Value) {
     match value {
         Value::Object(map) => {
-            let kept = std::mem::take(map).into_iter().filter(|(_, value)| !value.is_null());
+            let kept = std::mem::take(map)
+                .into_iter()
+                .filter(|(name, value)| !(value.is_null() || name == "divisor" && value == "0"));
             *map = kept.collect::<Map<String, Value>>();
-            map.values_mut().for_each(strip_nulls);
+            map.values_mut().for_each(strip_unset);
         }
-        Value::Array(items) => items.iter_mut().for_each(strip_nulls),
+        Value::Array(items) => items.iter_mut().for_each(strip_unset),
         _ => {}
     }
 }
