@@ -84,9 +84,9 @@ fn defaults_are_kept_changes_reverted_and_masters_updated() {
     assert_eq!(set.get(&["spec", "template", "spec", "hostNetwork"]), Some(&json!(true)));
     cluster.masters.pop();
     expect![[r#"
+        update Endpoints kubernetes
         update ConfigMap masters
         delete EndpointSlice kubernetes-7443
-        update Endpoints kubernetes
     "#]]
     .assert_eq(&{
         let mut lines: Vec<String> =
