@@ -16,6 +16,7 @@ mod drain;
 mod error;
 mod events;
 mod eviction;
+mod host_mounts;
 mod join;
 mod logs;
 mod node;

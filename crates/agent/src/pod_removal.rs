@@ -1,22 +1,17 @@
 //! Removes the pods of a node whose agent has stopped, so that its data folder can be deleted.
 
-use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
-
-use nix::errno::Errno;
-use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
 use crate::error::AgentError;
+use crate::host_mounts;
 use crate::runtime::{CGROUP_PARENT, RUN_DIR};
 
 /// The folders that have an entry for each pod. Other mounts, such as a disk for images, are the
 /// administrator's.
 const POD_FOLDERS: [&str; 4] = ["logs", "pods", RUN_DIR, "volumes"];
-const MOUNT_TABLE: &str = "/proc/thread-self/mounts";
 
 /// Kills all pods of a data folder without grace, and removes their shims, mounts, cgroups, links and
 /// run-time files. Succeeds if the folder does not exist.
@@ -35,11 +30,9 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
     };
     let _lock = DataDirLock::acquire(&data_dir).await?;
     // Mounts go first, so that no removal of files can descend into one.
-    let table =
-        fs::read(MOUNT_TABLE).map_err(|source| AgentError::Io { path: MOUNT_TABLE.into(), source })?;
-    for path in pod_mounts(&table, &data_dir) {
-        unmount(&path).map_err(|errno| AgentError::Io { path, source: errno.into() })?;
-    }
+    let folders = POD_FOLDERS.map(|name| data_dir.join(name));
+    host_mounts::unmount_all(|path| folders.iter().any(|folder| path.starts_with(folder) && path != folder))
+        .map_err(|source| AgentError::Io { path: data_dir.clone(), source })?;
     xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
     // Like a reboot, this ends a drain.
     let path = DataDir::new(&data_dir).drain_marker();
@@ -49,44 +42,9 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
     }
 }
 
-/// The mount points of pods in a mount table, parents first.
-fn pod_mounts(table: &[u8], data_dir: &Path) -> Vec<PathBuf> {
-    let folders = POD_FOLDERS.map(|name| data_dir.join(name));
-    let lines = table.split(|byte| *byte == b'\n');
-    let mut paths: Vec<PathBuf> =
-        lines.filter_map(|line| line.split(|byte| *byte == b' ').nth(1)).map(unescape).collect();
-    paths.retain(|path| folders.iter().any(|folder| path.starts_with(folder) && path != folder));
-    paths.sort();
-    paths
-}
-
-/// The kernel writes white space and backslashes in octal, such as `\040`.
-fn unescape(mut field: &[u8]) -> PathBuf {
-    let mut bytes = Vec::new();
-    loop {
-        let (byte, rest) = match field {
-            [b'\\', high, middle, low, rest @ ..] => ((high & 3) << 6 | (middle & 7) << 3 | (low & 7), rest),
-            [byte, rest @ ..] => (*byte, rest),
-            [] => return OsString::from_vec(bytes).into(),
-        };
-        bytes.push(byte);
-        field = rest;
-    }
-}
-
-fn unmount(path: &Path) -> nix::Result<()> {
-    // A shared bind mount would pass the removal of its children on to its source.
-    let isolated =
-        mount(None::<&str>, path, None::<&str>, MsFlags::MS_PRIVATE | MsFlags::MS_REC, None::<&str>);
-    match isolated {
-        // It went with its parent.
-        Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
-        isolated => isolated.and_then(|()| umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use nix::mount::{MntFlags, MsFlags, mount, umount2};
     use nix::sched::{CloneFlags, unshare};
     use xebec_tests::skips::root_or_skip;
 

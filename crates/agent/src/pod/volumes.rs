@@ -14,7 +14,6 @@ mod secret_memory;
 mod service_account;
 mod token;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -32,6 +31,7 @@ use super::model::BoundPod;
 use super::references::config_sources::{SourceCache, SourceFreshness};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
+use crate::host_mounts;
 use crate::node::capacity::CapacityReader;
 
 /// Creates, updates and removes the volumes of this node's pods.
@@ -148,20 +148,12 @@ impl VolumeStore {
     pub(crate) fn remove_volumes(&self, uid: &str) {
         self.contents.tokens.forget(uid);
         self.service_account.forget(uid);
-        let volumes = self.data_dir.pod_volumes(uid);
-        for entry in fs::read_dir(&volumes).into_iter().flatten().filter_map(Result::ok) {
-            if let Err(error) = empty_dir::unmount(&entry.path()) {
-                tracing::warn!(folder = %entry.path().display(), %error, "failed to unmount volume");
-            }
-        }
-        remove_folder(&volumes);
+        remove_folder(&self.data_dir.pod_volumes(uid));
     }
 }
 
 fn remove_folder(folder: &Path) {
-    if let Err(error) = fs::remove_dir_all(folder)
-        && error.kind() != std::io::ErrorKind::NotFound
-    {
+    if let Err(error) = host_mounts::unmount_and_remove(folder) {
         tracing::warn!(folder = %folder.display(), %error, "failed to remove folder");
     }
 }

@@ -9,7 +9,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::EmptyDirVolumeSource;
-use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::mount::{MsFlags, mount};
 use xebec_api::quantity::Quantity;
 
 /// Creates the folder, writable by all users.
@@ -43,14 +43,6 @@ fn options(volume: &EmptyDirVolumeSource) -> io::Result<String> {
         return Err(io::Error::other(format!("sizeLimit {:?} must be positive", limit.0)));
     }
     Ok(format!("mode=0777,size={bytes}"))
-}
-
-/// Unmounts the folder if it is a mount point.
-pub(super) fn unmount(path: &Path) -> io::Result<()> {
-    if path.is_dir() && is_mounted(path)? {
-        umount2(path, MntFlags::MNT_DETACH)?;
-    }
-    Ok(())
 }
 
 /// A mount point is on another device than its parent.
@@ -99,9 +91,8 @@ mod tests {
             assert!(path.join("kept").exists() && is_mounted(&path).expect("a folder"));
             let full = fs::write(path.join("large"), vec![0; 1 << 20]).expect_err("it is too large");
             assert_eq!(full.kind(), io::ErrorKind::StorageFull);
-            unmount(&path).expect("unmounted");
-            assert!(!is_mounted(&path).expect("a folder") && !path.join("kept").exists());
-            unmount(&path).expect("nothing to do");
+            crate::host_mounts::unmount_and_remove(&path).expect("unmounted");
+            assert!(!path.exists());
         };
         std::thread::spawn(test).join().expect("the test passes");
     }

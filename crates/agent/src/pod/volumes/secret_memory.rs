@@ -11,6 +11,7 @@ use k8s_openapi::api::core::v1::Volume;
 
 use super::service_account;
 use crate::data_dir::DataDir;
+use crate::host_mounts;
 use crate::pod::model::BoundPod;
 
 pub(super) fn is_secret(volume: &Volume) -> bool {
@@ -29,10 +30,8 @@ pub(crate) fn memory_dirs(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> 
 /// Creates the folders, and removes files that an older agent left on the disk.
 pub(super) fn create_dirs(data_dir: &DataDir, bound: &BoundPod) -> io::Result<()> {
     for dir in memory_dirs(data_dir, bound) {
-        match fs::remove_dir_all(&dir) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => fs::create_dir_all(&dir)?,
-        }
+        host_mounts::unmount_and_remove(&dir)?;
+        fs::create_dir_all(&dir)?;
     }
     Ok(())
 }

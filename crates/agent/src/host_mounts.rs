@@ -1,0 +1,110 @@
+//! Unmounts what pods have on the host. No removal of files may descend into a mount: its data is not the
+//! pod's. Mounts are found in the mount table, since a bind mount can have the device of its parent.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use nix::errno::Errno;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+
+const MOUNT_TABLE: &str = "/proc/thread-self/mounts";
+
+/// Removes a folder, if it exists, but not the data that is mounted in it.
+///
+/// # Errors
+/// If a mount stays, no file is removed.
+pub(crate) fn unmount_and_remove(folder: &Path) -> io::Result<()> {
+    let resolved = match fs::canonicalize(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        resolved => resolved?,
+    };
+    if !folder.is_symlink() {
+        unmount_all(|path| path.starts_with(&resolved))?;
+    }
+    fs::remove_dir_all(folder)
+}
+
+/// Unmounts the selected mount points.
+///
+/// # Errors
+/// One of them may still be mounted.
+pub(crate) fn unmount_all(is_selected: impl Fn(&Path) -> bool) -> io::Result<()> {
+    for path in mount_points(&is_selected)? {
+        unmount(&path)
+            .map_err(|errno| io::Error::other(format!("cannot unmount {}: {errno}", path.display())))?;
+    }
+    Ok(())
+}
+
+/// The selected mount points, parents first.
+fn mount_points(is_selected: &dyn Fn(&Path) -> bool) -> io::Result<Vec<PathBuf>> {
+    let table = fs::read(MOUNT_TABLE)?;
+    let lines = table.split(|byte| *byte == b'\n');
+    let mut paths: Vec<PathBuf> =
+        lines.filter_map(|line| line.split(|byte| *byte == b' ').nth(1)).map(unescape).collect();
+    paths.retain(|path| is_selected(path));
+    paths.sort();
+    Ok(paths)
+}
+
+/// The kernel writes white space and backslashes in octal, such as `\040`.
+fn unescape(mut field: &[u8]) -> PathBuf {
+    let mut bytes = Vec::new();
+    loop {
+        let (byte, rest) = match field {
+            [b'\\', high, middle, low, rest @ ..] => ((high & 3) << 6 | (middle & 7) << 3 | (low & 7), rest),
+            [byte, rest @ ..] => (*byte, rest),
+            [] => return OsString::from_vec(bytes).into(),
+        };
+        bytes.push(byte);
+        field = rest;
+    }
+}
+
+fn unmount(path: &Path) -> nix::Result<()> {
+    // A shared bind mount would pass the removal of its children on to its source.
+    let isolated =
+        mount(None::<&str>, path, None::<&str>, MsFlags::MS_PRIVATE | MsFlags::MS_REC, None::<&str>);
+    match isolated {
+        // It went with its parent.
+        Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
+        isolated => isolated.and_then(|()| umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sched::{CloneFlags, unshare};
+    use xebec_tests::skips::root_or_skip;
+
+    use super::*;
+
+    /// The test's thread gets its own namespace, so that no mount is left behind.
+    #[test]
+    fn mounted_data_survives_whether_or_not_the_unmount_succeeds() {
+        if !root_or_skip("a mount") {
+            return;
+        }
+        unshare(CloneFlags::CLONE_NEWNS).expect("root may create namespaces");
+        let private = MsFlags::MS_PRIVATE | MsFlags::MS_REC;
+        mount(None::<&str>, "/", None::<&str>, private, None::<&str>).expect("its own mounts");
+        let dir = tempfile::tempdir().expect("a folder");
+        let (pod, disk) = (dir.path().join("pod"), dir.path().join("disk"));
+        let (target, data) = (pod.join("volume/nested"), disk.join("data"));
+        fs::create_dir_all(&target).and(fs::create_dir_all(&data)).expect("mkdir");
+        mount(Some(&disk), &target, None::<&str>, MsFlags::MS_BIND, None::<&str>).expect("mounts");
+
+        let unprivileged = || {
+            caps::clear(None, caps::CapSet::Effective).expect("a thread may drop its capabilities");
+            unmount_and_remove(&pod)
+        };
+        let refused = std::thread::scope(|scope| scope.spawn(unprivileged).join()).expect("no panic");
+        assert!(refused.expect_err("the mount stays").to_string().starts_with("cannot unmount"));
+        assert!(data.exists());
+
+        unmount_and_remove(&pod).expect("removes");
+        assert!(data.exists() && !pod.exists());
+    }
+}
