@@ -170,6 +170,7 @@ pub(crate) fn spawn_pod_tasks(
         runtime: runtime.clone(),
         clock: clock.clone(),
         events,
+        pods: pods.clone(),
         services: services.clone(),
         pressure: pressure.clone(),
         drain_orders: drain_orders.clone(),

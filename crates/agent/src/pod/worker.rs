@@ -55,6 +55,7 @@ pub(crate) struct PodWorker {
     runtime: Arc<dyn Runtime>,
     clock: Clock,
     events: EventRecorder,
+    pods: Arc<Cache>,
     services: Arc<Cache>,
     pressure: watch::Receiver<NodePressure>,
     drain_orders: watch::Receiver<Option<DrainOrder>>,

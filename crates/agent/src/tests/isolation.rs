@@ -47,6 +47,26 @@ async fn pod_with_unsupported_isolation_is_rejected_for_good() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn pod_is_rejected_while_another_has_its_host_port() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("nginx", Behavior::Run);
+    let spec = |protocol: &str| {
+        spec_with(json!({}), json!({"ports": [{"containerPort": 80, "hostPort": 80, "protocol": protocol}]}))
+    };
+    for (name, protocol, phase) in [("a", "TCP", "Running"), ("b", "UDP", "Running"), ("c", "TCP", "Failed")]
+    {
+        cluster.bind(name, spec(protocol));
+        cluster.until(phase, |cluster| cluster.status(name)["phase"] == phase).await;
+        cluster.advance_seconds(1).await;
+    }
+    assert_eq!(cluster.status("c")["reason"], "NodePorts");
+    cluster.delete_gracefully("a");
+    cluster.bind("d", spec("TCP"));
+    cluster.until_running("d").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn rejection_of_a_controllers_pod_is_delayed() {
     let cluster = TestCluster::start().await;
     let owner =

@@ -32,6 +32,9 @@ pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
         "NodeLost" | "NodeShutdown" | "Terminated" => {
             ("was terminated when its node went down", "Delete the pod so that its controller replaces it.")
         }
+        "NodePorts" => {
+            ("was rejected by its node", "Choose another hostPort, or remove nodeName from the manifest.")
+        }
         "AppArmor" | "PodOSNotSupported" | "SysctlForbidden" => (
             "was rejected by its node",
             "Correct the manifest, delete the pod, and apply the manifest again.",

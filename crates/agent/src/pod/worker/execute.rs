@@ -13,7 +13,7 @@ use super::hooks::HookTarget;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
 use crate::pod::admission::isolation::{self, PodRejection};
-use crate::pod::admission::runtime_class;
+use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
@@ -88,9 +88,11 @@ impl PodWorker {
         Ok(false)
     }
 
-    /// Creates the sandbox, unless this node cannot give the pod the isolation that it requests.
+    /// Creates the sandbox, unless this node cannot give the pod the isolation or the ports that it requests.
     async fn run_sandbox(&mut self, bound: &BoundPod) -> Result<(), RuntimeError> {
-        if let Some(PodRejection { reason, message }) = isolation::find_rejection(&bound.pod) {
+        let rejection = isolation::find_rejection(&bound.pod)
+            .or_else(|| host_ports::find_conflict(&bound.object, &self.pods));
+        if let Some(PodRejection { reason, message }) = rejection {
             if isolation::must_delay_rejection(&bound.pod, self.clock.now()) {
                 return Err(RuntimeError::Invalid(message));
             }

@@ -1,0 +1,22 @@
+//! Rejects a pod whose host port is taken. Only pods that bypass the scheduler get this far.
+
+use xebec_api::host_port::host_ports;
+use xebec_api::object::Object;
+use xebec_api::pod::phase;
+use xebec_client::Cache;
+
+use super::isolation::PodRejection;
+
+/// Finds a port that a running pod of this node keeps. A pod that ran before a reboot is not checked again.
+pub(crate) fn find_conflict(pod: &Object, node_pods: &Cache) -> Option<PodRejection> {
+    let wanted = host_ports(pod);
+    if wanted.is_empty() || phase(pod) == "Running" {
+        return None;
+    }
+    let mut holders = node_pods.list();
+    holders.retain(|other| other.uid() != pod.uid() && phase(other) == "Running" && !other.is_terminating());
+    let mut taken = holders.iter().flat_map(|holder| host_ports(holder));
+    let port = taken.find(|port| wanted.iter().any(|wanted| wanted.conflicts_with(port)))?;
+    let message = format!("another pod of this node uses the host port {}/{}", port.port, port.protocol);
+    Some(PodRejection { reason: "NodePorts", message })
+}
