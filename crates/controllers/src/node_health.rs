@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_api::taint::taints;
 
 use crate::conditions;
 use crate::fields::object;
 use crate::resources::NODES;
 use crate::view::ClusterView;
 
+/// The taint by which an administrator states that a host is off.
+pub(crate) const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// A heartbeat is sent every second, and takes up to another second to reach the leader.
 const RECENT_HEARTBEAT: Duration = Duration::from_secs(3);
 /// How long a master that has just started waits for a node's first heartbeat. After a power
@@ -53,6 +56,11 @@ pub(crate) fn healthy_peers(view: &dyn ClusterView, node: &Object, now: Timestam
 /// Whether the node's agent stops its pods, for a shutdown of the host or for `xebec drain`.
 pub(crate) fn is_shutting_down(node: &Object) -> bool {
     conditions::reason(node, "Ready") == "NodeShutdown"
+}
+
+/// Whether the node is not ready and declared to be off, so that none of its pods runs.
+pub(crate) fn is_out_of_service(node: &Object) -> bool {
+    !is_ready(node) && taints(node).iter().any(|taint| taint.key == OUT_OF_SERVICE)
 }
 
 /// Whether the node's `Ready` condition is true.

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::taint::taints;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, pod};
@@ -23,7 +22,6 @@ const COMPONENT: &str = "pod-garbage-collector";
 const MAX_TERMINATED_PODS: usize = 12_500;
 /// The excess at which a clean-up starts, so that not every terminated pod causes one.
 const CLEAN_UP_SLACK: usize = 500;
-const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// The pod garbage collector.
 pub(crate) struct PodGc;
@@ -104,8 +102,7 @@ enum NodePresence {
 
 fn node_presence(view: &dyn ClusterView, node: &str) -> NodePresence {
     let Some(node) = view.get(NODES, "", node) else { return NodePresence::Deleted };
-    let tainted = taints(&node).iter().any(|taint| taint.key == OUT_OF_SERVICE);
-    if tainted && !node_health::is_ready(&node) { NodePresence::OutOfService } else { NodePresence::Present }
+    if node_health::is_out_of_service(&node) { NodePresence::OutOfService } else { NodePresence::Present }
 }
 
 #[cfg(test)]

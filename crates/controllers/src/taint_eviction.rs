@@ -78,6 +78,7 @@ struct NodeFacts {
     eviction_time: Option<Timestamp>,
     is_lost: bool,
     is_shutting_down: bool,
+    is_out_of_service: bool,
     healthy_peers: Vec<Object>,
 }
 
@@ -87,6 +88,7 @@ impl NodeFacts {
             eviction_time: node_eviction_time(view, node, now),
             is_lost: node_health::is_lost(view, node, now),
             is_shutting_down: node_health::is_shutting_down(node),
+            is_out_of_service: node_health::is_out_of_service(node),
             healthy_peers: node_health::healthy_peers(view, node, now),
         }
     }
@@ -209,6 +211,7 @@ fn untolerated_eviction(
     now: Timestamp,
 ) -> EvictionTime {
     match taint.key.as_str() {
+        UNREACHABLE | NOT_READY if node.is_out_of_service => EvictionTime::At(now),
         UNREACHABLE | NOT_READY if !allows_overlap(pod) => EvictionTime::Never,
         UNREACHABLE => node.eviction_time.map_or(EvictionTime::Undecided, EvictionTime::At),
         NOT_READY if node.is_shutting_down && !pods::is_ready(pod) => EvictionTime::At(now),

@@ -32,7 +32,7 @@ fn terminating_pods_of_out_of_service_node_are_deleted() {
     cluster.run_controllers(&[&PodGc]);
     cluster.delete(PODS, "default", "here", None);
     cluster.edit(NODES, "", "n1", |node| {
-        node.set(&["spec", "taints"], json!([{"key": OUT_OF_SERVICE, "effect": "NoExecute"}]));
+        node.set(&["spec", "taints"], json!([{"key": node_health::OUT_OF_SERVICE, "effect": "NoExecute"}]));
     });
     assert_eq!(cluster.run_controllers(&[&PodGc]), "");
     cluster.edit_unchecked(NODES, "", "n1", |node| node.set(&["status", "conditions"], json!([])));
