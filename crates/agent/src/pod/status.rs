@@ -37,6 +37,13 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
         "hostIPs": [{"ip": input.host_ip}],
         "conditions": conditions::pod_conditions(input, &init, &containers, phase),
     });
+    // A failed pod is deleted without its node's confirmation, and its successor must not overlap with it.
+    if phase == "Failed"
+        && is_stateful(input)
+        && init.iter().chain(&containers).any(ContainerSummary::is_running)
+    {
+        status["phase"] = "Running".into();
+    }
     if let Some(generation) = input.pod.metadata.generation {
         status["observedGeneration"] = generation.into();
     }
@@ -56,6 +63,10 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
         status["message"] = failure.message.as_str().into();
     }
     status
+}
+
+fn is_stateful(input: &StatusInput<'_>) -> bool {
+    input.pod.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "StatefulSet")
 }
 
 /// Whether the node has ever started anything for the pod.

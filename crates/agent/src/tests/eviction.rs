@@ -154,3 +154,19 @@ async fn node_under_pressure_rejects_new_pods() {
     cluster.stop().await;
     reporter.await.expect("it ends with the agent");
 }
+
+#[tokio::test(start_paused = true)]
+async fn evicted_pod_of_a_stateful_set_fails_only_after_it_has_stopped() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("nginx", Behavior::IgnoreSignals);
+    cluster.bind("db-0", spec(""));
+    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": "1"});
+    cluster.update_pod("db-0", |pod| pod.set(&["metadata", "ownerReferences"], json!([owner])));
+    cluster.until_running("db-0").await;
+    cluster.set_host_resource(EvictionSignal::Memory, MIB, 2000 * MIB);
+    cluster.until("evicted", |cluster| cluster.status("db-0")["reason"] == "Evicted").await;
+    assert_eq!(phases(&cluster, &["db-0"]), ["Running"]);
+    cluster.until("failed", |cluster| cluster.status("db-0")["phase"] == "Failed").await;
+    assert!(cluster.container("db-0")["state"]["terminated"].is_object());
+    cluster.stop().await;
+}

@@ -84,8 +84,5 @@ fn validate_update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError
     if is_zero(&unavailable) && is_zero(&surge) {
         errors.push(unavailable.invalid("may not be 0 when `maxSurge` is 0"));
     }
-    let percent = unavailable.text().strip_suffix('%').and_then(|digits| digits.parse::<u64>().ok());
-    if percent.is_some_and(|percent| percent > 100) {
-        errors.push(unavailable.invalid("must not be greater than 100%"));
-    }
+    pod_template::validate_at_most_all(&unavailable, errors);
 }

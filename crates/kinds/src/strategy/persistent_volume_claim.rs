@@ -38,13 +38,7 @@ impl Strategy for PersistentVolumeClaim {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
-        let mut errors = Vec::new();
-        validate_access_modes(&spec, &mut errors);
-        spec.key("volumeMode").validate_one_of(&["Block", "Filesystem"], &mut errors);
-        validate_label_selector(&spec.key("selector"), &mut errors);
-        validate_storage(&spec, &mut errors);
-        errors
+        validate_spec(&FieldRef::field(object, "spec"))
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -86,6 +80,16 @@ impl Strategy for PersistentVolumeClaim {
             or(object.text(&["spec", "volumeMode"]), "<unset>"),
         ]
     }
+}
+
+/// Validates the spec of a claim or of a claim template.
+pub(super) fn validate_spec(spec: &FieldRef<'_>) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    validate_access_modes(spec, &mut errors);
+    spec.key("volumeMode").validate_one_of(&["Block", "Filesystem"], &mut errors);
+    validate_label_selector(&spec.key("selector"), &mut errors);
+    validate_storage(spec, &mut errors);
+    errors
 }
 
 fn modes(claim: &Object) -> String {

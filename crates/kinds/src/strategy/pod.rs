@@ -68,6 +68,12 @@ impl Strategy for Pod {
 
     fn default_grace_seconds(&self, object: &Object) -> Option<u32> {
         let seconds = object.get(&["spec", "terminationGracePeriodSeconds"])?.as_i64()?;
+        // Without a grace period the name is free at once, and a StatefulSet would start a second pod of this
+        // identity while the first still runs.
+        let mut owners = list(object, &["metadata", "ownerReferences"]);
+        if seconds == 0 && owners.any(|owner| owner["kind"] == "StatefulSet") {
+            return Some(1);
+        }
         // A negative grace period is treated as 1 second, as in Kubernetes.
         Some(if seconds < 0 { 1 } else { u32::try_from(seconds).unwrap_or(u32::MAX) })
     }

@@ -4,7 +4,7 @@ use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 
-use super::pod_template::{number, validate_count_or_percent, validate_label_selector};
+use super::pod_template::{number, validate_at_most_all, validate_count_or_percent, validate_label_selector};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -23,10 +23,7 @@ impl Strategy for PodDisruptionBudget {
         for field in AMOUNTS {
             let amount = spec.key(field);
             validate_count_or_percent(&amount, &mut errors);
-            let percent = amount.text().strip_suffix('%').and_then(|digits| digits.parse::<u64>().ok());
-            if percent.is_some_and(|percent| percent > 100) {
-                errors.push(amount.invalid("must not be greater than 100%"));
-            }
+            validate_at_most_all(&amount, &mut errors);
         }
         validate_label_selector(&spec.key("selector"), &mut errors);
         spec.key("unhealthyPodEvictionPolicy")

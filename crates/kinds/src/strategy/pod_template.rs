@@ -120,6 +120,14 @@ pub(super) fn validate_count_or_percent(field: &FieldRef<'_>, errors: &mut Vec<F
     }
 }
 
+/// Checks that a percentage is at most 100.
+pub(super) fn validate_at_most_all(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let percent = field.text().strip_suffix('%').and_then(|digits| digits.parse::<u64>().ok());
+    if percent.is_some_and(|percent| percent > 100) {
+        errors.push(field.invalid("must not be greater than 100%"));
+    }
+}
+
 /// Whether the value is 0 or `0%`.
 pub(super) fn is_zero(field: &FieldRef<'_>) -> bool {
     field.int() == Some(0) || field.text().trim_start_matches('0') == "%"

@@ -2,10 +2,12 @@
 
 use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
+use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_schema::equality::without_zeros;
 
 use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
+use super::persistent_volume_claim;
 use super::pod_template::{self, number, wide_cells};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -26,6 +28,11 @@ const MUTABLE: [&str; 8] = [
 pub(crate) struct StatefulSet;
 
 impl Strategy for StatefulSet {
+    /// The name is part of the pods' host names.
+    fn validate_name(&self, name: &str) -> Result<(), String> {
+        name::dns_label(name)
+    }
+
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
         set_default(spec, "replicas", 1);
@@ -47,11 +54,25 @@ impl Strategy for StatefulSet {
         spec.key("replicas").validate_not_negative(&mut errors);
         spec.key("minReadySeconds").validate_not_negative(&mut errors);
         spec.key("podManagementPolicy").require_one_of(&["OrderedReady", "Parallel"], &mut errors);
-        let strategy = spec.key("updateStrategy");
-        strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], &mut errors);
-        strategy.key("rollingUpdate").key("partition").validate_not_negative(&mut errors);
+        spec.key("ordinals").key("start").validate_not_negative(&mut errors);
+        spec.key("serviceName").validate_unless_empty(name::dns_label, &mut errors);
+        validate_update_strategy(&spec.key("updateStrategy"), &mut errors);
+        for event in ["whenDeleted", "whenScaled"] {
+            let policy = spec.key("persistentVolumeClaimRetentionPolicy").key(event);
+            policy.validate_one_of(&["Retain", "Delete"], &mut errors);
+        }
         let value = spec_of_pods(spec.value);
         errors.extend(pod_template::validate_workload(&FieldRef { path: spec.path, value: &value }));
+        errors
+    }
+
+    /// Claim templates are immutable, so they are checked only once.
+    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        for claim in FieldRef::field(object, "spec").items("volumeClaimTemplates") {
+            claim.key("metadata").key("name").require(name::dns_label, &mut errors);
+            errors.extend(persistent_volume_claim::validate_spec(&claim.key("spec")));
+        }
         errors
     }
 
@@ -78,6 +99,21 @@ impl Strategy for StatefulSet {
         let (ready, desired) = (["status", "readyReplicas"], ["spec", "replicas"]);
         let [names, images, _] = wide_cells(object);
         vec![format!("{}/{}", number(object, &ready), number(object, &desired)), names, images]
+    }
+}
+
+fn validate_update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], errors);
+    let rolling = strategy.key("rollingUpdate");
+    if strategy.text_of("type") == "OnDelete" && rolling.is_set() {
+        return errors.push(rolling.invalid("only allowed for updateStrategy 'RollingUpdate'"));
+    }
+    rolling.key("partition").validate_not_negative(errors);
+    let unavailable = rolling.key("maxUnavailable");
+    pod_template::validate_count_or_percent(&unavailable, errors);
+    pod_template::validate_at_most_all(&unavailable, errors);
+    if pod_template::is_zero(&unavailable) {
+        errors.push(unavailable.invalid("cannot be 0"));
     }
 }
 

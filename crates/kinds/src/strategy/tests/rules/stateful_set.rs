@@ -69,3 +69,48 @@ fn mutable_fields_of_a_stateful_set() {
     );
     assert_eq!(errors.lines().count(), 1, "the selector is the same: {errors}");
 }
+
+#[test]
+fn invalid_fields_of_a_stateful_set() {
+    let errors = [
+        ("serviceName", json!("a.b")),
+        ("ordinals", json!({"start": -1})),
+        ("updateStrategy", json!({"type": "OnDelete", "rollingUpdate": {"partition": 1}})),
+        ("updateStrategy", json!({"rollingUpdate": {"maxUnavailable": 0}})),
+        ("updateStrategy", json!({"rollingUpdate": {"maxUnavailable": "101%"}})),
+        ("persistentVolumeClaimRetentionPolicy", json!({"whenScaled": "Keep"})),
+        ("volumeClaimTemplates", json!([claim("data"), claim("config"), {}])),
+    ]
+    .map(|(field, value)| {
+        let mut set = database(json!([]), json!([claim("data"), claim("config")]));
+        set["spec"][field] = value;
+        create_errors(&set)
+    });
+    expect![[r#"
+        spec.serviceName: Invalid value: "a.b": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')
+        spec.ordinals.start: Invalid value: -1: must be greater than or equal to 0
+        spec.updateStrategy.rollingUpdate: Invalid value: {"partition":1}: only allowed for updateStrategy 'RollingUpdate'
+        spec.updateStrategy.rollingUpdate.maxUnavailable: Invalid value: 0: cannot be 0
+        spec.updateStrategy.rollingUpdate.maxUnavailable: Invalid value: "101%": must not be greater than 100%
+        spec.persistentVolumeClaimRetentionPolicy.whenScaled: Unsupported value: "Keep": supported values: "Retain", "Delete"
+        spec.volumeClaimTemplates[2].metadata.name: Required value
+        spec.volumeClaimTemplates[2].spec.accessModes: Required value: at least 1 access mode is required
+        spec.volumeClaimTemplates[2].spec.resources[storage]: Required value
+    "#]].assert_eq(&errors.concat());
+}
+
+#[test]
+fn pod_of_a_stateful_set_always_has_a_grace_period() {
+    let row = crate::resource_table::find("", "pods").expect("a built-in kind");
+    let grace = |owner: &str| {
+        let mut pod = admitted(&manifest(
+            "v1",
+            "Pod",
+            json!({"spec": {"terminationGracePeriodSeconds": 0,
+            "containers": [{"name": "db", "image": "db:1"}]}}),
+        ));
+        pod.set(&["metadata", "ownerReferences"], json!([{"kind": owner}]));
+        row.strategy.default_grace_seconds(&pod)
+    };
+    assert_eq!(["StatefulSet", "ReplicaSet"].map(grace), [Some(1), Some(0)]);
+}
