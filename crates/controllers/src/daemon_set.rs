@@ -5,7 +5,6 @@
 //! or not reachable, and stay there. Each revision of the template is kept as a ControllerRevision
 //! for rollbacks.
 
-mod controller_revisions;
 mod placement;
 mod rolling_update;
 
@@ -16,6 +15,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::controller_revisions::{self, hash_label, template_hash};
 use crate::fields::{daemon_set, object, pod, workload};
 use crate::namespace::is_namespace_terminating;
 use crate::owner::{candidates, claim};
@@ -28,9 +28,6 @@ use crate::{pods, workloads};
 use placement::Placement;
 
 const COMPONENT: &str = "daemonset-controller";
-
-/// The minimum age at which a failed pod is replaced.
-const FAILED_POD_DELAY: Duration = Duration::from_secs(10);
 
 /// The DaemonSet controller.
 pub(crate) struct DaemonSet;
@@ -96,15 +93,13 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     nodes_by_name.values_mut().for_each(|node_pods| node_pods.pods.sort_by_key(created));
     let mut new = set.clone();
     if set.is_terminating() {
-        let rollout = RolloutContext::new(set, rolling_update::template_hash(set), now);
+        let rollout = RolloutContext::new(set, template_hash(set), now);
         return update_status(&rollout, new, &nodes_by_name, plan);
     }
-    let in_use: BTreeSet<String> = nodes_by_name
-        .values()
-        .flat_map(|node_pods| &node_pods.pods)
-        .map(rolling_update::hash_label)
-        .collect();
-    let Some(hash) = controller_revisions::sync(view, &mut new, &in_use, plan) else {
+    let hashes: BTreeSet<String> =
+        nodes_by_name.values().flat_map(|node_pods| &node_pods.pods).map(hash_label).collect();
+    let in_use = |revision: &Object| hashes.contains(&hash_label(revision));
+    let Some(revision) = controller_revisions::sync(view, &mut new, &in_use, plan) else {
         return plan.update_status(set, new);
     };
     // These pods are pending for nodes that were deleted. Pods that ran on such nodes are removed
@@ -113,7 +108,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
         .iter()
         .filter(|pod| !pod.is_terminating())
         .for_each(|pod| delete_pod(set, pod, plan));
-    let rollout = RolloutContext::new(set, hash, now);
+    let rollout = RolloutContext::new(set, hash_label(&revision), now);
     for (node, node_pods) in &mut nodes_by_name {
         delete_surplus_pods(&rollout, node, node_pods, plan);
     }
@@ -150,7 +145,7 @@ impl<'a> RolloutContext<'a> {
     }
 
     fn is_current(&self, pod: &Object) -> bool {
-        rolling_update::hash_label(pod) == self.hash
+        hash_label(pod) == self.hash
     }
 
     fn is_available(&self, pod: &Object) -> bool {
@@ -185,10 +180,8 @@ fn create_pods(
 fn delete_surplus_pods(rollout: &RolloutContext<'_>, node: &str, node_pods: &mut NodePods, plan: &mut Plan) {
     let (set, now) = (rollout.set, rollout.now);
     for failed in node_pods.pods.iter().filter(|pod| pods::is_terminal(pod) && !pod.is_terminating()) {
-        let created = object::CREATION_TIMESTAMP.get(failed).unwrap_or(now);
-        let age = Duration::try_from(now.duration_since(created)).unwrap_or_default();
-        if age < FAILED_POD_DELAY {
-            plan.requeue(FAILED_POD_DELAY.saturating_sub(age));
+        if let Some(wait) = pods::replacement_delay(failed, now) {
+            plan.requeue(wait);
             continue;
         }
         plan.delete(PODS, failed);

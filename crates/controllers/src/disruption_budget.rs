@@ -8,11 +8,10 @@ use xebec_kinds::admission::disruption;
 use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
-use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS, REPLICATION_CONTROLLERS};
+use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS, REPLICATION_CONTROLLERS, STATEFUL_SETS};
 use crate::view::ClusterView;
 
 const BUDGETS: &str = "policy/poddisruptionbudgets";
-const STATEFUL_SETS: &str = "apps/statefulsets";
 
 /// The PodDisruptionBudget controller.
 pub(crate) struct DisruptionBudget;

@@ -51,6 +51,7 @@ pub(crate) mod port;
 pub(crate) mod replication_controller;
 pub(crate) mod secret;
 pub(crate) mod service;
+pub(crate) mod stateful_set;
 pub(crate) mod workload;
 
 use serde_json::Value;

@@ -15,6 +15,7 @@
 mod account_secrets;
 mod conditions;
 mod controller;
+mod controller_revisions;
 mod daemon_set;
 mod definition_cleanup;
 mod definition_names;
@@ -45,6 +46,7 @@ mod resource_quota;
 mod resources;
 mod role_aggregation;
 mod service_accounts;
+mod stateful_set;
 mod system_components;
 mod taint_eviction;
 #[cfg(test)]
@@ -72,6 +74,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(deployment::Deployment),
         Box::new(replica_set::ReplicaSet),
         Box::new(replication_controller::ReplicationController),
+        Box::new(stateful_set::StatefulSet),
         Box::new(daemon_set::DaemonSet),
         Box::new(endpoint_slice::EndpointSlice),
         Box::new(endpoint_slice::mirroring::EndpointSliceMirroring),

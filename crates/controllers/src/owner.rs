@@ -87,7 +87,8 @@ pub(crate) fn claim(owner: &Object, candidates: Vec<Object>, plan: &mut Plan) ->
     claimed
 }
 
-fn with_owner(mut object: Object, owner: &Object) -> Object {
+/// The object with `owner` as its controller.
+pub(crate) fn with_owner(mut object: Object, owner: &Object) -> Object {
     let mut owners = owner_references(&object).to_vec();
     owners.retain(|reference| owner_reference::UID.find(reference) != Some(owner.uid()));
     owners.push(controller_reference(owner));

@@ -13,6 +13,16 @@ use crate::fields::{object, pod_template, workload};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 
+/// The minimum age at which a failed pod is replaced.
+const FAILED_POD_DELAY: Duration = Duration::from_secs(10);
+
+/// How long a failed pod still stays, so that pods that fail at once are not replaced in a tight loop.
+pub(crate) fn replacement_delay(pod: &Object, now: Timestamp) -> Option<Duration> {
+    let created = object::CREATION_TIMESTAMP.get(pod).unwrap_or(now);
+    let age = Duration::try_from(now.duration_since(created)).unwrap_or_default();
+    FAILED_POD_DELAY.checked_sub(age).filter(|wait| !wait.is_zero())
+}
+
 /// The time since which a pod is ready.
 pub(crate) fn ready_since(pod: &Object) -> Option<Timestamp> {
     if !is_ready(pod) {
@@ -51,8 +61,12 @@ pub(crate) fn from_template(owner: &Object, now: Timestamp, salt: usize) -> Obje
 
 /// The metadata and spec of the owner's template as an object, without a type or name.
 pub(crate) fn template_object(owner: &Object) -> Object {
+    instantiate(workload::TEMPLATE.get(owner).unwrap_or(&Value::Null))
+}
+
+/// The metadata and spec of a template as an object, without a type or name.
+pub(crate) fn instantiate(template: &Value) -> Object {
     let mut pod = Object::default();
-    let template = workload::TEMPLATE.get(owner).unwrap_or(&Value::Null);
     pod_template::LABELS.copy_to(template, &object::LABELS, &mut pod);
     pod_template::ANNOTATIONS.copy_to(template, &object::ANNOTATIONS, &mut pod);
     pod_template::FINALIZERS.copy_to(template, &object::FINALIZERS, &mut pod);

@@ -27,7 +27,7 @@ const COMPONENT: &str = "replicaset-controller";
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
 
 /// The maximum number of pods to create or delete in one plan.
-const MAX_PODS_PER_PLAN: usize = 500;
+pub(crate) const MAX_PODS_PER_PLAN: usize = 500;
 
 /// The ReplicaSet controller.
 pub(crate) struct ReplicaSet;

@@ -18,3 +18,5 @@ pub(crate) const SERVICES: &str = "services";
 pub(crate) const SERVICE_CIDRS: &str = "networking.k8s.io/servicecidrs";
 pub(crate) const SECRETS: &str = "secrets";
 pub(crate) const SERVICE_ACCOUNTS: &str = "serviceaccounts";
+pub(crate) const STATEFUL_SETS: &str = "apps/statefulsets";
+pub(crate) const VOLUME_CLAIMS: &str = "persistentvolumeclaims";

@@ -16,9 +16,9 @@ pub(crate) fn min_ready(workload: &Object) -> Duration {
     Duration::from_secs(u64::try_from(workload::MIN_READY_SECONDS.get(workload)).unwrap_or_default())
 }
 
-/// The number of old revisions to keep. 10 if absent.
+/// The number of old revisions to keep. 10 if absent, and all if negative.
 pub(crate) fn revision_history_limit(workload: &Object) -> usize {
-    usize::try_from(workload::REVISION_HISTORY_LIMIT.find(workload).unwrap_or(10)).unwrap_or_default()
+    usize::try_from(workload::REVISION_HISTORY_LIMIT.find(workload).unwrap_or(10)).unwrap_or(usize::MAX)
 }
 
 /// Counts a name collision, which changes the hash of the template.
@@ -36,7 +36,7 @@ pub(crate) fn int_or_percent(
 ) -> i64 {
     let percent = |text: &str| -> Option<i64> {
         let parts = text.strip_suffix('%')?.parse::<i64>().ok()?.saturating_mul(total);
-        Some(if round_up { (parts + 99).div_euclid(100) } else { parts.div_euclid(100) })
+        Some(if round_up { parts.saturating_add(99).div_euclid(100) } else { parts.div_euclid(100) })
     };
     let read = |value| match value {
         IntOrString::String(text) => percent(text).or_else(|| text.parse().ok()),

@@ -14,6 +14,7 @@ mod field_ref;
 pub mod field_selector;
 pub mod metadata;
 pub mod openapi;
+pub mod ordinals;
 pub mod registry;
 pub mod resource;
 pub mod resource_table;

@@ -10,5 +10,6 @@ pub(crate) mod namespace;
 pub(crate) mod node;
 pub(crate) mod pod;
 pub(crate) mod service;
+mod stateful_set;
 pub(crate) mod volume_claim;
 pub(crate) mod workload;

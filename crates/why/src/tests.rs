@@ -8,6 +8,7 @@ mod pods;
 mod scheduling;
 mod services;
 mod situations;
+mod stateful_sets;
 mod workloads;
 
 use expect_test::Expect;

@@ -189,7 +189,7 @@ impl StaleCase {
     }
 }
 
-/// No controller acts on StatefulSets, so only the test changes this object.
+/// The set never gets beyond its first pod, since no node runs it.
 fn stateful_set(name: &str) -> Target {
     let (group, resource) = ("apps".to_owned(), "statefulsets".to_owned());
     Target { group, resource, ..config_map(name) }

@@ -6,7 +6,8 @@ use xebec_api::object::Object;
 use xebec_api::pod::is_host_network;
 use xebec_api::taint::{taints, tolerations};
 
-use super::{RolloutContext, rolling_update};
+use super::RolloutContext;
+use crate::controller_revisions::HASH_LABEL;
 use crate::fields::{node_selector, object, pod};
 use crate::pods;
 
@@ -92,7 +93,7 @@ pub(super) fn new_daemon_pod(rollout: &RolloutContext<'_>, node: &str, salt: usi
     let set = rollout.set;
     let mut pod = pods::from_template(set, rollout.now, salt);
     add_default_tolerations(&mut pod);
-    object::LABELS.insert(&mut pod, rolling_update::HASH_LABEL, rollout.hash.as_str());
+    object::LABELS.insert(&mut pod, HASH_LABEL, rollout.hash.as_str());
     object::LABELS.insert(&mut pod, "pod-template-generation", set.generation().to_string());
     let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
     let required = json!({"nodeSelectorTerms": [{"matchFields": [field]}]});

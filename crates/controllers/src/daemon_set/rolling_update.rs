@@ -10,29 +10,9 @@ use xebec_api::object::Object;
 
 use super::placement::Placement;
 use super::{NodePods, RolloutContext, delete_pod};
-use crate::fields::{daemon_set, object, workload};
-use crate::hash::{Fnv, suffix};
+use crate::fields::daemon_set;
 use crate::plan::Plan;
 use crate::{pods, workloads};
-
-/// The label with the hash of the template that a pod was created from.
-pub(super) const HASH_LABEL: &str = "controller-revision-hash";
-
-/// The hash of the set's template. It includes the collision count.
-pub(super) fn template_hash(set: &Object) -> String {
-    let mut hash = Fnv::default();
-    let template = workload::TEMPLATE.get(set).map(ToString::to_string).unwrap_or_default();
-    hash.write(template.as_bytes());
-    if let Some(count) = workload::COLLISION_COUNT.find(set) {
-        hash.write(&count.to_be_bytes());
-    }
-    suffix(hash.finish(), 10)
-}
-
-/// The template hash of a pod or revision.
-pub(super) fn hash_label(object: &Object) -> String {
-    object::LABELS.get(object, HASH_LABEL).to_owned()
-}
 
 fn is_rolling(set: &Object) -> bool {
     daemon_set::STRATEGY_TYPE.get(set) != "OnDelete"

@@ -204,7 +204,7 @@ fn revisions_are_kept_up_to_the_limit() {
     let revision = &cluster.list(CONTROLLER_REVISIONS, None)[0];
     assert_eq!(revision.get(&["data", "spec", "template", "$patch"]), Some(&json!("replace")));
     for pod in cluster.list(PODS, None) {
-        let hash = pod.text(&["metadata", "labels", rolling_update::HASH_LABEL]).to_owned();
+        let hash = pod.text(&["metadata", "labels", controller_revisions::HASH_LABEL]).to_owned();
         assert!(cluster.get(CONTROLLER_REVISIONS, "default", &format!("log-{hash}")).is_some(), "{hash}");
     }
 }
@@ -213,7 +213,7 @@ fn revisions_are_kept_up_to_the_limit() {
 fn revision_name_collision_increases_the_collision_count() {
     let mut cluster = cluster();
     let stored = cluster.put(set("v1"));
-    let name = format!("log-{}", rolling_update::template_hash(&stored));
+    let name = format!("log-{}", template_hash(&stored));
     cluster.put(json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 7, "data": {},
         "metadata": {"namespace": "default", "name": name}}));
     cluster.reconcile_until_stable(&[&DaemonSet]);

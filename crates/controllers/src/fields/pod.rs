@@ -5,6 +5,7 @@ fields! {
         NODE_NAME: Text = spec.nodeName;
         HOSTNAME: Text = spec.hostname;
         SUBDOMAIN: Text = spec.subdomain;
+        VOLUMES: List = spec.volumes;
         CONTAINERS: List = spec.containers;
         INIT_CONTAINERS: List = spec.initContainers;
         TOLERATIONS: List = spec.tolerations;
@@ -13,6 +14,10 @@ fields! {
         PHASE: Text = status.phase;
         PRIMARY_IP: Text = status.podIP;
         IPS: List = status.podIPs;
+    }
+
+    Value ["core.v1.Volume"] {
+        VOLUME_NAME: Text = name;
     }
 
     Value ["core.v1.PodIP"] {

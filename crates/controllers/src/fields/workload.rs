@@ -5,6 +5,7 @@ fields! {
         "apps.v1.DaemonSet",
         "apps.v1.Deployment",
         "apps.v1.ReplicaSet",
+        "apps.v1.StatefulSet",
         "core.v1.ReplicationController",
     ] {
         TEMPLATE: Struct = spec.template;
@@ -12,17 +13,22 @@ fields! {
         OBSERVED_GENERATION: Integer = status.observedGeneration;
     }
 
-    Object ["apps.v1.DaemonSet", "apps.v1.Deployment", "apps.v1.ReplicaSet"] {
+    Object ["apps.v1.DaemonSet", "apps.v1.Deployment", "apps.v1.ReplicaSet", "apps.v1.StatefulSet"] {
         SELECTOR: Struct = spec.selector;
         MATCH_LABELS: TextMap = spec.selector.matchLabels;
     }
 
-    Object ["apps.v1.DaemonSet", "apps.v1.Deployment"] {
+    Object ["apps.v1.DaemonSet", "apps.v1.Deployment", "apps.v1.StatefulSet"] {
         REVISION_HISTORY_LIMIT: Integer = spec.revisionHistoryLimit;
         COLLISION_COUNT: Integer = status.collisionCount;
     }
 
-    Object ["apps.v1.Deployment", "apps.v1.ReplicaSet", "core.v1.ReplicationController"] {
+    Object [
+        "apps.v1.Deployment",
+        "apps.v1.ReplicaSet",
+        "apps.v1.StatefulSet",
+        "core.v1.ReplicationController",
+    ] {
         SPEC_REPLICAS: Integer = spec.replicas;
         STATUS_REPLICAS: Integer = status.replicas;
         READY_REPLICAS: Integer = status.readyReplicas;

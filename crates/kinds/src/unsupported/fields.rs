@@ -19,6 +19,19 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "template",
         ignored: &[],
     },
+    TypeSupport { types: "apps.v1.StatefulSet", supported: "", partial: "spec", ignored: &[] },
+    TypeSupport {
+        types: "apps.v1.StatefulSetSpec",
+        supported: "\
+            minReadySeconds ordinals persistentVolumeClaimRetentionPolicy podManagementPolicy replicas \
+            revisionHistoryLimit selector serviceName updateStrategy",
+        partial: "template",
+        ignored: &[ignored(
+            "volumeClaimTemplates",
+            NonZero,
+            "its claims get no volumes, and pods that mount them wait",
+        )],
+    },
     TypeSupport {
         types: "apps.v1.DeploymentSpec",
         supported: "\

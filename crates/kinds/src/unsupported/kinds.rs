@@ -17,7 +17,7 @@ pub(super) const SUPPORTED: &str = "\
 /// Kinds without effect, and the reason.
 pub(super) const IGNORED: &[(&str, &str)] = &[
     ("NetworkPolicy", "it is not enforced, so all traffic is allowed"),
-    ("StatefulSet Job", "no pods are created from it"),
+    ("Job", "no pods are created from it"),
     ("CronJob", "no Jobs are created from it"),
     ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
     ("PersistentVolumeClaim", "it gets no volume, and pods that mount it wait"),

@@ -38,6 +38,12 @@ fn suggest_fix(facts: &ClusterFacts, namespace: &str, cause: &str) -> String {
              to relax the label pod-security.kubernetes.io/enforce."
         );
     }
+    if let Some(pod) = word_after(cause, "pod ").filter(|_| cause.contains(" does not belong to ")) {
+        return format!("Free the name with {}.", facts.command(namespace, format!("delete pod {pod}")));
+    }
+    if let Some(claim) = word_after(cause, "its old claim ") {
+        return format!("See what delays it with {}.", facts.command(namespace, format!("why pvc/{claim}")));
+    }
     if cause.contains(" usage per ") {
         return "Set the resources of its containers within the LimitRange of the namespace.".to_owned();
     }

@@ -29,7 +29,6 @@ pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
     let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
     let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
     Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
-        "StatefulSet" => "Use a Deployment with one replica and the same template.",
         "Job" => {
             "Create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to \
              completion."

@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::{condition, is_active, is_ready};
 use xebec_api::well_known::REVISION;
 
-use super::{generic, pod};
+use super::{pod, stateful_set};
 use crate::causes::{admission, restart};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container;
@@ -22,6 +22,7 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     match object.kind() {
         "Deployment" => explain_deployment(facts, object),
         "DaemonSet" => explain_daemon_set(facts, object),
+        "StatefulSet" => stateful_set::explain(facts, object),
         _ => explain_replicas(facts, object, object, "readyReplicas"),
     }
 }
@@ -35,13 +36,9 @@ fn desired_replicas(object: &Object) -> i64 {
 }
 
 fn explain_not_observed(object: &Object) -> Explanation {
-    generic::explain_unsupported(object).unwrap_or_else(|| {
-        let summary = format!(
-            "{} was changed, but its controller has not observed the change yet.",
-            kind_and_name(object)
-        );
-        Explanation::unhealthy(object, summary).fix(RETRY_SHORTLY)
-    })
+    let summary =
+        format!("{} was changed, but its controller has not observed the change yet.", kind_and_name(object));
+    Explanation::unhealthy(object, summary).fix(RETRY_SHORTLY)
 }
 
 /// The fix if a controller only needs more time.
@@ -90,7 +87,7 @@ fn is_rollout_incomplete(object: &Object) -> bool {
         || number(object, &["status", "replicas"]) > number(object, &["status", "updatedReplicas"])
 }
 
-fn explain_rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
+pub(super) fn explain_rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
     let (desired, updated) = (desired_replicas(object), number(object, &["status", "updatedReplicas"]));
     let summary = format!(
         "{} is rolling out: {updated} of {desired} replicas use the current template, and nothing blocks \
@@ -102,7 +99,12 @@ fn explain_rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
 }
 
 /// `owner` is the object that creates the pods: `object` itself, or its newest ReplicaSet.
-fn explain_replicas(facts: &ClusterFacts, object: &Object, owner: &Object, field: &str) -> Explanation {
+pub(super) fn explain_replicas(
+    facts: &ClusterFacts,
+    object: &Object,
+    owner: &Object,
+    field: &str,
+) -> Explanation {
     let (desired, ready) = (desired_replicas(object), number(object, &["status", field]));
     let state = if field == "availableReplicas" { "available" } else { "ready" };
     if desired == 0 {

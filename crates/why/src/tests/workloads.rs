@@ -154,16 +154,3 @@ fn unsupported_kinds_are_not_healthy() {
         json!({"kind": "NetworkPolicy", "metadata": {"name": "closed", "namespace": "default"}, "spec": {}});
     Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: it is not enforced, so all traffic is allowed; see docs/compatibility.md for the supported features."]);
 }
-
-#[test]
-fn unsupported_stateful_set() {
-    let set = json!({"kind": "StatefulSet", "metadata": {"name": "db", "namespace": "default", "generation": 1},
-        "spec": {"template": {"metadata": {"labels": {"app": "db"}}}}});
-    let service = json!({"kind": "Service", "metadata": {"name": "db", "namespace": "default"},
-        "spec": {"selector": {"app": "db"}, "clusterIP": "None", "ports": [{"port": 5432}]}});
-    Situation::default()
-        .with(set)
-        .with(service)
-        .check("StatefulSet/db", &expect!["StatefulSet db has no effect in this version: no pods are created from it; use a Deployment with one replica and the same template."])
-        .check("Service/db", &expect!["StatefulSet db has no effect in this version: no pods are created from it; use a Deployment with one replica and the same template. As a result, Service db has no endpoints: its selector app=db matches no pod in namespace default."]);
-}

@@ -1,38 +1,59 @@
-//! Revisions of a DaemonSet's template, stored as ControllerRevisions and numbered in the order in
-//! which they were last current. `rollout undo` restores the template of a revision.
-
-use std::collections::BTreeSet;
+//! Revisions of the template of a DaemonSet or StatefulSet, stored as ControllerRevisions and numbered
+//! in the order in which they were last current. `rollout undo` restores the template of a revision.
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::well_known::CHANGE_CAUSE;
 use xebec_schema::{equality, schema_table};
 
-use super::rolling_update::{HASH_LABEL, hash_label, template_hash};
 use crate::fields::{controller_revision, object, pod_template, workload};
+use crate::hash::{Fnv, suffix};
 use crate::owner::{candidates, claim, set_dependent_metadata};
 use crate::plan::Plan;
 use crate::resources::CONTROLLER_REVISIONS;
 use crate::view::ClusterView;
 use crate::workloads;
 
+/// The label with the hash of a template. On a StatefulSet's pod, it has the revision's whole name.
+pub(crate) const HASH_LABEL: &str = "controller-revision-hash";
+
+/// The hash of the set's template. It includes the collision count.
+pub(crate) fn template_hash(set: &Object) -> String {
+    let mut hash = Fnv::default();
+    let template = workload::TEMPLATE.get(set).map(ToString::to_string).unwrap_or_default();
+    hash.write(template.as_bytes());
+    if let Some(count) = workload::COLLISION_COUNT.find(set) {
+        hash.write(&count.to_be_bytes());
+    }
+    suffix(hash.finish(), 10)
+}
+
+/// The template hash of a pod or revision.
+pub(crate) fn hash_label(object: &Object) -> String {
+    object::LABELS.get(object, HASH_LABEL).to_owned()
+}
+
 /// Ensures that the current template has the newest revision, and deletes unused revisions beyond
-/// `revisionHistoryLimit`. Returns the hash of the template.
+/// `revisionHistoryLimit`. Returns the newest revision.
 ///
 /// Returns `None` if another object has the revision's name. In that case the collision count in
 /// `new` is increased, which leads to another name.
-pub(super) fn sync(
+pub(crate) fn sync(
     view: &dyn ClusterView,
     new: &mut Object,
-    in_use: &BTreeSet<String>,
+    in_use: &dyn Fn(&Object) -> bool,
     plan: &mut Plan,
-) -> Option<String> {
-    let mut revisions = claim(new, candidates(view, CONTROLLER_REVISIONS, new), plan);
+) -> Option<Object> {
+    // No revision is released: a set whose selector misses its own revisions would create them without end.
+    let (mut revisions, others): (Vec<Object>, _) = candidates(view, CONTROLLER_REVISIONS, new)
+        .into_iter()
+        .partition(|revision| revision.controller_uid() == Some(new.uid()));
+    revisions.extend(claim(new, others, plan));
     revisions.sort_by_key(revision_number);
     let newest = revisions.last().map(revision_number).unwrap_or_default();
     let data = template_patch(new);
     let current = revisions.iter().rposition(|revision| {
-        controller_revision::DATA.get(revision).is_some_and(|stored| is_same_patch(stored, &data))
+        controller_revision::DATA.get(revision).is_some_and(|stored| is_same_patch(new.kind(), stored, &data))
     });
     let Some(current) = current.map(|index| revisions.remove(index)) else {
         let hash = template_hash(new);
@@ -41,18 +62,18 @@ pub(super) fn sync(
             workloads::increase_collision_count(new);
             return None;
         }
-        plan.create(revision);
+        plan.create(revision.clone());
         delete_old_revisions(new, &revisions, in_use, plan);
-        return Some(hash);
+        return Some(revision);
     };
     plan.update(&current, with_newest_number(new, current.clone(), newest));
     delete_old_revisions(new, &revisions, in_use, plan);
-    Some(hash_label(&current))
+    Some(current)
 }
 
-/// Compares two results of [`template_patch`], which have the fields of a DaemonSet.
-fn is_same_patch(one: &Value, other: &Value) -> bool {
-    match (schema_table::for_kind("apps/v1", "DaemonSet"), one, other) {
+/// Compares two results of [`template_patch`], which have the fields of this kind.
+fn is_same_patch(kind: &str, one: &Value, other: &Value) -> bool {
+    match (schema_table::for_kind("apps/v1", kind), one, other) {
         (Some(schema), Value::Object(one), Value::Object(other)) => {
             equality::is_equivalent(schema, one, other)
         }
@@ -74,7 +95,9 @@ fn template_patch(set: &Object) -> Value {
 }
 
 fn new_revision(set: &Object, hash: &str, data: Value, number: i64) -> Object {
-    let stem: String = set.name().chars().take(253 - 1 - hash.len()).collect();
+    // A StatefulSet puts the name into a label.
+    let max_length = if set.kind() == "StatefulSet" { 63 } else { 253 };
+    let stem: String = set.name().chars().take(max_length - 1 - hash.len()).collect();
     let mut revision = Object::default();
     set_dependent_metadata(&mut revision, "apps/v1", "ControllerRevision", &format!("{stem}-{hash}"), set);
     if let Some(template) = workload::TEMPLATE.get(set) {
@@ -102,9 +125,8 @@ fn with_change_cause(set: &Object, mut revision: Object) -> Object {
 }
 
 /// Deletes the oldest revisions that no pod uses.
-fn delete_old_revisions(set: &Object, old: &[Object], in_use: &BTreeSet<String>, plan: &mut Plan) {
-    let unused: Vec<&Object> =
-        old.iter().filter(|revision| !in_use.contains(&hash_label(revision))).collect();
+fn delete_old_revisions(set: &Object, old: &[Object], in_use: &dyn Fn(&Object) -> bool, plan: &mut Plan) {
+    let unused: Vec<&Object> = old.iter().filter(|revision| !in_use(revision)).collect();
     let surplus = unused.len().saturating_sub(workloads::revision_history_limit(set));
     for revision in unused.into_iter().take(surplus) {
         plan.delete(CONTROLLER_REVISIONS, revision);

@@ -1,0 +1,117 @@
+//! The claims of a StatefulSet's pods, named `TEMPLATE-POD`.
+//!
+//! The controller deletes no claim. The retention policy chooses an owner, and the garbage collector
+//! deletes the claim after that owner.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_kinds::ordinals::split_ordinal;
+
+use super::members::SetMembers;
+use crate::fields::stateful_set::{self, CLAIM_NAME, CLAIM_TEMPLATES};
+use crate::fields::{object, pod, workload};
+use crate::owner::{controller_name, with_owner, without_owner};
+use crate::plan::Plan;
+use crate::resources::VOLUME_CLAIMS;
+use crate::view::ClusterView;
+
+fn claim_name(template: &Value, pod: &Object) -> String {
+    format!("{}-{}", CLAIM_NAME.get(template), pod.name())
+}
+
+/// The ordinal of a claim, if it is named after a template of this set.
+pub(super) fn ordinal(set: &Object, claim: &Object) -> Option<i64> {
+    let (stem, ordinal) = split_ordinal(claim.name())?;
+    let name = stem.strip_suffix(set.name())?.strip_suffix('-')?;
+    CLAIM_TEMPLATES.get(set).iter().any(|template| CLAIM_NAME.get(template) == name).then_some(ordinal)
+}
+
+/// Gives the pod a volume for each template. It replaces a volume of the same name.
+pub(super) fn add_volumes(set: &Object, pod: &mut Object) {
+    let mut names = BTreeSet::new();
+    let templates = CLAIM_TEMPLATES.get(set).iter().filter(|template| names.insert(CLAIM_NAME.get(template)));
+    let volume = |template: &Value| {
+        let source = json!({"claimName": claim_name(template, pod)});
+        json!({"name": CLAIM_NAME.get(template), "persistentVolumeClaim": source})
+    };
+    let mut volumes: Vec<Value> = templates.map(volume).collect();
+    let others = pod::VOLUMES.get(pod).iter().filter(|volume| !names.contains(pod::VOLUME_NAME.get(volume)));
+    volumes.extend(others.cloned());
+    pod::VOLUMES.set_or_omit(pod, volumes);
+}
+
+fn find(view: &dyn ClusterView, template: &Value, pod: &Object) -> Option<Object> {
+    view.get(VOLUME_CLAIMS, pod.namespace(), &claim_name(template, pod))
+}
+
+fn stored(view: &dyn ClusterView, set: &Object, pod: &Object) -> impl Iterator<Item = Object> {
+    CLAIM_TEMPLATES.get(set).iter().filter_map(move |template| find(view, template, pod))
+}
+
+/// Builds the claims that the pod lacks.
+pub(super) fn missing(view: &dyn ClusterView, set: &Object, pod: &Object) -> Vec<Object> {
+    let templates = CLAIM_TEMPLATES.get(set).iter().filter(|template| find(view, template, pod).is_none());
+    templates.map(|template| new_claim(set, template, pod)).collect()
+}
+
+fn new_claim(set: &Object, template: &Value, pod: &Object) -> Object {
+    let mut claim = crate::ensure::object(json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"namespace": set.namespace(), "name": claim_name(template, pod)},
+    }));
+    stateful_set::CLAIM_LABELS.copy_to(template, &object::LABELS, &mut claim);
+    stateful_set::CLAIM_ANNOTATIONS.copy_to(template, &object::ANNOTATIONS, &mut claim);
+    stateful_set::CLAIM_FINALIZERS.copy_to(template, &object::FINALIZERS, &mut claim);
+    stateful_set::CLAIM_SPEC.copy_to(template, &object::SPEC, &mut claim);
+    for (key, value) in workload::MATCH_LABELS.iter(set) {
+        object::LABELS.insert(&mut claim, key, value);
+    }
+    if owns_claims(set) { with_owner(claim, set) } else { claim }
+}
+
+/// A claim that this new pod would lose: it is terminating, or belongs to an earlier pod or set.
+pub(super) fn find_expiring(view: &dyn ClusterView, set: &Object, pod: &Object) -> Option<Object> {
+    stored(view, set, pod).find(|claim| {
+        let is_from_namesake = |owner: &Object| {
+            controller_name(claim, owner.kind()) == Some(owner.name())
+                && claim.controller_uid() != Some(owner.uid())
+        };
+        claim.is_terminating() || is_from_namesake(pod) || is_from_namesake(set)
+    })
+}
+
+fn owns_claims(set: &Object) -> bool {
+    stateful_set::CLAIMS_WHEN_DELETED.get(set) == "Delete"
+}
+
+/// Gives each claim the owner that the retention policy asks for, unless it has a foreign controller.
+pub(super) fn apply_retention(view: &dyn ClusterView, members: &SetMembers<'_>, plan: &mut Plan) {
+    let set = members.set;
+    let deletes_surplus = stateful_set::CLAIMS_WHEN_SCALED.get(set) == "Delete";
+    for (ordinal, pod) in &members.pods {
+        let ends_with_pod = deletes_surplus && !members.desired.contains(ordinal);
+        let owner = if ends_with_pod { Some(pod) } else { owns_claims(set).then_some(set) };
+        for claim in stored(view, set, pod) {
+            let free = without_owner(without_owner(claim.clone(), set.uid()), pod.uid());
+            match owner.filter(|_| free.controller_uid().is_none()) {
+                Some(owner) => plan.update(&claim, with_owner(free, owner)),
+                None => plan.update(&claim, free),
+            }
+        }
+    }
+    if !owns_claims(set) {
+        release_unused(view, members, plan);
+    }
+}
+
+/// A change to `Retain` also saves the claims that have no pod now.
+fn release_unused(view: &dyn ClusterView, members: &SetMembers<'_>, plan: &mut Plan) {
+    let set = members.set;
+    for claim in view.candidate_dependents(VOLUME_CLAIMS, set.namespace(), set.uid(), None) {
+        if ordinal(set, &claim).is_some_and(|ordinal| !members.pods.contains_key(&ordinal)) {
+            plan.update(&claim, without_owner(claim.clone(), set.uid()));
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Explains a StatefulSet by the pod at which it is halted, or by what holds back its update.
+
+use xebec_api::object::Object;
+use xebec_api::pod::{is_active, is_ready, node_name};
+use xebec_kinds::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};
+
+use super::{pod, workload};
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::explanation::Explanation;
+use crate::wording::kind_and_name;
+
+/// Explains a set whose status is current.
+pub(super) fn explain(facts: &ClusterFacts, set: &Object) -> Explanation {
+    let mut pods = facts.owned("Pod", set);
+    // The order in which the controller waits for them.
+    pods.sort_by_cached_key(|pod| (!desired_ordinals(set).contains(&ordinal(pod)), ordinal(pod)));
+    if let Some(blocker) = pods.iter().find(|pod| pod::severity(pod) > 0) {
+        if let Some(lost) = explain_lost_node(facts, set, blocker) {
+            return lost;
+        }
+        if set.text(&["spec", "podManagementPolicy"]) != "Parallel" {
+            return explain_halt(facts, set, blocker);
+        }
+    }
+    let replicas = workload::explain_replicas(facts, set, set, "availableReplicas");
+    match pods.iter().rfind(|pod| is_outdated(set, pod)) {
+        Some(outdated) if replicas.healthy => explain_update(facts, set, outdated, replicas),
+        _ => replicas,
+    }
+}
+
+fn ordinal(pod: &Object) -> i64 {
+    split_ordinal(pod.name()).map_or(-1, |(_, ordinal)| ordinal)
+}
+
+fn is_outdated(set: &Object, pod: &Object) -> bool {
+    pod.text(&["metadata", "labels", "controller-revision-hash"]) != set.text(&["status", "updateRevision"])
+}
+
+fn suggest_deletion(facts: &ClusterFacts, pod: &Object) -> String {
+    format!("Replace it with {}.", facts.command(pod.namespace(), format!("delete pod {}", pod.name())))
+}
+
+fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option<Explanation> {
+    let node = facts.find("Node", "", node_name(pod)?).filter(|node| !is_ready(node))?.name();
+    let summary = format!(
+        "{} does not replace {}, which may still run on the lost node {node}.",
+        kind_and_name(set),
+        kind_and_name(pod)
+    );
+    Some(Explanation::unhealthy(set, summary).fix(format!(
+        "Bring the node back, or switch its host off and run \
+         `xctl taint node {node} node.kubernetes.io/out-of-service:NoExecute`."
+    )))
+}
+
+fn explain_halt(facts: &ClusterFacts, set: &Object, blocker: &Object) -> Explanation {
+    let mut cause = pod::explain(facts, blocker);
+    let halt = format!("{} is halted at {}", kind_and_name(set), blocker.name());
+    if is_active(blocker) && is_outdated(set, blocker) && updated_ordinals(set).contains(&ordinal(blocker)) {
+        let summary = format!("{halt}, which has an old template and is not updated until it is ready.");
+        return Explanation::unhealthy(set, summary).fix(suggest_deletion(facts, blocker)).merge(cause);
+    }
+    Explanation::unhealthy(set, format!("{halt}: {}", cause.reasons.remove(0))).merge(cause)
+}
+
+/// All pods are available, and `outdated` is the highest one with an old template.
+fn explain_update(
+    facts: &ClusterFacts,
+    set: &Object,
+    outdated: &Object,
+    replicas: Explanation,
+) -> Explanation {
+    let name = outdated.name();
+    if set.text(&["spec", "updateStrategy", "type"]) == "OnDelete" {
+        let summary = format!(
+            "{} has the update strategy OnDelete, so {name} keeps its old template.",
+            kind_and_name(set)
+        );
+        return Explanation::unhealthy(set, summary).fix(suggest_deletion(facts, outdated));
+    }
+    if ordinal(outdated) < updated_ordinals(set).start {
+        return replicas
+            .reason(format!("Its partition keeps the old template on the pods up to {name}."))
+            .fix("Lower spec.updateStrategy.rollingUpdate.partition to update them.");
+    }
+    workload::explain_rolling_out(facts, set)
+}

@@ -1,0 +1,54 @@
+//! Tests for StatefulSets that are halted or hold back an update.
+
+use expect_test::expect;
+use serde_json::{Value, json};
+
+use super::{Situation, event, node, owned_by, pod, pod_with_state, ready};
+
+/// A set of two replicas whose template has the revision `new`.
+fn set(available: i64, strategy: &Value) -> Situation {
+    Situation::default().with(node("n1", "2", "4Gi")).with(json!({"kind": "StatefulSet",
+        "metadata": {"name": "db", "namespace": "default", "generation": 1},
+        "spec": {"replicas": 2, "updateStrategy": strategy},
+        "status": {"observedGeneration": 1, "availableReplicas": available, "updatedReplicas": 1,
+            "updateRevision": "new"}}))
+}
+
+fn member(mut pod: Value, revision: &str) -> Value {
+    pod["metadata"]["labels"]["controller-revision-hash"] = revision.into();
+    owned_by(pod, "StatefulSet/db")
+}
+
+#[test]
+fn halted_at_a_pod_that_cannot_start() {
+    let broken = pod_with_state("db-0", &json!({"waiting": {"reason": "ErrImageNeverPull"}}), &json!({}));
+    let halted = |revision| set(0, &json!({})).with(member(broken.clone(), revision));
+    halted("new").check("StatefulSet/db", &expect!["StatefulSet db is halted at db-0: Pod db-0 cannot start its container web: the image example.com/web:1 is not on node n1, and the imagePullPolicy is Never; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)."]);
+    halted("old").check("StatefulSet/db", &expect!["StatefulSet db is halted at db-0, which has an old template and is not updated until it is ready; replace it with `xctl delete pod db-0`. Pod db-0 cannot start its container web: the image example.com/web:1 is not on node n1, and the imagePullPolicy is Never. Correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)."]);
+}
+
+#[test]
+fn halted_by_a_lost_node() {
+    let (mut lost, mut pod) = (node("n2", "2", "4Gi"), pod("db-0"));
+    lost["status"]["conditions"][0]["status"] = "Unknown".into();
+    pod["spec"]["nodeName"] = "n2".into();
+    set(0, &json!({})).with(lost).with(member(pod, "new")).check("StatefulSet/db", &expect!["StatefulSet db does not replace Pod db-0, which may still run on the lost node n2; bring the node back, or switch its host off and run `xctl taint node n2 node.kubernetes.io/out-of-service:NoExecute`."]);
+}
+
+#[test]
+fn halted_by_a_name_that_is_taken() {
+    let refused = |message| set(0, &json!({})).with(event("StatefulSet/db", "FailedCreate", message, 1));
+    refused("pod db-0 already exists and does not belong to this StatefulSet")
+        .check("StatefulSet/db", &expect!["StatefulSet db cannot create its pods: pod db-0 already exists and does not belong to this StatefulSet; free the name with `xctl delete pod db-0`. As a result, StatefulSet db has 0 of 2 replicas available."]);
+    refused("pod db-0 waits for the deletion of its old claim data-db-0")
+        .check("StatefulSet/db", &expect!["StatefulSet db cannot create its pods: pod db-0 waits for the deletion of its old claim data-db-0; see what delays it with `xctl why pvc/data-db-0`. As a result, StatefulSet db has 0 of 2 replicas available."]);
+}
+
+#[test]
+fn update_is_held_back_by_its_strategy() {
+    let half_updated =
+        |strategy| set(2, &strategy).with(member(ready("db-0"), "old")).with(member(ready("db-1"), "new"));
+    half_updated(json!({})).check("StatefulSet/db", &expect!["StatefulSet db is rolling out: 1 of 2 replicas use the current template, and nothing blocks the rollout; watch its progress with `xctl rollout status statefulset/db`."]);
+    half_updated(json!({"type": "OnDelete"})).check("StatefulSet/db", &expect!["StatefulSet db has the update strategy OnDelete, so db-0 keeps its old template; replace it with `xctl delete pod db-0`."]);
+    half_updated(json!({"rollingUpdate": {"partition": 1}})).check("StatefulSet/db", &expect!["(healthy) StatefulSet db is healthy: 2 of 2 replicas have been available. Its partition keeps the old template on the pods up to db-0. Lower spec.updateStrategy.rollingUpdate.partition to update them."]);
+}
