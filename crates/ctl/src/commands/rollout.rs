@@ -113,9 +113,6 @@ pub(crate) async fn run(session: &Session, command: &RolloutCommand, out: &mut O
         RolloutCommand::Resume(args) => set_paused(session, args, false, out).await?,
         RolloutCommand::Undo(args) => {
             for (resource, name) in resolve_workloads(session, &args.workloads).await? {
-                if resource.kind() == "StatefulSet" {
-                    bail!("undo is only supported for deployments and daemonsets so far");
-                }
                 let message = undo::run(session, resource, &name, args.to_revision).await?;
                 out.line(format!("{} {message}", reference(resource, &name)))?;
             }

@@ -48,6 +48,7 @@ pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionP
         ("Progress Deadline", "progressDeadlineSeconds"),
         ("Paused", "paused"),
         ("Service Name", "serviceName"),
+        ("Pod Management", "podManagementPolicy"),
     ] {
         page.optional(
             name,

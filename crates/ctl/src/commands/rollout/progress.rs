@@ -3,6 +3,7 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::condition;
+use xebec_kinds::ordinals::{desired_ordinals, updated_ordinals};
 
 /// The progress of a rollout, with its message.
 #[derive(Debug, PartialEq, Eq)]
@@ -78,12 +79,20 @@ fn daemon_set(object: &Object) -> RolloutProgress {
 }
 
 fn stateful_set(object: &Object) -> RolloutProgress {
-    let desired = object.get(&["spec", "replicas"]).and_then(Value::as_i64).unwrap_or(1);
-    let [ready, updated] = ["readyReplicas", "updatedReplicas"].map(|field| status(object, field));
+    let [desired, to_update] =
+        [desired_ordinals(object), updated_ordinals(object)].map(|range| range.end - range.start);
+    let [all, ready, updated] =
+        ["replicas", "readyReplicas", "updatedReplicas"].map(|field| status(object, field));
     if ready < desired {
         Waiting(format!("Waiting for {} pods to be ready...", desired - ready))
+    } else if all > desired {
+        waiting(object, &format!("{} old pods are pending termination", all - desired))
+    } else if updated < to_update && object.text(&["spec", "updateStrategy", "type"]) == "OnDelete" {
+        Failed(format!("statefulset {:?} updates a pod only when you delete it (OnDelete)", object.name()))
+    } else if updated < to_update {
+        waiting(object, &format!("{updated} out of {to_update} new pods have been updated"))
     } else if updated < desired {
-        waiting(object, &format!("{updated} out of {desired} new pods have been updated"))
+        Done(format!("partitioned roll out complete: {updated} new pods have been updated..."))
     } else {
         Done(format!("statefulset {:?} successfully rolled out", object.name()))
     }
@@ -135,6 +144,23 @@ mod tests {
             progress(json!({"observedGeneration": 2, "conditions": late})),
             Failed("deployment \"web\" exceeded its progress deadline".into())
         );
+    }
+
+    #[test]
+    fn a_stateful_set_is_done_at_its_partition() {
+        let status =
+            json!({"observedGeneration": 2, "replicas": 3, "readyReplicas": 3, "updatedReplicas": 1});
+        let mut set = object("StatefulSet", &status);
+        assert_eq!(rollout_progress(&set), waiting(&set, "1 out of 3 new pods have been updated"));
+        set.set(&["spec", "updateStrategy"], json!({"type": "OnDelete"}));
+        assert!(matches!(rollout_progress(&set), Failed(_)));
+        set.set(&["spec", "updateStrategy"], json!({"rollingUpdate": {"partition": 2}}));
+        assert_eq!(
+            rollout_progress(&set),
+            Done("partitioned roll out complete: 1 new pods have been updated...".into())
+        );
+        set.set(&["spec", "replicas"], 1);
+        assert_eq!(rollout_progress(&set), waiting(&set, "2 old pods are pending termination"));
     }
 
     #[test]

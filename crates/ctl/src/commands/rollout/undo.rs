@@ -1,5 +1,5 @@
 //! `rollout undo`: restores the pod template of an older revision. A Deployment keeps it in a ReplicaSet, a
-//! DaemonSet in the patch of a ControllerRevision.
+//! DaemonSet or StatefulSet in the patch of a ControllerRevision.
 
 use anyhow::{Result, anyhow};
 use xebec_api::object::Object;

@@ -308,7 +308,7 @@ async fn reverts_a_daemon_set_to_an_older_template() {
         error: daemonsets.apps "none" not found; `xctl get daemonsets` lists the existing ones
         [failed]
         $ xctl rollout undo statefulset/web
-        error: undo is only supported for deployments and daemonsets so far
+        error: statefulsets.apps "web" not found; `xctl get statefulsets` lists the existing ones
         [failed]
     "#]]
     .assert_eq(&cluster.transcript(lines).await);
