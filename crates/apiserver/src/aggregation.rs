@@ -1,8 +1,8 @@
 //! Aggregated APIs: an APIService with a Service hands one group version to another API server.
 //!
 //! Every master passes requests on, in `rest/aggregated_api.rs`. The leader probes the servers and writes
-//! their `Available` condition. A built-in group version is never handed over, so no APIService can break the
-//! cluster's own API or `kubectl top`.
+//! their `Available` condition. Of the built-in group versions only that of metrics is handed over, and only
+//! while its server is available.
 
 mod availability;
 mod front_proxy;
@@ -51,13 +51,17 @@ impl ApiServer {
         let mut segments = path.strip_prefix("/apis/")?.split('/');
         let (group, version) = (segments.next()?, segments.next()?);
         let remotes = self.remote_apis(&self.state());
-        remotes.values().find(|remote| remote.group == group && remote.version == version).cloned()
+        remotes
+            .values()
+            .find(|remote| remote.group == group && remote.version == version && remote.is_in_charge())
+            .cloned()
     }
 
     /// The group versions of all remote APIs, for discovery.
     pub(crate) async fn external_versions(&self) -> Vec<ExternalVersion> {
         let remotes = self.remote_apis(&self.state());
-        join_all(remotes.values().map(|remote| remote.describe(self))).await
+        join_all(remotes.values().filter(|remote| remote.is_in_charge()).map(|remote| remote.describe(self)))
+            .await
     }
 
     fn remote_apis(&self, state: &State) -> Arc<RemoteApis> {

@@ -368,6 +368,12 @@ pub fn serves_version(group: &str, version: &str) -> bool {
     served().any(|row| row.group() == group && row.version() == version)
 }
 
+/// Whether no APIService can replace a group version.
+#[must_use]
+pub fn is_reserved_version(group: &str, version: &str) -> bool {
+    serves_version(group, version) && metrics().iter().all(|row| row.group() != group)
+}
+
 /// A kind by group, version and plural. Without a version, the preferred one.
 #[must_use]
 pub fn find_version(group: &str, version: &str, plural: &str) -> Option<&'static Arc<Resource>> {

@@ -50,7 +50,9 @@ impl RemoteApi {
     pub(super) fn from_service(object: &Object, front_proxy: Option<&FrontProxy>) -> Option<Self> {
         let spec = object.get(&["spec"]).filter(|spec| spec["service"].is_object())?;
         let (group, version) = (spec["group"].as_str()?, spec["version"].as_str()?);
-        if resource_table::serves_version(group, version) || Availability::from_violations(object).is_some() {
+        if resource_table::is_reserved_version(group, version)
+            || Availability::from_violations(object).is_some()
+        {
             return None;
         }
         let service = ServiceReference::from_field(&spec["service"]);
@@ -73,6 +75,13 @@ impl RemoteApi {
             version_priority: spec["versionPriority"].as_i64()?,
             discovery: Mutex::default(),
         })
+    }
+
+    /// Whether requests go to this server. The masters stand in for a metrics-server that is not available.
+    pub(super) fn is_in_charge(&self) -> bool {
+        let mut built_in = resource_table::metrics().iter();
+        self.outage.is_none()
+            || !built_in.any(|row| row.group() == self.group && row.version() == self.version)
     }
 
     /// The entry in discovery. It does not wait for a server that is known to be down.

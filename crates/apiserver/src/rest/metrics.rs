@@ -18,7 +18,7 @@ use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 
 use super::negotiate::{self, MediaType};
 use super::query::Query;
-use super::{Reply, RestApi, no_such_resource};
+use super::{Reply, RestApi, no_such_resource, resources};
 use crate::RequestContext;
 use crate::metrics::NodeUsage;
 
@@ -35,6 +35,9 @@ async fn serve(
     Extension(ctx): Extension<RequestContext>,
     request: Request,
 ) -> Response {
+    if api.server.remote_api(request.uri().path()).is_some() {
+        return Box::pin(resources::handle(State(api), Extension(ctx), request)).await;
+    }
     let reply = Reply::for_request(&request);
     let (parts, _) = request.into_parts();
     match read_metrics(&api, &ctx, &parts).await {

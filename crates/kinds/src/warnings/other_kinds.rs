@@ -7,7 +7,7 @@ use xebec_api::well_known::INGRESS_CLASS;
 
 use super::{address_form, byte_fractions, deprecated_labels};
 use crate::field_ref::FieldRef;
-use crate::resource_table::serves_version;
+use crate::resource_table::is_reserved_version;
 
 const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const MOUNT_OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
@@ -32,7 +32,7 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         }
         "APIService"
             if spec.key("service").is_set()
-                && serves_version(spec.text_of("group"), spec.text_of("version")) =>
+                && is_reserved_version(spec.text_of("group"), spec.text_of("version")) =>
         {
             warnings.push("spec.service: has no effect: the masters serve this API themselves".to_owned());
         }

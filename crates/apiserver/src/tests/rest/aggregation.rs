@@ -129,13 +129,35 @@ async fn the_leader_keeps_local_services_and_the_config_map() {
 }
 
 #[tokio::test]
-async fn metrics_stay_built_in() {
+async fn metrics_are_handed_over_while_their_server_is_available() {
+    let (name, api) = ("v1beta1.metrics.k8s.io", "/apis/metrics.k8s.io/v1beta1");
+    let site = Router::new().route(api, get(Json(json!({"resources": []})))).fallback(echo);
+    let (rest, server, nodes) = (rest().await, TlsServer::start(site).await, format!("{api}/nodes"));
+    let is_remote = async || {
+        [
+            rest.get(api).await.json()["resources"] == json!([]),
+            rest.get(&nodes).await.text().starts_with("GET "),
+        ]
+    };
+    let created =
+        rest.send("POST", SERVICES, &api_service("metrics.k8s.io", "v1beta1", &server.ca_bundle())).await;
+    assert_eq!((created.code, created.header("warning")), (201, ""));
+    assert_eq!(reason(&rest, name).await, "ServiceNotFound");
+    assert_eq!((rest.get(api).await.code, is_remote().await), (200, [false; 2]));
+    expose(&rest.api, server.port()).await;
+    assert_eq!(reason(&rest, name).await, "Passed");
+    assert_eq!(is_remote().await, [true; 2]);
+    rest.call(TestRequest::new("DELETE", &format!("{SERVICES}/{name}"))).await;
+    assert_eq!((rest.get(api).await.code, is_remote().await), (200, [false; 2]));
+}
+
+#[tokio::test]
+async fn other_built_in_versions_are_never_handed_over() {
     let rest = RestFixture::new().await;
-    assert!(rest.api.0.sync_api_services(&admin()).await);
-    let created = rest.send("POST", SERVICES, &api_service("metrics.k8s.io", "v1beta1", "")).await;
+    let created = rest.send("POST", SERVICES, &api_service("apps", "v1", "")).await;
     assert!(created.header("warning").contains("spec.service: has no effect"), "{}", created.text());
-    assert_eq!(reason(&rest, "v1beta1.metrics.k8s.io").await, "Local");
-    assert_eq!(rest.get("/apis/metrics.k8s.io/v1beta1").await.code, 200);
+    assert_eq!(reason(&rest, "v1.apps").await, "Local");
+    assert_eq!(rest.get("/apis/apps/v1").await.code, 200);
 }
 
 #[tokio::test]
