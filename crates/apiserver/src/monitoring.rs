@@ -3,7 +3,6 @@
 //! What can be read at any time is read at the scrape, and costs nothing in between. No label has the
 //! name of a user, namespace or object.
 
-mod process_metrics;
 mod request_metrics;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -42,9 +41,7 @@ impl ApiServer {
         let mut current = Registry::default();
         register_objects(&mut current, &self.state());
         self.register_watches(&mut current);
-        if let Err(error) = process_metrics::register(&mut current) {
-            tracing::warn!(%error, "cannot read the process metrics from /proc");
-        }
+        xebec_metrics::register_process(&mut current);
         let mut out = String::new();
         text::encode_registry(&mut out, &self.metrics_registry())
             .and_then(|()| text::encode(&mut out, &current))

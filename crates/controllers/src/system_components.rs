@@ -76,6 +76,8 @@ impl Controller for SystemComponents {
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::proxy_account(), &mut plan);
         ensure(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
+        let proxy_metrics = manifests::metrics_service(manifests::PROXY, manifests::PROXY_METRICS_PORT);
+        ensure(view, SERVICES, proxy_metrics, &mut plan);
         dns_servers::ensure_all(view, now, &mut plan);
         ingress_servers::ensure_all(view, now, &mut plan);
         plan

@@ -7,6 +7,7 @@
 mod config;
 mod forward;
 mod health;
+mod metrics;
 mod query;
 mod resolver;
 mod response;

@@ -2,11 +2,13 @@
 //! upstream resolvers. All servers share one resolver.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use arc_swap::{ArcSwap, Guard};
 use xebec_dataplane::dns::{DnsTable, LookupResult, Name, RecordType};
 
 use crate::forward::{Forwarder, UpstreamQuery};
+use crate::metrics::QueryMetrics;
 use crate::query::{Query, QueryRejection, Rcode};
 use crate::response::{MAX_UDP_BYTES, ResponseWriter};
 
@@ -46,11 +48,12 @@ pub(crate) enum AnswerOutcome {
 pub(crate) struct Resolver {
     table: ArcSwap<DnsTable>,
     forwarder: Forwarder,
+    pub(crate) metrics: QueryMetrics,
 }
 
 impl Resolver {
     pub(crate) fn new(table: DnsTable, forwarder: Forwarder) -> Arc<Self> {
-        Arc::new(Self { table: ArcSwap::from_pointee(table), forwarder })
+        Arc::new(Self { table: ArcSwap::from_pointee(table), forwarder, metrics: QueryMetrics::default() })
     }
 
     /// Replaces the table.
@@ -86,6 +89,7 @@ impl Resolver {
                 let question = UpstreamQuery::new(&query, query.name());
                 match self.forwarder.cached(&question) {
                     Some(response) => {
+                        self.metrics.cache_hits.inc();
                         response.write(out, &query, limit);
                         AnswerOutcome::Answered
                     }
@@ -99,15 +103,16 @@ impl Resolver {
     /// Answers a query, through upstream resolvers if necessary. Returns `None` if it gets no
     /// response.
     pub(crate) async fn answer(&self, message: &[u8], transport: Transport) -> Option<Vec<u8>> {
-        let mut out = Vec::new();
+        let (mut out, started) = (Vec::new(), Instant::now());
         let outcome = self.answer_from_memory(&self.table(), message, transport, &mut out);
         match outcome {
-            AnswerOutcome::Answered => return Some(out),
+            AnswerOutcome::Answered => {}
             AnswerOutcome::NoResponse => return None,
             AnswerOutcome::AskUpstream(aliases) => {
                 self.ask_upstream(message, &aliases, transport, &mut out).await
             }
         }
+        self.metrics.record(transport, &out, started.elapsed());
         Some(out)
     }
 
@@ -116,6 +121,7 @@ impl Resolver {
         let Ok(query) = Query::read(message) else { return };
         let limit = transport.limit(&query);
         let name = aliases.last().map_or(query.name(), Name::wire);
+        self.metrics.cache_misses.inc();
         let response = self.forwarder.resolve(UpstreamQuery::new(&query, name)).await;
         match response {
             None => ResponseWriter::start(out, &query, limit).finish(Rcode::ServFail),

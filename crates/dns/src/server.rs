@@ -16,6 +16,7 @@ use xebec_client::{Client, InClusterError};
 use crate::config::{ApiAccess, DnsConfig};
 use crate::forward::{self, Forwarder};
 use crate::health::{self, HealthState};
+use crate::metrics::METRICS_PORT;
 use crate::resolver::{Resolver, Transport};
 use crate::tcp;
 use crate::udp::{PendingQuery, UdpServers};
@@ -126,6 +127,9 @@ async fn serve_queries(
         UdpServers::start(config.listen, config.workers, &resolver, &pending, stop).map_err(listen_error)?;
     let listener = tcp::listen(servers.address).await.map_err(listen_error)?;
     drop(pending);
+    let (metrics_address, measured) = ((*config.health.ip(), METRICS_PORT).into(), Arc::clone(&resolver));
+    let _metrics_server =
+        xebec_metrics::server::spawn(metrics_address, |_| true, move || measured.metrics.scrape());
     health.ready.store(true, Ordering::Relaxed);
     tokio::join!(
         watcher.run(&resolver, stop),

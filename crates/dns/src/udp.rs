@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddrV4, UdpSocket};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, bind, setsockopt, socket, sockopt};
 use nix::sys::time::TimeVal;
@@ -120,7 +120,7 @@ impl UdpServer {
     }
 
     fn answer(&self, batch: &DatagramBatch, responses: &mut [Vec<u8>]) {
-        let table = self.resolver.table();
+        let (table, started) = (self.resolver.table(), Instant::now());
         for (index, response) in responses.iter_mut().enumerate() {
             let query = batch.payload(index);
             match self.resolver.answer_from_memory(&table, query, Transport::Udp, response) {
@@ -137,5 +137,9 @@ impl UdpServer {
             }
         }
         batch.reply(&self.socket, responses);
+        let elapsed = started.elapsed();
+        for response in responses {
+            self.resolver.metrics.record(Transport::Udp, response, elapsed);
+        }
     }
 }

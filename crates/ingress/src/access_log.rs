@@ -14,6 +14,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::metrics::BackendMetrics;
+
 /// How long to collect lines before writing them.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum number of bytes that wait to be written.
@@ -42,6 +44,7 @@ pub(crate) struct AccessRecord {
     bytes: usize,
     endpoint: Option<SocketAddr>,
     reason: &'static str,
+    metrics: Option<Arc<BackendMetrics>>,
 }
 
 /// The logged status if the client disconnects before the response.
@@ -52,7 +55,16 @@ impl AccessRecord {
         let mut line = String::with_capacity(160);
         write_request_line(&mut line, request_line);
         let (log, started) = (Arc::clone(log), Instant::now());
-        Self { log, line, started, status: CLIENT_CLOSED_REQUEST, bytes: 0, endpoint: None, reason: "" }
+        Self {
+            log,
+            line,
+            started,
+            status: CLIENT_CLOSED_REQUEST,
+            bytes: 0,
+            endpoint: None,
+            reason: "",
+            metrics: None,
+        }
     }
 
     pub(crate) fn set_status(&mut self, status: u16) {
@@ -61,6 +73,11 @@ impl AccessRecord {
 
     pub(crate) fn set_endpoint(&mut self, endpoint: SocketAddr) {
         self.endpoint = Some(endpoint);
+    }
+
+    /// Sets where the request counts when it ends.
+    pub(crate) fn set_metrics(&mut self, metrics: Option<Arc<BackendMetrics>>) {
+        self.metrics = metrics;
     }
 
     /// Sets why the request failed.
@@ -76,6 +93,9 @@ impl AccessRecord {
 impl Drop for AccessRecord {
     fn drop(&mut self) {
         let elapsed = self.started.elapsed();
+        if let Some(metrics) = &self.metrics {
+            metrics.record(self.status, elapsed);
+        }
         let line = &mut self.line;
         // Formatting integers is much faster than formatting a float. Writing to a String cannot
         // fail.

@@ -15,6 +15,7 @@ mod guard;
 mod keepalive;
 mod memory_bounds;
 mod message;
+mod metrics;
 mod request_handler;
 mod server;
 mod table_watch;

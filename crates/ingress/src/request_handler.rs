@@ -21,6 +21,7 @@ use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
     has_valid_host, host, is_websocket, prepare_for_endpoint, set_websocket, strip_hop_by_hop,
 };
+use crate::metrics::IngressMetrics;
 use crate::upstream::endpoint_connections::{
     ConnectError, ConnectionLease, EndpointConnections, connect_timeout,
 };
@@ -35,6 +36,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct RequestHandler {
     pub(crate) table: Arc<ArcSwap<IngressTable>>,
     pub(crate) log: Arc<AccessLog>,
+    pub(crate) metrics: IngressMetrics,
     pub(crate) upstream: Arc<EndpointConnections>,
     pub(crate) suspects: SuspectEndpoints,
     /// True when the server is stopping. HTTP/1 responses then close their connection.
@@ -145,6 +147,7 @@ impl RequestHandler {
         }
         let backend = self.table.load().find(host(&request), request.uri().path()).map(Arc::clone);
         let backend = backend.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))?;
+        record.set_metrics(self.metrics.find(&backend));
         if backend.endpoints.is_empty() {
             return Err((StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints"));
         }

@@ -20,11 +20,13 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use xebec_dataplane::ingress::{IngressTable, SecretName};
+use xebec_metrics::MetricsPage;
 
 use crate::access_log::AccessLog;
 use crate::certificates::{CertificateCache, CertificateError, Certificates};
 use crate::downstream::connection::ConnectionContext;
 use crate::downstream::listener::{Listener, acceptor, bind};
+use crate::metrics::IngressMetrics;
 use crate::request_handler::RequestHandler;
 use crate::upstream::endpoint_connections::EndpointConnections;
 use crate::upstream::endpoint_selection::SuspectEndpoints;
@@ -105,6 +107,7 @@ impl IngressServer {
         let handler = RequestHandler {
             table: Arc::clone(&table),
             log: Arc::clone(&log),
+            metrics: IngressMetrics::default(),
             upstream: Arc::new(EndpointConnections::new(max_endpoint_connections)),
             suspects: SuspectEndpoints::default(),
             stopping: stopping_receiver,
@@ -162,8 +165,15 @@ impl IngressServer {
         secret: impl Fn(&SecretName) -> Option<Arc<xebec_api::object::Object>>,
     ) {
         self.certificates.update(&table, &mut self.certificate_cache, secret);
+        self.context.handler.metrics.set_table(&table);
         self.table.store(Arc::new(table));
         self.context.handler.upstream.remove_expired();
+    }
+
+    /// A function that reads the current metrics.
+    pub(crate) fn scraper(&self) -> impl Fn() -> MetricsPage + use<> {
+        let (handler, connections) = (Arc::clone(&self.context.handler), self.connections.clone());
+        move || handler.metrics.scrape(connections.len())
     }
 
     /// Stops in the steps that the module describes.

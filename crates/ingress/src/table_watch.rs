@@ -10,6 +10,7 @@ use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 
 use crate::config::IngressConfig;
 use crate::memory_bounds::MAX_CONNECTIONS;
+use crate::metrics::METRICS_PORT;
 use crate::server::{IngressServer, ServerError, ServerSettings};
 
 /// File descriptors that are reserved for uses other than connections.
@@ -63,6 +64,8 @@ async fn serve(
     let mut server = IngressServer::new(tokio::io::stdout(), settings.max_connections)?;
     caches.publish_table(&mut server);
     let [http, https] = server.listen(settings)?;
+    let _metrics_server =
+        xebec_metrics::server::spawn((http.ip(), METRICS_PORT).into(), |_| true, server.scraper());
     tracing::info!(%http, %https, "serving Ingresses");
     while group.changed(cancel).await {
         caches.publish_table(&mut server);

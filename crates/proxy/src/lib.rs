@@ -14,6 +14,7 @@ mod engine;
 mod forward;
 mod host_networks;
 mod master_list;
+mod metrics;
 mod nft;
 mod pipe_pool;
 mod relay;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -15,6 +15,7 @@ use xebec_netlink::NetworkWatch;
 use crate::config::ProxyConfig;
 use crate::engine::{Engine, EngineError};
 use crate::host_networks;
+use crate::metrics::SyncMetrics;
 
 /// How long to wait after the kernel refused a change.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -70,9 +71,14 @@ async fn serve(
     }
     let mut engine = Engine::start(config.service_cidr, config.pod_cidr, connection_limit()).await?;
     tracing::info!(node = %config.node_name, "serving Services");
+    let metrics = Arc::new(SyncMetrics::default());
+    let _metrics_server = metrics.clone().serve(config.pod_cidr, caches.nodes.clone());
     let mut host = NetworkWatch::start();
     while !cancel.is_cancelled() {
-        if let Err(error) = apply_until_changed(&mut engine, &mut host, group, caches, config, cancel).await {
+        if let Err(error) =
+            apply_until_changed(&mut engine, &mut host, group, caches, config, &metrics, cancel).await
+        {
+            metrics.failures.inc();
             tracing::error!(%error, "cannot update the kernel's tables; retrying");
             cancel.run_until_cancelled(sleep(RETRY_DELAY)).await;
         }
@@ -88,11 +94,13 @@ async fn apply_until_changed(
     group: &mut CacheGroup,
     caches: &ProxyCaches,
     config: &ProxyConfig,
+    metrics: &SyncMetrics,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let node = caches.proxy_node(config);
+    let (started, node) = (Instant::now(), caches.proxy_node(config));
     let ports = build_route_table(&caches.services.list(), &caches.slices.list(), &node);
     engine.apply(&ports, &node).await?;
+    metrics.record(started.elapsed());
     let mut changed = std::pin::pin!(group.changed(cancel));
     loop {
         tokio::select! {

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::StatusCode;
+use xebec_metrics::OPEN_METRICS;
 
 use super::{Reply, RestApi};
-
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 pub(super) async fn serve(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     Reply::for_request(&request).bytes_response(

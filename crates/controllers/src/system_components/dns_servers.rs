@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 
-use super::manifests::KUBE_SYSTEM;
+use super::manifests::{KUBE_SYSTEM, metrics_port};
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -21,6 +21,7 @@ const ADDRESS_OFFSET: u32 = 10;
 /// Two, so that DNS works while one pod is replaced.
 const REPLICAS: u32 = 2;
 const HEALTH_PORT: u16 = 8080;
+const METRICS_PORT: u16 = 9153;
 
 /// Whether an object belongs to the DNS servers.
 pub(super) fn is_managed(object: &Object) -> bool {
@@ -51,6 +52,7 @@ fn service(settings: &ClusterSettings) -> Option<Object> {
             "ports": [
                 {"name": "dns", "port": 53, "protocol": "UDP", "targetPort": 53},
                 {"name": "dns-tcp", "port": 53, "protocol": "TCP", "targetPort": 53},
+                metrics_port(METRICS_PORT),
             ]},
     })))
 }

@@ -10,7 +10,7 @@ use xebec_api::object::Object;
 use xebec_api::well_known::IS_DEFAULT_INGRESS_CLASS;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
 
-use super::manifests::KUBE_SYSTEM;
+use super::manifests::{KUBE_SYSTEM, metrics_service};
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -25,6 +25,8 @@ const REPLICAS: u32 = 2;
 /// The node ports for HTTP and HTTPS.
 const HTTP_NODE_PORT: u16 = 30880;
 const HTTPS_NODE_PORT: u16 = 30443;
+/// It has a Service of its own, because every port of the main one is public.
+const METRICS_PORT: u16 = 10254;
 /// Longer than `xebec ingress` waits for open requests.
 const GRACE_SECONDS: u32 = 30;
 
@@ -45,6 +47,7 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     ensure(view, INGRESS_CLASSES, class(), plan);
     ensure(view, SERVICE_ACCOUNTS, account(), plan);
     ensure(view, SERVICES, service(), plan);
+    ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
     ensure(view, DEPLOYMENTS, deployment(view.settings()), plan);
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
     if ingress_service(view).is_some_and(|service| needs_true_peers(&service)) {

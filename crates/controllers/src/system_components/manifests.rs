@@ -16,6 +16,7 @@ use crate::view::ClusterSettings;
 pub(super) const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
 pub(super) const KUBERNETES: &str = "kubernetes";
 pub(super) const PROXY: &str = "kube-proxy";
+pub(super) const PROXY_METRICS_PORT: u16 = 10249;
 pub(super) const KUBE_SYSTEM: &str = "kube-system";
 /// The ConfigMap with the addresses of the masters, and its key.
 pub(super) const MASTERS: &str = "masters";
@@ -95,6 +96,22 @@ fn group_by_port(masters: &[String], describe: fn(&str) -> Value) -> BTreeMap<u1
 fn split_host_port(master: &str) -> Option<(&str, u16)> {
     let (host, port) = master.rsplit_once(':')?;
     Some((host, port.parse().ok()?))
+}
+
+/// The port that a ServiceMonitor names. Its target is a number: a new port in a pod template would restart
+/// the pods when the masters are upgraded.
+pub(super) fn metrics_port(port: u16) -> Value {
+    json!({"name": "metrics", "port": port, "protocol": "TCP", "targetPort": port})
+}
+
+/// A headless Service that lists the pods of a component for Prometheus.
+pub(super) fn metrics_service(component: &str, port: u16) -> Object {
+    let labels = json!({"k8s-app": component});
+    object(json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": format!("{component}-metrics"), "labels": labels},
+        "spec": {"type": "ClusterIP", "clusterIP": "None", "selector": labels, "ports": [metrics_port(port)]},
+    }))
 }
 
 /// Bound to the built-in role `system:node-proxier`.

@@ -22,12 +22,14 @@ fn new_cluster_gets_its_components_once() {
         create ConfigMap masters
         create ServiceAccount kube-proxy
         create DaemonSet kube-proxy
+        create Service kube-proxy-metrics
         create Service kube-dns
         create ServiceAccount kube-dns
         create Deployment kube-dns
         create IngressClass xebec
         create ServiceAccount ingress
         create Service ingress
+        create Service ingress-metrics
         create Deployment ingress
     "#]]
     .assert_eq(&cluster.run_controllers(&[&SystemComponents]));

@@ -15,6 +15,8 @@ use crate::json_fields::{list, text};
 pub struct IngressBackend {
     /// The namespace of the Service.
     pub namespace: String,
+    /// The name of the Ingress that leads here.
+    pub ingress: String,
     /// The name of the Service.
     pub service: String,
     /// The endpoints for requests. Empty if none is ready, or if the Service or port does not
@@ -67,7 +69,7 @@ impl<'a> ServiceIndex<'a> {
             namespace: namespace.to_owned(),
             service: name.to_owned(),
             endpoints: self.endpoints(namespace, name, text(port, "name")),
-            read_timeout_seconds: None,
+            ..IngressBackend::default()
         })
     }
 

@@ -20,6 +20,8 @@ pub struct IngressTable {
     pub(super) wildcards: HashMap<String, HostRules>,
     /// Rules without a host, and default backends for all hosts.
     pub(super) any: HostRules,
+    /// The backends of all rules.
+    pub backends: Vec<Arc<IngressBackend>>,
     /// Secrets by host. `*.example.com` covers one more label.
     pub certificates: BTreeMap<String, SecretName>,
     /// The load balancers that may name their clients.

@@ -125,7 +125,10 @@ impl TableBuilder<'_> {
             IngressBackend { namespace: namespace.to_owned(), ..IngressBackend::default() }
         });
         backend.read_timeout_seconds = self.read_timeout();
-        Arc::new(backend)
+        backend.ingress = self.ingress.name().to_owned();
+        let backend = Arc::new(backend);
+        self.table.backends.push(Arc::clone(&backend));
+        backend
     }
 
     fn read_timeout(&mut self) -> Option<u32> {

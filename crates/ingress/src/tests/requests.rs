@@ -210,3 +210,20 @@ async fn open_connections_use_a_new_table() {
     ingress.server.set_table(table(&[]), |_| None);
     assert_eq!(client.get("a.com", "/").await.status, 404);
 }
+
+#[tokio::test]
+async fn metrics_last_as_long_as_their_backend() {
+    let endpoint = TestEndpoint::Echo("a").run().await;
+    let mut ingress = TestIngress::start(table(&[("a.com", &[endpoint.address]), ("b.com", &[])]));
+    for host in ["a.com", "a.com", "b.com", "c.com"] {
+        ingress.get(host, "/").await;
+    }
+    ingress.server.set_table(table(&[("a.com", &[])]), |_| None);
+    ingress.get("a.com", "/").await;
+    let text = ingress.server.scraper()().to_string();
+    expect_test::expect![[r#"
+        nginx_ingress_controller_requests{namespace="default",ingress="i",service="s0",status="200"} 2.0
+        nginx_ingress_controller_requests{namespace="default",ingress="i",service="s0",status="503"} 1.0
+    "#]]
+    .assert_eq(&text.split_inclusive('\n').filter(|line| line.contains("status=")).collect::<String>());
+}

@@ -7,7 +7,13 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 /// Adds the present values.
-pub(super) fn register(registry: &mut Registry) -> ProcResult<()> {
+pub fn register_process(registry: &mut Registry) {
+    if let Err(error) = try_register(registry) {
+        tracing::warn!(%error, "cannot read the process metrics from /proc");
+    }
+}
+
+fn try_register(registry: &mut Registry) -> ProcResult<()> {
     let process = Process::myself()?;
     let (stat, ticks) = (process.stat()?, procfs::ticks_per_second());
     let cpu_seconds = (stat.utime + stat.stime) as f64 / ticks as f64;
