@@ -1,19 +1,25 @@
 //! Reads the PKCS #10 request in a CertificateSigningRequest, for admission and for the signer.
 
+use std::net::IpAddr;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::CertificateSigningRequestDer;
 use rustls::pki_types::pem::PemObject as _;
-use x509_parser::prelude::{AttributeTypeAndValue, FromDer as _, X509CertificationRequest};
+use x509_parser::prelude::{
+    AttributeTypeAndValue, FromDer as _, GeneralName, ParsedExtension, X509CertificationRequest,
+};
 use xebec_api::object::Object;
 
 use crate::{MASTERS_GROUP, User};
 
 /// The signer of client certificates for nodes only.
 pub const NODE_CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
-/// The signers that the masters implement. None issues server certificates, because clients take every
-/// server with a certificate of the cluster's CA for a master.
-pub const CLIENT_SIGNERS: [&str; 2] = ["kubernetes.io/kube-apiserver-client", NODE_CLIENT_SIGNER];
+/// The signer of certificates for the kubelet port.
+pub const NODE_SERVING_SIGNER: &str = "kubernetes.io/kubelet-serving";
+/// The signers that the masters implement.
+pub const SIGNERS: [&str; 3] =
+    ["kubernetes.io/kube-apiserver-client", NODE_CLIENT_SIGNER, NODE_SERVING_SIGNER];
 /// The prefix of the groups by which masters recognize each other.
 const INTERNAL_GROUP_PREFIX: &str = "xebec:";
 
@@ -21,6 +27,8 @@ const INTERNAL_GROUP_PREFIX: &str = "xebec:";
 pub struct CertificateRequest {
     /// The common name and the organizations.
     pub subject: User,
+    /// The IP addresses among the alternative names.
+    pub addresses: Vec<IpAddr>,
     /// The SubjectPublicKeyInfo, DER.
     pub public_key: Vec<u8>,
     /// Whether the signature proves that the sender has the private key. It is also `false` for an
@@ -48,6 +56,7 @@ impl CertificateRequest {
         };
         Ok(Self {
             subject,
+            addresses: requested_addresses(&request),
             public_key: content.subject_pki.raw.to_vec(),
             is_key_proven: request.verify_signature().is_ok(),
         })
@@ -59,6 +68,22 @@ impl CertificateRequest {
         let mut groups = self.subject.groups.iter().map(String::as_str);
         groups.find(|group| *group == MASTERS_GROUP || group.starts_with(INTERNAL_GROUP_PREFIX))
     }
+}
+
+fn requested_addresses(request: &X509CertificationRequest<'_>) -> Vec<IpAddr> {
+    let names = request.requested_extensions().into_iter().flatten().flat_map(|extension| match extension {
+        ParsedExtension::SubjectAlternativeName(names) => names.general_names.as_slice(),
+        _ => &[],
+    });
+    let addresses = names.filter_map(|name| {
+        let GeneralName::IPAddress(bytes) = *name else { return None };
+        <[u8; 4]>::try_from(bytes)
+            .map(IpAddr::from)
+            .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+            .ok()
+    });
+    // Go takes ::ffff:10.0.0.1 for 10.0.0.1.
+    addresses.map(|address| address.to_canonical()).collect()
 }
 
 /// The bytes in a base64 field.

@@ -49,8 +49,6 @@ enum ReportedValues {
     AllBut(&'static str),
     /// Only these values.
     Only(&'static str),
-    /// Values with this prefix.
-    StartingWith(&'static str),
     /// No values.
     Never,
 }
@@ -125,7 +123,6 @@ impl ReportedValues {
             Self::NonZero => !text.is_empty() && text != "0",
             Self::AllBut(values) => !text.is_empty() && !has_word(values, &text),
             Self::Only(values) => has_word(values, &text),
-            Self::StartingWith(start) => text.starts_with(start),
             Self::Never => false,
         }
     }

@@ -72,6 +72,8 @@ pub(crate) struct LeaderContext {
     pub(crate) listening_since: Arc<dyn Fn() -> Instant + Send + Sync>,
     /// The addresses of the masters.
     pub(crate) masters: MasterAddresses,
+    /// The addresses of their peer ports.
+    pub(crate) peers: MasterAddresses,
     /// Notified when a node is heard from for the first time, or after a silence.
     pub(crate) node_returned: Arc<Notify>,
 }
@@ -106,6 +108,7 @@ impl LeaderContext {
             ca_pem: shared.keys.authority.certificate().to_owned(),
             ..ClusterSettings::default()
         };
+        let for_peers = shared.clone();
         let (for_liveness, for_reception, members) = (shared.clone(), shared.clone(), shared.clone());
         Self {
             api: shared.api.clone(),
@@ -122,6 +125,9 @@ impl LeaderContext {
                     members.node.members().into_iter().map(|member| member.member.client_address).collect();
                 addresses.sort();
                 addresses
+            }),
+            peers: Arc::new(move || {
+                for_peers.node.members().into_iter().map(|known| known.member.peer_address).collect()
             }),
             node_returned: shared.liveness.node_returned(),
         }

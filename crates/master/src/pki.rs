@@ -5,6 +5,7 @@ mod cluster_keys;
 mod files;
 mod front_proxy;
 mod requested_certificate;
+mod reserved_addresses;
 mod sealing_key;
 mod serving;
 
@@ -13,5 +14,6 @@ pub(crate) use authority::{CertificateAuthority, CertificatePurpose, generate_ke
 pub(crate) use cluster_keys::{ClusterKeys, set_cluster_id};
 pub(crate) use files::{PkiFiles, create_private_folder, write_private};
 pub(crate) use front_proxy::issue_front_proxy;
+pub(crate) use reserved_addresses::ReservedAddresses;
 pub(crate) use sealing_key::SealingKey;
 pub(crate) use serving::ServingCertificate;

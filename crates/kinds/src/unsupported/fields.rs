@@ -1,6 +1,6 @@
 //! The fields of partly supported kinds, except pods.
 
-use super::ReportedValues::{AllBut, Never, NonZero, Only, StartingWith};
+use super::ReportedValues::{AllBut, Never, NonZero, Only};
 use super::{TypeSupport, ignored};
 
 pub(super) const ROWS: &[TypeSupport] = &[
@@ -90,12 +90,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
     },
     TypeSupport {
         types: "certificates.v1.CertificateSigningRequestSpec",
-        supported: "expirationSeconds extra groups request uid usages username",
+        supported: "expirationSeconds extra groups request signerName uid usages username",
         partial: "",
-        ignored: &[ignored(
-            "signerName",
-            StartingWith("kubernetes.io/kubelet-"),
-            "the masters sign no server certificates",
-        )],
+        ignored: &[],
     },
 ];

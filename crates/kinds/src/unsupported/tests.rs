@@ -254,11 +254,4 @@ fn unsupported_fields_of_other_kinds_cause_warnings() {
         spec.trafficDistribution has no effect: traffic is spread evenly over all endpoints"#]],
     );
     check("serviceaccounts", json!({"imagePullSecrets": [{"name": "a"}]}), &expect![""]);
-    for (signer, warns) in
-        [("kubernetes.io/kubelet-serving", true), ("kubernetes.io/kube-apiserver-client", false)]
-    {
-        let output =
-            warning_text("certificatesigningrequests", &json!({"spec": {"signerName": signer}}), None);
-        assert_eq!(output.starts_with("spec.signerName has no effect"), warns, "{signer}");
-    }
 }

@@ -4,17 +4,16 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::{Object, list};
 use xebec_api::pod::condition;
-use xebec_apiserver::certificate_request::CLIENT_SIGNERS;
+use xebec_apiserver::certificate_request::SIGNERS;
 use xebec_apiserver::{RequestContext, Target};
 use xebec_kinds::resource_table;
 use xebec_state::State;
 
-use crate::leader::{LeaderTerm, state_changes};
-use crate::pki::CertificateAuthority;
+use crate::leader::{LeaderContext, LeaderTerm, state_changes};
+use crate::pki::ReservedAddresses;
 
 const REQUESTS: &str = "certificates.k8s.io/certificatesigningrequests";
 /// The pause after each look at the state, so that other writes rarely wake this loop.
@@ -50,7 +49,7 @@ async fn answer_changed(term: &LeaderTerm, state: &State, revision: u64) -> bool
     let mut is_done = true;
     for request in requests {
         let target = Target::object(row, "", request.name()).subresource("status");
-        let answered = answer(request, &term.context.authority, term.context.clock.now());
+        let answered = answer(request, &term.context);
         if let Err(error) = Box::pin(term.context.api.update(&context, &target, answered)).await {
             tracing::debug!(request = target.name, %error, "failed to store a certificate; will retry");
             is_done = false;
@@ -60,15 +59,18 @@ async fn answer_changed(term: &LeaderTerm, state: &State, revision: u64) -> bool
 }
 
 fn is_due(request: &Object) -> bool {
-    CLIENT_SIGNERS.contains(&request.text(&["spec", "signerName"]))
+    SIGNERS.contains(&request.text(&["spec", "signerName"]))
         && condition(request, "Approved").is_some_and(|approved| approved["status"] == "True")
         && ["Denied", "Failed"].iter().all(|verdict| condition(request, verdict).is_none())
         && request.text(&["status", "certificate"]).is_empty()
 }
 
 /// The request with its certificate, or with the condition `Failed`.
-fn answer(mut request: Object, authority: &CertificateAuthority, now: Timestamp) -> Object {
-    match authority.sign_requested(&request, now) {
+fn answer(mut request: Object, leader: &LeaderContext) -> Object {
+    let ports = [(leader.masters)(), (leader.peers)()].concat();
+    let reserved =
+        ReservedAddresses::new(&ports, &[&leader.settings.service_cidr, &leader.settings.pod_cidr]);
+    match leader.authority.sign_requested(&request, &reserved, leader.clock.now()) {
         Ok(pem) => request.set(&["status", "certificate"], STANDARD.encode(pem)),
         Err(message) => {
             let failed = json!({"type": "Failed", "status": "True", "reason": "SignerValidationFailure", "message": message});

@@ -60,6 +60,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         running_since: Instant::now(),
         listening_since: Arc::new(Instant::now),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
+        peers: Arc::new(Vec::new),
         node_returned: Arc::new(Notify::new()),
     })
 }

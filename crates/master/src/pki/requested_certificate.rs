@@ -1,9 +1,12 @@
-//! Issues the client certificate of a CertificateSigningRequest.
+//! Issues the certificate of a CertificateSigningRequest.
 //!
-//! Only the key, the common name and the organizations come from the request. The certificate is for
-//! clients only and has no reserved group, so it never passes as a master on either port.
+//! Only the key, the common name, the organizations and a server's address come from the request. A certificate
+//! is for a client or for a server, never for both. It has no reserved group, no reserved address and no DNS
+//! name, so it does not pass as a master on either port.
 //!
 //! This file writes the DER (RFC 5280, section 4.1) itself, because rcgen allows one organization only.
+
+use std::net::IpAddr;
 
 use jiff::{SignedDuration, Timestamp};
 use rcgen::{KeyPair, SigningKey as _};
@@ -11,20 +14,21 @@ use serde_json::Value;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_api::object::{Object, list};
 use xebec_apiserver::User;
-use xebec_apiserver::certificate_request::{CertificateRequest, NODE_CLIENT_SIGNER};
+use xebec_apiserver::certificate_request::{CertificateRequest, NODE_CLIENT_SIGNER, NODE_SERVING_SIGNER};
 use yasna::models::{ObjectIdentifier, TaggedDerValue};
 use yasna::{DERWriter, Tag, construct_der, tags};
 
 use super::authority::SKEW_SECONDS;
-use super::{CertificateAuthority, certificate_der};
+use super::{CertificateAuthority, ReservedAddresses, certificate_der};
 
 const MAX_LIFETIME_SECONDS: i64 = 365 * 86_400;
-const USAGES: [&str; 3] = ["client auth", "digital signature", "key encipherment"];
 
 const ECDSA_WITH_SHA256: &[u64] = &[1, 2, 840, 10045, 4, 3, 2];
 const COMMON_NAME: &[u64] = &[2, 5, 4, 3];
 const ORGANIZATION: &[u64] = &[2, 5, 4, 10];
 const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
+const ALTERNATIVE_NAME: &[u64] = &[2, 5, 29, 17];
+const SERVER_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 1];
 const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
 
 impl CertificateAuthority {
@@ -32,16 +36,27 @@ impl CertificateAuthority {
     ///
     /// # Errors
     /// Why the request cannot be signed.
-    pub(crate) fn sign_requested(&self, object: &Object, now: Timestamp) -> Result<String, String> {
+    pub(crate) fn sign_requested(
+        &self,
+        object: &Object,
+        reserved: &ReservedAddresses,
+        now: Timestamp,
+    ) -> Result<String, String> {
         let request =
             CertificateRequest::from_object(object).map_err(|why| format!("spec.request: {why}"))?;
-        check(object, &request)?;
+        let is_server = object.text(&["spec", "signerName"]) == NODE_SERVING_SIGNER;
+        check(object, &request, if is_server { "server auth" } else { "client auth" })?;
+        let extensions = if is_server {
+            server_extensions(server_address(&request, reserved)?)
+        } else {
+            sequence(&[extension(EXTENDED_KEY_USAGE, oid(CLIENT_AUTH))])
+        };
         let seconds = object.get(&["spec", "expirationSeconds"]).and_then(Value::as_i64);
         let seconds = seconds.unwrap_or(MAX_LIFETIME_SECONDS).clamp(0, MAX_LIFETIME_SECONDS);
         let validity = [-SKEW_SECONDS, seconds].map(|offset| now + SignedDuration::from_secs(offset));
         let own_der = certificate_der(self.certificate()).map_err(|error| error.to_string())?;
         let (_, own) = X509Certificate::from_der(&own_der).map_err(|error| error.to_string())?;
-        let content = signed_content(&request, own.subject().as_raw(), validity);
+        let content = signed_content(&request, own.subject().as_raw(), validity, &extensions);
         let signature = KeyPair::from_pem(self.key()).and_then(|key| key.sign(&content));
         let signature = signature.map_err(|error| error.to_string())?;
         let signature = construct_der(|der| der.write_bitvec_bytes(&signature, signature.len() * 8));
@@ -51,7 +66,8 @@ impl CertificateAuthority {
     }
 }
 
-fn check(object: &Object, request: &CertificateRequest) -> Result<(), String> {
+fn check(object: &Object, request: &CertificateRequest, usage: &str) -> Result<(), String> {
+    let allowed = [usage, "digital signature", "key encipherment"];
     let usages: Vec<&str> = list(object, &["spec", "usages"]).filter_map(Value::as_str).collect();
     let is_node = request.subject.node().is_some() && request.subject.groups.len() == 1;
     if let Some(group) = request.reserved_group() {
@@ -60,19 +76,50 @@ fn check(object: &Object, request: &CertificateRequest) -> Result<(), String> {
         Err("spec.request: its signature is wrong, or not RSA, ECDSA P-256 or P-384, or Ed25519".into())
     } else if request.subject.name.is_empty() {
         Err("spec.request: the subject needs a common name, which is the user's name".into())
-    } else if !usages.contains(&USAGES[0]) || !usages.iter().all(|usage| USAGES.contains(usage)) {
-        Err(format!("spec.usages: must contain {:?}, and nothing but {USAGES:?}", USAGES[0]))
-    } else if object.text(&["spec", "signerName"]) == NODE_CLIENT_SIGNER && !is_node {
+    } else if !usages.contains(&usage) || !usages.iter().all(|usage| allowed.contains(usage)) {
+        Err(format!("spec.usages: must contain {usage:?}, and nothing but {allowed:?}"))
+    } else if matches!(object.text(&["spec", "signerName"]), NODE_CLIENT_SIGNER | NODE_SERVING_SIGNER)
+        && !is_node
+    {
         Err("spec.request: the subject must be O=system:nodes, CN=system:node:NAME".into())
     } else {
         Ok(())
     }
 }
 
+fn server_address(request: &CertificateRequest, reserved: &ReservedAddresses) -> Result<IpAddr, String> {
+    match request.addresses[..] {
+        [address] if reserved.contains(address) => Err(format!(
+            "spec.request: a certificate for {address} would pass as a master, a Service or a pod: \
+             set kubelet.certificate on the node, or scrape it without verification"
+        )),
+        [address] => Ok(address),
+        _ => Err("spec.request: the alternative names must have exactly one IP address".into()),
+    }
+}
+
+fn server_extensions(address: IpAddr) -> Vec<u8> {
+    let octets = match address {
+        IpAddr::V4(address) => address.octets().to_vec(),
+        IpAddr::V6(address) => address.octets().to_vec(),
+    };
+    let name =
+        construct_der(|der| der.write_tagged_implicit(Tag::context(7), |der| der.write_bytes(&octets)));
+    sequence(&[extension(EXTENDED_KEY_USAGE, oid(SERVER_AUTH)), extension(ALTERNATIVE_NAME, name)])
+}
+
+/// An extension whose value is a list of one item.
+fn extension(kind: &[u64], item: Vec<u8>) -> Vec<u8> {
+    sequence(&[oid(kind), construct_der(|der| der.write_bytes(&sequence(&[item])))])
+}
+
 /// The `TBSCertificate`. Without basic constraints it cannot issue others.
-fn signed_content(request: &CertificateRequest, issuer: &[u8], validity: [Timestamp; 2]) -> Vec<u8> {
-    let usage = construct_der(|der| der.write_bytes(&sequence(&[oid(CLIENT_AUTH)])));
-    let extensions = sequence(&[sequence(&[oid(EXTENDED_KEY_USAGE), usage])]);
+fn signed_content(
+    request: &CertificateRequest,
+    issuer: &[u8],
+    validity: [Timestamp; 2],
+    extensions: &[u8],
+) -> Vec<u8> {
     sequence(&[
         construct_der(|der| der.write_tagged(Tag::context(0), |version| version.write_u8(2))),
         construct_der(|serial| serial.write_u64(rand::random_range(1..=u64::MAX))),
@@ -81,7 +128,7 @@ fn signed_content(request: &CertificateRequest, issuer: &[u8], validity: [Timest
         sequence(&validity.map(|time| construct_der(|der| write_time(der, time)))),
         subject(&request.subject),
         request.public_key.clone(),
-        construct_der(|der| der.write_tagged(Tag::context(3), |der| der.write_der(&extensions))),
+        construct_der(|der| der.write_tagged(Tag::context(3), |der| der.write_der(extensions))),
     ])
 }
 

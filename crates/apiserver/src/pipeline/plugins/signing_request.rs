@@ -6,7 +6,7 @@ use xebec_api::object::{Object, list};
 use xebec_api::pem;
 use xebec_api::time::rfc3339;
 
-use crate::certificate_request::{CLIENT_SIGNERS, CertificateRequest, decode_field};
+use crate::certificate_request::{CertificateRequest, SIGNERS, decode_field};
 use crate::pipeline::{AdmissionContext, forbidden};
 
 const GROUP: &str = "certificates.k8s.io";
@@ -31,7 +31,7 @@ pub(crate) fn check(
     let request = CertificateRequest::from_object(new)
         .map_err(|why| invalid(new, FieldError::invalid("spec.request", format!("Invalid value: {why}"))))?;
     let signer = new.text(&["spec", "signerName"]);
-    let Some(group) = request.reserved_group().filter(|_| CLIENT_SIGNERS.contains(&signer)) else {
+    let Some(group) = request.reserved_group().filter(|_| SIGNERS.contains(&signer)) else {
         return Ok(());
     };
     let detail = format!("use of {signer} signer with {group} group is not allowed");

@@ -2,16 +2,18 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::ServerName;
+use rustls::client::danger::ServerCertVerifier as _;
+use rustls::pki_types::{ServerName, UnixTime};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
 use serde_json::json;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use xebec_api::object::Object;
 use xebec_apiserver::{Patch, Target};
+use xebec_rpc::bundle_verifier::BundleVerifier;
 
 use super::*;
-use crate::pki::CertificateAuthority;
+use crate::pki::{CertificateAuthority, ReservedAddresses};
 
 /// A request of `jane` in `dev` and another group, which also asks for a master's address.
 fn signing_request(key: &KeyPair, group: &str, usage: &str) -> Object {
@@ -105,8 +107,44 @@ async fn signed_certificate_is_a_client_and_never_a_master() {
         assert_eq!(connects(ca, ends, is_client_port, version).await, expected, "{case}");
     }
     // Earlier masters stored such requests.
-    let reserved =
-        ca.sign_requested(&signing_request(&key, "xebec:masters", "client auth"), master.shared.now());
+    let reserved = ca.sign_requested(
+        &signing_request(&key, "xebec:masters", "client auth"),
+        &ReservedAddresses::new(&[], &[]),
+        master.shared.now(),
+    );
     assert_eq!(reserved, Err("spec.request: the organization \"xebec:masters\" is reserved".to_owned()));
     master.stop().await;
+}
+
+#[test]
+fn serving_certificate_is_valid_for_one_address_that_is_not_reserved() {
+    let (now, key) = (SystemClock.now(), KeyPair::generate().expect("a key"));
+    let ca = CertificateAuthority::create("c-1", now).expect("a CA");
+    let reserved = ReservedAddresses::new(&["192.0.2.1:6443".to_owned()], &["10.43.0.0/16"]);
+    let sign = |user: &str, names: &str| {
+        let mut params =
+            CertificateParams::new(names.split(' ').map(str::to_owned).collect::<Vec<_>>()).expect("names");
+        params.distinguished_name.push(DnType::CommonName, user);
+        params.distinguished_name.push(DnType::OrganizationName, "system:nodes");
+        let pem = params.serialize_request(&key).expect("a request").pem().expect("PEM");
+        let spec = json!({"request": STANDARD.encode(pem), "usages": ["server auth"],
+            "signerName": "kubernetes.io/kubelet-serving"});
+        ca.sign_requested(&Object::from_typed(&json!({"spec": spec})), &reserved, now)
+    };
+    let pem = sign("system:node:n1", "192.0.2.2 kubernetes").expect("signed");
+    let [root, leaf] = [ca.certificate(), &pem].map(|pem| certificate_der(pem).expect("PEM").into());
+    let verifier = BundleVerifier::new(vec![root], Vec::new());
+    let passes = ["192.0.2.2", "192.0.2.1", "kubernetes"].map(|name| {
+        verifier
+            .verify_server_cert(&leaf, &[], &name.try_into().expect("a name"), &[], UnixTime::now())
+            .is_ok()
+    });
+    assert_eq!((passes, ca.user_ignoring_expiry(&pem)), ([true, false, false], None));
+    for address in ["192.0.2.1", "::ffff:192.0.2.1", "10.43.0.1", "127.0.0.1", "0.0.0.0"] {
+        assert!(sign("system:node:n1", address).expect_err(address).contains("would pass as a master"));
+    }
+    for names in ["kubernetes", "192.0.2.2 192.0.2.1"] {
+        assert!(sign("system:node:n1", names).expect_err(names).contains("exactly one IP address"));
+    }
+    assert!(sign("jane", "192.0.2.2").expect_err("no node").contains("the subject must be"));
 }

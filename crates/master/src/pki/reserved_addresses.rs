@@ -1,0 +1,30 @@
+//! The addresses that no node gets a server certificate for.
+//!
+//! A certificate names no port. Clients take whoever has one for a master's address for that master.
+
+use std::net::{IpAddr, SocketAddr};
+
+use ipnet::IpNet;
+
+/// The addresses at which clients expect a master, a Service or a pod.
+pub(crate) struct ReservedAddresses(Vec<IpNet>);
+
+impl ReservedAddresses {
+    /// Takes the masters' ports as `host:port`, and the cluster's networks.
+    pub(crate) fn new(ports: &[String], networks: &[&str]) -> Self {
+        let hosts =
+            ports.iter().filter_map(|port| Some(port.parse::<SocketAddr>().ok()?.ip().to_canonical()));
+        Self(
+            hosts
+                .map(IpNet::from)
+                .chain(networks.iter().filter_map(|network| network.parse().ok()))
+                .collect(),
+        )
+    }
+
+    pub(super) fn contains(&self, address: IpAddr) -> bool {
+        address.is_loopback()
+            || address.is_unspecified()
+            || self.0.iter().any(|network| network.contains(&address))
+    }
+}
