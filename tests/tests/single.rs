@@ -23,6 +23,7 @@ fn main() -> ExitCode {
             up_prints_urls_and_kubeconfig,
             guestbook_stores_entries,
             top_shows_node_and_container_usage,
+            kubelet_port_verifies_without_an_approval,
             files_with_secrets_are_private,
             second_up_changes_nothing,
             starved_host_keeps_its_pods_and_endpoints,
@@ -42,6 +43,15 @@ fn guestbook_stores_entries(demo: &Demo) {
     let url = &demo.access().url;
     eventually("a post", Duration::from_secs(20), || curl(&["-d", "entry=alone", &format!("{url}/entries")]));
     assert!(curl(&[&format!("{url}/entries")]).expect("the request succeeds").contains("alone"));
+}
+
+fn kubelet_port_verifies_without_an_approval(demo: &Demo) {
+    let data_dir = demo.dir().join("single/data");
+    let address = fs::read_to_string(data_dir.join("address")).expect("the address is recorded");
+    let ca = data_dir.join("node/pki/ca.crt").display().to_string();
+    let refusal =
+        curl(&["--cacert", &ca, &format!("https://{address}:10250/healthz")]).expect_err("no token");
+    assert!(refusal.to_string().contains("error: 401"), "{refusal}");
 }
 
 fn second_up_changes_nothing(demo: &Demo) {

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use xebec_api::{config_text, name};
 use xebec_runtime::image::RegistriesConfig;
 
+use crate::kubelet_port::port_config::KubeletConfig;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::network_config::NetworkConfig;
 use crate::node::system_reserved::SystemReserved;
@@ -55,6 +56,9 @@ pub struct AgentConfig {
     /// The limit of processes and threads in each pod; -1 for none, as in the kubelet.
     #[serde(default = "default_pids_limit")]
     pub pod_pids_limit: i64,
+    /// The HTTPS port for metrics.
+    #[serde(default)]
+    pub kubelet: KubeletConfig,
 }
 
 fn default_pids_limit() -> i64 {

@@ -5,7 +5,7 @@
 //! - A node whose certificate has expired joins again with a token.
 //! - The key never changes: a master binds the name of a Node to it.
 
-mod certificate;
+pub(crate) mod certificate;
 pub(crate) mod masters;
 pub(crate) mod pki;
 pub(crate) mod renewal;
@@ -87,7 +87,7 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
     let request = v1::JoinNodeRequest {
         token: token.to_owned(),
         node_name: config.name.clone(),
-        csr: signing_request(&pki.load_or_create_key()?)?,
+        csr: signing_request(&pki.load_or_create_key("node.key")?)?,
         certificate: String::from_utf8_lossy(&certificate).into_owned(),
     };
     let response = send_join_request(&masters::known_masters(config, pki), ca_hash, request).await?;

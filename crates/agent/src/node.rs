@@ -5,6 +5,7 @@ pub(crate) mod drain_order;
 pub(crate) mod eviction_signal;
 pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
+pub(crate) mod host_usage;
 pub(crate) mod meminfo;
 pub(crate) mod network;
 pub(crate) mod network_config;

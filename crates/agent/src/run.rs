@@ -27,6 +27,8 @@ use crate::join;
 use crate::join::masters::connect;
 use crate::join::pki::NodePki;
 use crate::join::renewal::keep_renewed;
+use crate::kubelet_port::{self, KubeletServer};
+use crate::metrics::NodeMetrics;
 use crate::node::capacity::CapacityReader;
 use crate::node::drain_order::DrainOrder;
 use crate::node::host_resources::HostMonitor;
@@ -78,9 +80,15 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
 
     let PodTasks { mut tasks, pressure, drains, drain_orders } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
+    let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
+    let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
+    if let Some(listener) = listener {
+        let server = KubeletServer::new(&config, &client, &pki, &clock, metrics.clone());
+        tasks.spawn(server.run(listener, stop.clone()));
+    }
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, &clock, &stop),
-        stats: StatsService { runtime: runtime.clone() },
+        stats: StatsService { runtime: runtime.clone(), metrics },
     };
     tasks.spawn(system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone(), stop.clone()));
     let session = MasterSession {
@@ -97,9 +105,13 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         runtime,
         cluster_cidr: session.cluster_cidr.subscribe(),
         manage_firewall: config.network.manage_firewall,
+        metrics_ports: kubelet_port.into_iter().chain([xebec_metrics::PROXY_PORT]).collect(),
     };
     tasks.spawn(session.run());
-    tasks.spawn(node_reporter(&config, &client, &clock, &host, pressure, drain_orders).run(stop.clone()));
+    tasks.spawn(
+        node_reporter(&config, &client, &clock, &host, pressure, drain_orders, kubelet_port)
+            .run(stop.clone()),
+    );
     tasks.spawn(network.run(stop.clone()));
     tasks.spawn(drain::socket::serve(config.data_dir.clone(), drains.clone(), stop.clone()));
     match zbus::Address::system() {
@@ -240,10 +252,12 @@ pub(crate) fn node_reporter(
     host: &HostMonitor,
     pressure: watch::Receiver<NodePressure>,
     drain_orders: watch::Receiver<Option<DrainOrder>>,
+    kubelet_port: Option<u16>,
 ) -> NodeReporter {
     NodeReporter {
         name: config.name.clone(),
         address: config.address,
+        kubelet_port,
         routing: config.network.routing,
         configured_labels: config.labels.clone(),
         client: client.clone(),

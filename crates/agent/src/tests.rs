@@ -8,6 +8,7 @@ mod failures;
 mod hooks;
 mod images;
 mod isolation;
+mod kubelet_port;
 mod node;
 mod probes;
 mod sandboxes;

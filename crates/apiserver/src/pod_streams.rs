@@ -180,12 +180,16 @@ impl ApiServer {
 
     /// A client for the agent of a node, over a new tunnel.
     pub(crate) async fn node_client(&self, node: &str) -> Result<NodeClient<Channel>, ApiError> {
+        self.node_channel(node).await.map(NodeClient::new)
+    }
+
+    /// A new tunnel to the agent of a node.
+    pub(crate) async fn node_channel(&self, node: &str) -> Result<Channel, ApiError> {
         let unavailable = |detail: String| ApiError::new(Reason::ServiceUnavailable, detail);
         let dialer = self.dialer_slot().get();
         let dialer =
             dialer.ok_or_else(|| unavailable("this server has no connection to the nodes".into()))?;
-        let reached = dialer.dial(node).await.map_err(|detail| unreachable_node(node, detail))?;
-        Ok(NodeClient::new(reached))
+        dialer.dial(node).await.map_err(|detail| unreachable_node(node, detail))
     }
 }
 

@@ -40,4 +40,4 @@ pub use seccomp_profile::read_seccomp_profile;
 pub use shim::{check_overlay_support, shim_main};
 pub use spec::{ContainerSecurity, ContainerSpec, HostAlias, Mount, MountSource, Resources, SandboxSpec};
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
-pub use usage::{CgroupUsage, ContainerUsage, LayerUsage, PodUsage};
+pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, LayerUsage, PodUsage};

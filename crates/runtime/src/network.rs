@@ -125,6 +125,7 @@ impl PodNetwork {
             nodes: peers.routed.iter().map(|(_, node)| *node).collect(),
             has_direct_routes: !plan.direct.is_empty(),
             manage_firewall: network.manage_firewall,
+            metrics_ports: network.metrics_ports.clone(),
         };
         outcome.and(firewall.sync(settings, warnings).await)
     }

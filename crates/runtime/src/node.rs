@@ -332,7 +332,12 @@ impl Runtime for NodeRuntime {
             let usage = running.filter_map(|(sandbox, container)| {
                 let path = format!("{}/{}", runtime.cgroup(&sandbox.pod_uid), container.id);
                 let (pod_uid, id) = (sandbox.pod_uid.clone(), container.id.clone());
-                Some(crate::ContainerUsage { pod_uid, id, usage: hierarchies.usage(&path)? })
+                Some(crate::ContainerUsage {
+                    pod_uid,
+                    id,
+                    usage: hierarchies.usage(&path)?,
+                    details: hierarchies.details(&path),
+                })
             });
             Ok(usage.collect())
         })

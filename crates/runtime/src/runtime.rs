@@ -164,6 +164,8 @@ pub struct NodeNetwork {
     pub tunnel_nodes: BTreeSet<IpAddr>,
     /// Whether to make the host's firewalls accept the cluster's traffic.
     pub manage_firewall: bool,
+    /// The host's TCP ports that pods of other nodes scrape.
+    pub metrics_ports: Vec<u16>,
 }
 
 /// A notification that a sandbox changed.

@@ -16,6 +16,21 @@ pub struct CgroupUsage {
     pub working_set_bytes: u64,
 }
 
+/// What dashboards show beyond [`CgroupUsage`]. A number that the host lacks is 0.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct CgroupDetails {
+    /// All memory, with the file cache.
+    pub memory_bytes: u64,
+    /// Anonymous memory.
+    pub rss_bytes: u64,
+    /// The file cache.
+    pub cache_bytes: u64,
+    /// The elapsed periods of the CPU limit.
+    pub cpu_periods: u64,
+    /// The periods in which the limit was reached.
+    pub throttled_periods: u64,
+}
+
 /// The usage of a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ContainerUsage {
@@ -25,6 +40,8 @@ pub struct ContainerUsage {
     pub id: String,
     /// The usage sample.
     pub usage: CgroupUsage,
+    /// Its kinds of memory, and its throttling.
+    pub details: CgroupDetails,
 }
 
 /// The usage of a pod: that of its containers, and memory that exited ones left behind.
@@ -64,6 +81,30 @@ impl CgroupHierarchies {
             return unified(self.folders(path).first()?);
         }
         legacy(&self.legacy_folder("cpuacct", path)?, &self.legacy_folder("memory", path)?)
+    }
+
+    /// The details of a cgroup and its descendants.
+    pub(crate) fn details(&self, path: &str) -> CgroupDetails {
+        let read = || {
+            if self.unified() {
+                let folder = self.folders(path).pop()?;
+                return Some(read_details(&folder, &folder, ["memory.current", "anon", "file"]));
+            }
+            let (cpu, memory) = (self.legacy_folder("cpu", path)?, self.legacy_folder("memory", path)?);
+            Some(read_details(&cpu, &memory, ["memory.usage_in_bytes", "total_rss", "total_cache"]))
+        };
+        read().unwrap_or_default()
+    }
+}
+
+fn read_details(cpu: &Path, memory: &Path, [usage_file, rss, cache]: [&str; 3]) -> CgroupDetails {
+    let (cpu_stat, memory_stat) = (cpu.join("cpu.stat"), memory.join("memory.stat"));
+    CgroupDetails {
+        memory_bytes: read_number(&memory.join(usage_file)).unwrap_or_default(),
+        rss_bytes: read_stat(&memory_stat, rss).unwrap_or_default(),
+        cache_bytes: read_stat(&memory_stat, cache).unwrap_or_default(),
+        cpu_periods: read_stat(&cpu_stat, "nr_periods").unwrap_or_default(),
+        throttled_periods: read_stat(&cpu_stat, "nr_throttled").unwrap_or_default(),
     }
 }
 

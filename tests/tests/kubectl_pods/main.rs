@@ -4,6 +4,7 @@
 mod auth;
 mod commands;
 mod logs;
+mod metrics;
 mod port_forward;
 
 use std::process::ExitCode;
@@ -43,6 +44,9 @@ fn main() -> ExitCode {
             logs::timestamps_work_with_since_time,
             logs::missing_logs_are_explained,
             logs::followed_log_ends_with_its_container,
+            metrics::kubelet_port_verifies_after_an_approval,
+            metrics::node_proxy_shows_containers,
+            metrics::system_pods_have_named_ports,
             rollout_commands_work,
             describe_shows_objects_and_events,
             drain_empties_a_node,

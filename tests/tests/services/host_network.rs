@@ -74,6 +74,10 @@ pub(crate) fn cluster_works_with_an_input_policy_of_drop(demo: &Demo) {
     with_firewall(INPUT_DROP, || {
         assert_cluster_works(demo);
         connect().expect_err("the host's own ports stay closed");
+        let metrics = format!("http://{}:10249/metrics", NODE_ADDRESSES[1]);
+        eventually("the metrics of another node", TIMEOUT, || {
+            demo.xctl(&["exec", "on-n1", "--", "timeout", "5", "wget", "-qO-", &metrics])
+        });
     });
 }
 

@@ -40,7 +40,7 @@ impl NodePki {
         fs::read(&path).map_err(|source| AgentError::Io { path, source })
     }
 
-    pub(super) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), AgentError> {
+    pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), AgentError> {
         let path = self.path(name);
         let temporary = path.with_extension("part");
         let write = || {
@@ -57,17 +57,17 @@ impl NodePki {
         write().map_err(|source| AgentError::Io { path: path.clone(), source })
     }
 
-    /// Returns the node's key, and creates it if there is none. It is stored before the first request: a node
+    /// Returns a key, and creates it if there is none. It is stored before the first request: a node
     /// that repeats a request whose answer was lost must show the same key.
-    pub(super) fn load_or_create_key(&self) -> Result<KeyPair, AgentError> {
-        if self.has("node.key") {
-            match KeyPair::from_pem(&String::from_utf8_lossy(&self.read("node.key")?)) {
+    pub(crate) fn load_or_create_key(&self, name: &str) -> Result<KeyPair, AgentError> {
+        if self.has(name) {
+            match KeyPair::from_pem(&String::from_utf8_lossy(&self.read(name)?)) {
                 Ok(key) => return Ok(key),
-                Err(error) => tracing::warn!(%error, "node.key is invalid: generating a new key"),
+                Err(error) => tracing::warn!(%error, "{name} is invalid: generating a new key"),
             }
         }
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(certificate_error)?;
-        self.write("node.key", key.serialize_pem().as_bytes())?;
+        self.write(name, key.serialize_pem().as_bytes())?;
         Ok(key)
     }
 

@@ -154,11 +154,12 @@ impl TestNode {
             network: Default::default(),
             labels: Default::default(),
             pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
+            kubelet: Default::default(),
             system_reserved: Default::default(),
             eviction: Default::default(),
         };
         let pki = NodePki::open(&config.data_dir).expect("a folder");
-        let csr = signing_request(&pki.load_or_create_key().expect("a key")).expect("a request");
+        let csr = signing_request(&pki.load_or_create_key("node.key").expect("a key")).expect("a request");
         pki.write("ca.crt", fake.authority.pem.as_bytes()).expect("written");
         pki.write("node.crt", fake.authority.sign(&csr, validity).as_bytes()).expect("written");
         Self { fake, config, pki, dir }

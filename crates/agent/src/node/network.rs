@@ -30,6 +30,7 @@ pub(crate) struct NetworkSync {
     /// The range of all pod addresses; empty until a master sends it.
     pub(crate) cluster_cidr: watch::Receiver<String>,
     pub(crate) manage_firewall: bool,
+    pub(crate) metrics_ports: Vec<u16>,
 }
 
 impl NetworkSync {
@@ -48,6 +49,7 @@ impl NetworkSync {
             let range = self.cluster_cidr.borrow_and_update().clone();
             let desired = NodeNetwork {
                 manage_firewall: self.manage_firewall,
+                metrics_ports: self.metrics_ports.clone(),
                 ..pod_network(&self.node_name, &range, &cache.list())
             };
             if attempted.as_ref() != Some(&desired) {
@@ -120,6 +122,7 @@ mod tests {
             runtime: runtime.clone(),
             cluster_cidr,
             manage_firewall: true,
+            metrics_ports: Vec::new(),
         };
         let mut running = Box::pin(sync.run(CancellationToken::new()));
         // Earlier than the periodic check.

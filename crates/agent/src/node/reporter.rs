@@ -30,6 +30,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct NodeReporter {
     pub(crate) name: String,
     pub(crate) address: IpAddr,
+    /// The kubelet port, if it is open.
+    pub(crate) kubelet_port: Option<u16>,
     pub(crate) routing: PodRouting,
     pub(crate) configured_labels: BTreeMap<String, String>,
     pub(crate) client: Client,
@@ -142,6 +144,7 @@ impl NodeReporter {
                 {"type": "InternalIP", "address": self.address},
                 {"type": "Hostname", "address": self.name},
             ],
+            "daemonEndpoints": self.kubelet_port.map(|port| json!({"kubeletEndpoint": {"Port": port}})),
             "nodeInfo": self.node_info(),
             "features": {"supplementalGroupsPolicy": true},
             "runtimeHandlers": runtime_handlers(),
@@ -207,14 +210,10 @@ fn conditions(stored: &Object, pressure: NodePressure, drain: Option<DrainOrder>
     all
 }
 
-/// Whether the API has every field of this status.
+/// Whether the API has every field of this status, and none that is null in it.
 fn is_current(stored: &Object, expected: &Value) -> bool {
-    let mut merged = stored.get(&["status"]).cloned().unwrap_or(json!({}));
-    let before = merged.clone();
-    for (key, value) in expected.as_object().into_iter().flatten() {
-        merged[key] = value.clone();
-    }
-    merged == before
+    let stored = stored.get(&["status"]).unwrap_or(&Value::Null);
+    expected.as_object().into_iter().flatten().all(|(key, value)| stored[key] == *value)
 }
 
 #[cfg(test)]

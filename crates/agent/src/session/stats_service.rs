@@ -1,5 +1,5 @@
 //! `xebec.node.v1.Stats`: the resource usage of this node and its containers. Rates need two samples, so
-//! each response takes a second. Without requests, nothing is measured.
+//! `Usage` takes a second. Without requests, nothing is measured.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,22 +8,22 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
 use xebec_rpc::node::v1::stats_server::Stats;
-use xebec_rpc::node::v1::{UsageRequest, UsageResponse, usage_response};
+use xebec_rpc::node::v1::{ScrapeRequest, ScrapeResponse, UsageRequest, UsageResponse, usage_response};
 use xebec_rpc::v1;
 use xebec_runtime::{CgroupUsage, ContainerUsage, Runtime};
 
-use crate::node::meminfo;
+use crate::metrics::{MetricsPath, NodeMetrics, UNKNOWN_PATH};
+use crate::node::host_usage::node_usage;
 use crate::pod::container_run::parse_run_id;
 
 /// The time between the two samples.
 const SAMPLE_WINDOW: Duration = Duration::from_secs(1);
-/// Nanoseconds in one tick of `/proc/stat`, which counts hundredths of a second on Linux.
-const TICK_NS: u64 = 10_000_000;
 
 /// Serves resource usage.
 #[derive(Clone)]
 pub(crate) struct StatsService {
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) metrics: NodeMetrics,
 }
 
 impl StatsService {
@@ -47,6 +47,13 @@ struct UsageSample {
 
 #[tonic::async_trait]
 impl Stats for StatsService {
+    async fn scrape(&self, request: Request<ScrapeRequest>) -> Result<Response<ScrapeResponse>, Status> {
+        let path =
+            MetricsPath::parse(&request.get_ref().path).ok_or_else(|| Status::not_found(UNKNOWN_PATH))?;
+        let page = self.metrics.scrape(path).await.map_err(unavailable)?;
+        Ok(Response::new(ScrapeResponse { text: page.to_string() }))
+    }
+
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
         let node_only = request.into_inner().node_only;
         let before = self.sample(node_only).await?;
@@ -90,25 +97,6 @@ fn rate(before: CgroupUsage, after: CgroupUsage, window: Duration) -> v1::Usage 
     }
 }
 
-/// The usage of the whole host.
-fn node_usage() -> CgroupUsage {
-    let stat = std::fs::read_to_string("/proc/stat").unwrap_or_default();
-    CgroupUsage { cpu_ns: busy_ns(&stat), working_set_bytes: used_memory_bytes(&meminfo::read()) }
-}
-
-/// The time in which CPUs were not idle. The line is `cpu user nice system idle iowait irq softirq steal …`.
-fn busy_ns(stat: &str) -> u64 {
-    let line = stat.lines().next().and_then(|line| line.strip_prefix("cpu ")).unwrap_or_default();
-    let ticks: Vec<u64> = line.split_whitespace().filter_map(|word| word.parse().ok()).take(8).collect();
-    let idle: u64 = ticks.iter().skip(3).take(2).sum();
-    ticks.iter().sum::<u64>().saturating_sub(idle).saturating_mul(TICK_NS)
-}
-
-fn used_memory_bytes(meminfo: &str) -> u64 {
-    let field = |name: &str| meminfo::field_bytes(meminfo, name).unwrap_or_default();
-    field("MemTotal").saturating_sub(field("MemAvailable"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -120,15 +108,5 @@ mod tests {
         assert_eq!(half, v1::Usage { cpu_nanocores: 500_000_000, memory_working_set_bytes: 7 });
         // The counter of a restarted container starts at zero.
         assert_eq!(rate(sample(9, 0), sample(1, 0), SAMPLE_WINDOW).cpu_nanocores, 0);
-    }
-
-    #[test]
-    fn proc_files_are_parsed() {
-        assert_eq!(busy_ns("cpu  10 1 5 100 20 1 2 1 0 0\ncpu0 1 1\n"), 20 * TICK_NS);
-        assert_eq!(
-            used_memory_bytes("MemTotal:  1000 kB\nMemFree: 1 kB\nMemAvailable:  400 kB\n"),
-            600 * 1024
-        );
-        assert_eq!((busy_ns(""), used_memory_bytes("")), (0, 0));
     }
 }

@@ -71,6 +71,7 @@ impl TestCluster {
             system_reserved: Default::default(),
             eviction,
             pod_pids_limit: 4096,
+            kubelet: Default::default(),
         };
         std::fs::create_dir(dir.path().join("pki")).expect("a folder");
         std::fs::write(dir.path().join("pki/ca.crt"), "the CA").expect("a file");
@@ -124,7 +125,7 @@ impl TestCluster {
         let pressure = self.pod_tasks.pressure.clone();
         let orders = self.pod_tasks.drain_orders.clone();
         let reporter =
-            run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure, orders);
+            run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure, orders, None);
         tokio::spawn(reporter.run(self.stop.clone()))
     }
 

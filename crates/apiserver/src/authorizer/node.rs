@@ -47,6 +47,11 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
             request.verb == "get" && runs_as(state, node, request.namespace, request.name)
         }
         ("" | "events.k8s.io", "events") => request.verb == "create" || change,
+        // For the callers and the certificate of the kubelet port.
+        ("authentication.k8s.io", "tokenreviews") | ("authorization.k8s.io", "subjectaccessreviews") => {
+            request.verb == "create"
+        }
+        ("certificates.k8s.io", "certificatesigningrequests") => matches!(request.verb, "create" | "get"),
         ("coordination.k8s.io", "leases") => {
             let own = request.verb == "create" || request.name == node && (change || request.verb == "get");
             own && request.namespace == "kube-node-lease"

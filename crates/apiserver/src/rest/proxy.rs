@@ -54,7 +54,7 @@ pub(super) async fn serve(
     if let Some(redirect) = redirect_to_root(&path, &request) {
         return Ok(redirect);
     }
-    if object.kind() == "Node" && node_paths::is_kubelet_port(address.port) {
+    if object.kind() == "Node" && node_paths::is_kubelet_port(&object, address.port) {
         let reply = Reply::for_request(&request);
         return node_paths::serve(server, address.name, verb, &path.rest, reply).await;
     }

@@ -165,6 +165,9 @@ impl Resources for FakeResources {
         if target.subresource == "token" {
             return respond(injected_error, object(&token(&new)));
         }
+        if matches!(target.resource.as_str(), "tokenreviews" | "subjectaccessreviews") {
+            return respond(injected_error, object(&review(new)));
+        }
         if FakeResources::get(self, &target).is_ok() {
             return Err(to_status(&ApiError::already_exists(&target.group, &target.resource, &target.name)));
         }
@@ -270,4 +273,15 @@ fn to_watch_event(event: &LoggedEvent) -> WatchEvent {
         object: Some(encode(&event.object, Encoding::Json)),
         resource_version: event.revision.to_string(),
     }
+}
+
+/// The token `valid-NAME` belongs to the user NAME, who may use the subresource NAME.
+fn review(mut review: Object) -> Object {
+    let user = review.text(&["spec", "token"]).strip_prefix("valid-");
+    let allowed =
+        review.text(&["spec", "user"]) == review.text(&["spec", "resourceAttributes", "subresource"]);
+    let status =
+        serde_json::json!({"authenticated": user.is_some(), "user": {"username": user}, "allowed": allowed});
+    review.set(&["status"], status);
+    review
 }

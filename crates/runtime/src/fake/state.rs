@@ -168,7 +168,12 @@ impl FakeState {
                 running.filter_map(|it| self.memory.get_key_value(&(uid.clone(), it.id.clone())))
             {
                 let usage = CgroupUsage { working_set_bytes: *bytes, ..CgroupUsage::default() };
-                all.push(ContainerUsage { pod_uid: key.0.clone(), id: key.1.clone(), usage });
+                all.push(ContainerUsage {
+                    pod_uid: key.0.clone(),
+                    id: key.1.clone(),
+                    usage,
+                    details: Default::default(),
+                });
             }
         }
         all

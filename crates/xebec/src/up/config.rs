@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use xebec_agent::{AgentConfig, EvictionConfig};
+use xebec_agent::{AgentConfig, CertificateFiles, EvictionConfig};
 use xebec_api::config_text;
 use xebec_master::MasterConfig;
 use xebec_master::config::{AuditConfig, ClusterConfig, OidcConfig, TokenWebhookConfig};
@@ -90,7 +90,11 @@ impl UpConfig {
     }
 
     pub(crate) fn node_at(&self, address: IpAddr) -> Result<AgentConfig, String> {
-        let node = self.parse_node_table()?;
+        let mut node = self.parse_node_table()?;
+        // No node gets a certificate for a master's address, but this process holds the master's anyway.
+        let [cert_file, key_file] =
+            ["serving.crt", "serving.key"].map(|name| self.data_dir.join("master/pki").join(name));
+        node.kubelet.certificate.get_or_insert(CertificateFiles { cert_file, key_file });
         let has_thresholds = self.node.contains_key("eviction");
         let node = AgentConfig {
             data_dir: self.data_dir.join("node"),

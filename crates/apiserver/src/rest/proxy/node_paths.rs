@@ -1,18 +1,27 @@
-//! The kubelet's paths below `nodes/NAME/proxy`. An agent has no such port, so the master answers for it.
+//! The kubelet's paths below `nodes/NAME/proxy`. The master answers them itself or through a tunnel, so they
+//! work without the agent's port.
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde_json::json;
+use tonic::Code;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_metrics::OPEN_METRICS;
+use xebec_rpc::node::v1::ScrapeRequest;
+use xebec_rpc::node::v1::stats_client::StatsClient;
 
 use crate::rest::Reply;
 use crate::{ApiServer, ListOptions, RequestContext, Target};
 
-/// Clients name no port, the usual one, or the one in the Node's status, which is unset.
-pub(super) fn is_kubelet_port(port: &str) -> bool {
+const MAX_PAGE_BYTES: usize = 16 << 20;
+
+/// Clients name no port, the usual one, or the one in the Node's status.
+pub(super) fn is_kubelet_port(node: &Object, port: &str) -> bool {
+    let reported = node.get(&["status", "daemonEndpoints", "kubeletEndpoint", "Port"]);
     matches!(port, "" | "10250" | "0")
+        || reported.is_some_and(|reported| port.parse::<u16>().is_ok_and(|port| *reported == port))
 }
 
 pub(super) async fn serve(
@@ -36,11 +45,28 @@ pub(super) async fn serve(
                 &json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}),
             ))
         }
+        ("get", path) if path.starts_with("/metrics") => {
+            Ok(reply.bytes_response(StatusCode::OK, OPEN_METRICS, scrape(server, node, path).await?.into()))
+        }
         _ => {
             let message = format!(
-                "a node serves GET /healthz and GET /pods; for a server on the node, use nodes/{node}:PORT/proxy"
+                "a node serves GET /healthz, /metrics and /pods; for a server on the node, use nodes/{node}:PORT/proxy"
             );
             Err(ApiError::new(Reason::NotFound, message))
         }
     }
+}
+
+async fn scrape(server: &ApiServer, node: &str, path: &str) -> Result<String, ApiError> {
+    let mut agent =
+        StatsClient::new(server.node_channel(node).await?).max_decoding_message_size(MAX_PAGE_BYTES);
+    let page = agent.scrape(ScrapeRequest { path: path.to_owned() }).await;
+    page.map(|page| page.into_inner().text).map_err(|status| {
+        let (reason, cause) = match status.code() {
+            Code::Unimplemented => (Reason::NotFound, "its release has no metrics: upgrade it"),
+            Code::NotFound => (Reason::NotFound, status.message()),
+            _ => (Reason::ServiceUnavailable, status.message()),
+        };
+        ApiError::new(reason, format!("node {node:?}: {cause}"))
+    })
 }

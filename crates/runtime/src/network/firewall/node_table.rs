@@ -9,6 +9,7 @@
 //!
 //! # If the node manages the firewall:
 //! prerouting       TUNNEL ip saddr @nodes notrack MARK
+//! prerouting       tcp dport METRICS fib daddr type local ip saddr @nodes fib saddr . iif oif != 0 MARK
 //! input            meta mark & PROXY == PROXY MARK
 //! input, forward   iifname "xbc*" MARK; iifname "xebec.vxlan" MARK
 //! forward          ip daddr PODS ct state established,related MARK
@@ -29,8 +30,8 @@ use ipnet::Ipv4Net;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, leaves_network, pod_tunnel_packet, source,
-    to_local_address,
+    DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
+    pod_tunnel_packet, source, to_local_address,
 };
 use xebec_netlink::nftables::{self, Chain, Family, Hook, Set, Table, Transaction};
 use xebec_netlink::policy_routing::PACKET_MARK;
@@ -61,6 +62,7 @@ pub(crate) struct TableSettings {
     /// Packets of pods arrive on the host's own interfaces too.
     pub(crate) has_direct_routes: bool,
     pub(crate) manage_firewall: bool,
+    pub(crate) metrics_ports: Vec<u16>,
 }
 
 /// The table as this process wrote it.
@@ -133,6 +135,14 @@ fn cluster_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     for name in [POD_LINK_PREFIX, &format!("{TUNNEL_NAME:\0<16}")] {
         let arrives = || ipv4().meta(Meta::InputName, R0).equals(R0, name.as_bytes());
         matches.extend([(INPUT, arrives()), (FORWARD, arrives())]);
+    }
+    // A pod that connects to another node's address arrives masqueraded.
+    for port in &settings.metrics_ports {
+        let tcp_port = ipv4_protocol(libc::IPPROTO_TCP as u8).payload(Header::Transport, 2, 2, R0);
+        matches.push((
+            PREROUTING,
+            is_node(to_local_address(tcp_port.equals(R0, &port.to_be_bytes())), SOURCE).has_reverse_path(),
+        ));
     }
     if settings.has_direct_routes {
         let by_source = [

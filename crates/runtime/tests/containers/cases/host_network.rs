@@ -35,6 +35,7 @@ async fn set_network(node: &TestNode, manage_firewall: bool) {
         address: Some(own),
         tunnel_nodes: [own, peer].into(),
         manage_firewall,
+        metrics_ports: vec![10250],
     };
     node.runtime.set_network(network).await.expect("sets the network");
 }
