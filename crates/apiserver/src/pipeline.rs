@@ -89,7 +89,7 @@ fn mutate(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Objec
     limits::give_defaults(admission, new, old)
 }
 
-/// Like [`admit`], for an update through a subresource, which changes only one part and the metadata.
+/// Like [`admit`], for a subresource that only reports progress.
 pub(crate) async fn admit_subresource(
     admission: &AdmissionContext<'_>,
     new: &mut Object,

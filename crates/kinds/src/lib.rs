@@ -13,6 +13,7 @@ pub mod decoding;
 mod field_ref;
 pub mod field_selector;
 pub mod metadata;
+pub mod object_part;
 pub mod openapi;
 pub mod ordinals;
 pub mod registry;

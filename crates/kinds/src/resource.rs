@@ -187,6 +187,24 @@ impl Resource {
         if let Some(schema) = self.schema() {
             normal_form::normalize(schema, new.as_map_mut());
             normal_form::keep_unchanged(schema, new.as_map_mut(), old.as_map());
+            self.keep_template(new, old);
+        }
+    }
+
+    /// Keeps a stored pod template that would only gain defaults which an earlier release did not set. Any
+    /// change of a template replaces its pods.
+    fn keep_template(&self, new: &mut Object, old: &Object) {
+        let path = &["spec", "template"];
+        if matches!(self.built_in_kind(), Some("Deployment" | "DaemonSet" | "ReplicaSet"))
+            && let (Some(stored), Some(written)) = (old.get(path), new.get(path))
+            && stored != written
+        {
+            let mut defaulted = old.clone();
+            self.normalize(&mut defaulted);
+            self.strategy.default_fields(&mut defaulted);
+            if defaulted.get(path).is_some_and(|template| equality::is_same_template(template, written)) {
+                new.set(path, stored.clone());
+            }
         }
     }
 

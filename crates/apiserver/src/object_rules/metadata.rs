@@ -105,13 +105,6 @@ pub(crate) fn on_mutation(admission: &AdmissionContext<'_>, mutated: &mut Object
     }
 }
 
-/// The stored object with one part replaced, for the update of a subresource.
-pub(crate) fn with_part(old: &Object, new: &Object, part: &[&str]) -> Object {
-    let mut merged = old.clone();
-    copy(&mut merged, new, part);
-    merged
-}
-
 fn keep_system_fields(new: &mut Object, old: &Object) {
     for field in SYSTEM_FIELDS {
         copy(new, old, &["metadata", field]);
@@ -119,7 +112,8 @@ fn keep_system_fields(new: &mut Object, old: &Object) {
     new.remove(&["metadata", "selfLink"]);
 }
 
-fn copy(to: &mut Object, from: &Object, path: &[&str]) {
+/// Makes a field of `to` equal to that of `from`, also if it is missing there.
+pub(crate) fn copy(to: &mut Object, from: &Object, path: &[&str]) {
     match from.get(path) {
         Some(value) => to.set(path, value.clone()),
         None => {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
@@ -106,6 +107,11 @@ impl Target {
     pub fn subresource(mut self, subresource: &str) -> Self {
         subresource.clone_into(&mut self.subresource);
         self
+    }
+
+    /// The part of the object that the target names, if it can be written.
+    pub(crate) fn part(&self) -> Option<ObjectPart> {
+        ObjectPart::from_subresource(&self.subresource)
     }
 
     /// The key in the store.

@@ -56,7 +56,8 @@ impl ApiServer {
         body: Object,
     ) -> Result<AppliedObject, ApiError> {
         ctx.audit.record_request_object(&body);
-        let scope = subresource::write_scope(target).ok_or_else(|| method_not_allowed(target, "patch"))?;
+        let part = target.part().ok_or_else(|| method_not_allowed(target, "patch"))?;
+        let scope = subresource::write_scope(&target.row, part);
         let configuration = read_configuration(target, body)?;
         let identity = NewIdentity::generate(&*self.settings().ids, &configuration);
         let request = &ApplyRequest { target, configuration, scope, force, identity };

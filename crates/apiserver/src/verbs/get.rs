@@ -2,13 +2,14 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_kinds::object_part::ObjectPart;
 
 use super::{method_not_allowed, read_converted, scale, stored_form};
 use crate::pipeline::Selectors;
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
-    /// Reads an object, or its subresource `status` (which is the complete object) or `scale`.
+    /// Reads an object or its `scale`. Other subresources, such as `status`, show the complete object.
     ///
     /// # Errors
     /// [`ApiError`]; `NotFound` if it does not exist.
@@ -18,10 +19,10 @@ impl ApiServer {
             target.check_name()?;
             self.barrier().await?;
             let object = read_converted(self, &self.state(), &target.stored()).await?;
-            match target.subresource.as_str() {
-                "" | "status" | "approval" => Ok(stored_form::decode(target, object)),
-                "scale" => Ok(scale::from_object(&target.row, &object)),
-                _ => Err(method_not_allowed(target, "get")),
+            match target.part() {
+                None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
+                Some(ObjectPart::Scale) => Ok(scale::from_object(&target.row, &object)),
+                Some(_) => Ok(stored_form::decode(target, object)),
             }
         };
         self.run(ctx, Verb::Get, target, Selectors::default(), handler).await

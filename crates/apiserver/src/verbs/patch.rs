@@ -22,7 +22,7 @@ use crate::{ApiServer, Patch, RequestContext, Target, Verb};
 const NO_STRATEGIC_MERGE: &str = "this kind supports only merge and JSON patches, and server-side apply";
 
 impl ApiServer {
-    /// Patches an object, or its subresource `status` or `scale`.
+    /// Patches an object, or one part of it through a subresource.
     ///
     /// # Errors
     /// [`ApiError`]; `Invalid` or `BadRequest` if the result is not a valid object.

@@ -4,10 +4,10 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_apply::{FieldSet, WriteScope};
+use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::resource::Resource;
 
 use super::scale;
-use crate::Target;
 use crate::object_rules::{managed_fields, metadata};
 
 const ALL: &[&str] = &["labels", "annotations", "finalizers", "ownerReferences"];
@@ -24,45 +24,57 @@ const KINDS_WITH_FIXED_METADATA: [&str; 8] = [
     "storage.k8s.io/volumeattachments",
 ];
 
-/// The stored object `old` with the changes that `request` may make through a subresource, whose own
-/// fields are at `part`.
-pub(super) fn merge(row: &Resource, old: &Object, request: &Object, part: &[&str]) -> Object {
-    let mut new = metadata::with_part(old, request, part);
-    for field in writable_metadata(row) {
+/// The stored object `old` with the changes that `request` may make to a part.
+pub(super) fn merge(row: &Resource, part: ObjectPart, old: &Object, request: &Object) -> Object {
+    let mut new = match part {
+        ObjectPart::Scale => scale::apply(row, old, request),
+        _ => own_paths(row, part).iter().fold(old.clone(), |mut new, path| {
+            metadata::copy(&mut new, request, path);
+            new
+        }),
+    };
+    for field in writable_metadata(row, part) {
         let (own, given) = (old.get(&["metadata", field]), request.get(&["metadata", field]));
         // An empty list or map equals a missing one.
         if own != given && !(is_empty(own) && is_empty(given)) {
-            new = metadata::with_part(&new, request, &["metadata", field]);
+            metadata::copy(&mut new, request, &["metadata", field]);
         }
     }
     new
 }
 
-/// The fields that an apply to a target can own; `None` if the subresource cannot be patched.
-pub(super) fn write_scope(target: &Target) -> Option<WriteScope> {
-    let (row, metadata) = (&target.row, writable_metadata(&target.row));
-    let (part, metadata): (&[&str], &[&str]) = match target.subresource.as_str() {
-        "" => return Some(managed_fields::object_scope(row).clone()),
-        "scale" => (&scale::replicas_path(row), &[]),
-        "status" => (&["status"], metadata),
-        "finalize" => (&["spec", "finalizers"], metadata),
-        "approval" => (&["status", "conditions"], metadata),
-        _ => return None,
-    };
-    let mut fields = FieldSet::from_path(part);
-    metadata.iter().for_each(|name| fields.insert(&["metadata", name]));
-    Some(WriteScope::Only(fields))
+/// The fields that an apply to a part can own.
+pub(super) fn write_scope(row: &Resource, part: ObjectPart) -> WriteScope {
+    if part == ObjectPart::Whole {
+        return managed_fields::object_scope(row).clone();
+    }
+    let mut fields = FieldSet::default();
+    own_paths(row, part).iter().for_each(|path| fields.insert(path));
+    writable_metadata(row, part).iter().for_each(|name| fields.insert(&["metadata", name]));
+    WriteScope::Only(fields)
+}
+
+/// Where the object has the fields of a subresource.
+fn own_paths(row: &Resource, part: ObjectPart) -> Vec<Vec<&str>> {
+    match part {
+        ObjectPart::Whole => Vec::new(),
+        ObjectPart::Scale => vec![scale::replicas_path(row)],
+        ObjectPart::Status => vec![vec!["status"]],
+        ObjectPart::Finalize => vec![vec!["spec", "finalizers"]],
+        ObjectPart::Approval => vec![vec!["status", "conditions"]],
+    }
 }
 
 /// Sets the defaults of the status and leaves the rest unchanged.
 pub(super) fn default_status(row: &Resource, object: &mut Object) {
     let mut whole = object.clone();
     row.strategy.default_fields(&mut whole);
-    *object = metadata::with_part(object, &whole, &["status"]);
+    metadata::copy(object, &whole, &["status"]);
 }
 
-fn writable_metadata(row: &Resource) -> &'static [&'static str] {
+fn writable_metadata(row: &Resource, part: ObjectPart) -> &'static [&'static str] {
     match row.storage_name().as_str() {
+        _ if part.is_desired_state() => &[],
         "apps/deployments" => &["annotations", "finalizers", "ownerReferences"],
         "pods" => &["labels", "annotations", "finalizers"],
         name if row.custom.is_some() || KINDS_WITH_FIXED_METADATA.contains(&name) => &[],

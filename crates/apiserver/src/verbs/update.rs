@@ -5,11 +5,13 @@ use std::future::ready;
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_kinds::object_part::ObjectPart;
 use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{
     allocate, method_not_allowed, read_converted, revision, scale, store_object, stored_form, subresource,
 };
+use crate::object_rules::allocation::Allocation;
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata;
 use crate::pipeline::decode::BodyKind;
@@ -19,8 +21,8 @@ use crate::pipeline::{
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
-    /// Replaces an object; with `metadata.resourceVersion` only that version of it. The subresources
-    /// `status`, `scale`, `finalize` and `approval` replace only their part.
+    /// Replaces an object; with `metadata.resourceVersion` only that version of it. A subresource
+    /// replaces only its [`ObjectPart`].
     ///
     /// # Errors
     /// [`ApiError`]; `Conflict` if the uid or version differs.
@@ -70,11 +72,14 @@ pub(super) fn check_body(
     target: &Target,
     body_kind: BodyKind,
 ) -> Result<(), ApiError> {
-    match target.subresource.as_str() {
-        "scale" => scale::check(object, target),
-        "" | "status" | "finalize" | "approval" => decode::run(ctx, object, target, body_kind),
-        _ => Err(method_not_allowed(target, "update")),
+    match written_part(target)? {
+        ObjectPart::Scale => scale::check(object, target),
+        _ => decode::run(ctx, object, target, body_kind),
     }
+}
+
+fn written_part(target: &Target) -> Result<ObjectPart, ApiError> {
+    target.part().ok_or_else(|| method_not_allowed(target, "update"))
 }
 
 /// Decides the transaction that replaces the stored object `old` by `request`.
@@ -84,51 +89,72 @@ pub(super) async fn decide(
     old: &Object,
     owners: FieldOwners,
 ) -> Result<WriteDecision<Object>, ApiError> {
+    let (row, part) = (&admission.target.row, written_part(admission.target)?);
     metadata::check_preconditions(admission, &request, old)?;
-    let dynamic = mutate_subresource(admission, &mut request, old).await?;
-    let part = |path: &[&str]| subresource::merge(&admission.target.row, old, &request, path);
-    let mut new = match admission.target.subresource.as_str() {
-        "status" => part(&["status"]),
-        "finalize" => part(&["spec", "finalizers"]),
-        "approval" => part(&["status", "conditions"]),
-        "scale" => scale::apply(&admission.target.row, old, &request),
-        "" => {
-            let mut new = request;
-            metadata::on_update(admission, &mut new, old);
-            new
-        }
-        _ => return Err(method_not_allowed(admission.target, "update")),
-    };
-    let whole = matches!(admission.target.subresource.as_str(), "" | "scale");
-    // A client does not come to own a field by spelling it differently.
-    admission.target.row.normalize_changes(&mut new, old);
-    if whole {
-        owners.record(admission, &mut new, Some(old)).await;
-        pipeline::admit(admission, &mut new, Some(old)).await?;
+    let (mut new, dynamic) = if part == ObjectPart::Whole {
+        metadata::on_update(admission, &mut request, old);
+        (request, None)
     } else {
-        pipeline::admit_subresource(admission, &mut new, old).await?;
-        subresource::default_status(&admission.target.row, &mut new);
-        owners.record(admission, &mut new, Some(old)).await;
-    }
+        let dynamic = mutate_subresource(admission, &mut request, old).await?;
+        (subresource::merge(row, part, old, &request), dynamic)
+    };
+    // A client does not come to own a field by spelling it differently.
+    row.normalize_changes(&mut new, old);
+    let extra = if part.is_desired_state() {
+        admit_desired_state(admission, &mut new, old, owners).await?
+    } else {
+        admit_progress(admission, &mut new, old, owners).await?;
+        Allocation::default()
+    };
+    new.set(&["metadata", "resourceVersion"], old.resource_version());
     if let Some(mut dynamic) = dynamic {
         let (new, old) = (response(admission, new.clone()), response(admission, old.clone()));
         dynamic.validate(Some(new), Some(&old)).await?;
     }
-    let extra = if whole { allocate(admission, Some(old), Some(&mut new))? } else { Default::default() };
-    new.set(&["metadata", "resourceVersion"], old.resource_version());
-    if whole {
-        admission.target.row.normalize_changes(&mut new, old);
-        pipeline::defaulting::keep_template(admission, &mut new, old);
-    }
+    replace(admission, new, old, extra).await
+}
+
+/// Admits a change of what the object asks for, and returns what that allocates.
+async fn admit_desired_state(
+    admission: &AdmissionContext<'_>,
+    new: &mut Object,
+    old: &Object,
+    owners: FieldOwners,
+) -> Result<Allocation, ApiError> {
+    owners.record(admission, new, Some(old)).await;
+    pipeline::admit(admission, new, Some(old)).await?;
+    let allocation = allocate(admission, Some(old), Some(new))?;
+    admission.target.row.normalize_changes(new, old);
+    metadata::bump_generation(admission, new, old);
+    Ok(allocation)
+}
+
+/// Admits a report of progress, such as a status.
+async fn admit_progress(
+    admission: &AdmissionContext<'_>,
+    new: &mut Object,
+    old: &Object,
+    owners: FieldOwners,
+) -> Result<(), ApiError> {
+    pipeline::admit_subresource(admission, new, old).await?;
+    subresource::default_status(&admission.target.row, new);
+    owners.record(admission, new, Some(old)).await;
+    Ok(())
+}
+
+/// The transaction for an admitted object.
+async fn replace(
+    admission: &AdmissionContext<'_>,
+    mut new: Object,
+    old: &Object,
+    extra: Allocation,
+) -> Result<WriteDecision<Object>, ApiError> {
     if xebec_apply::is_unchanged(old, &new) {
         new = old.clone();
         // An unchanged custom object may still move to the present storage version.
         if admission.target.row.custom.is_none() {
             return Ok(WriteDecision::without_changes(response(admission, new)));
         }
-    }
-    if whole {
-        metadata::bump_generation(admission, &mut new, old);
     }
     let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     if metadata::is_ready_for_removal(&new) {
@@ -149,9 +175,6 @@ async fn mutate_subresource<'a>(
     request: &mut Object,
     old: &Object,
 ) -> Result<Option<Box<DynamicAdmission<'a>>>, ApiError> {
-    if admission.target.subresource.is_empty() {
-        return Ok(None);
-    }
     let mut dynamic = DynamicAdmission::new(admission, xebec_admission::Operation::Update);
     if let Some(dynamic) = &mut dynamic {
         let check = |body: &mut Object| check_body(admission.ctx, body, admission.target, BodyKind::Whole);

@@ -1,6 +1,7 @@
 //! The verbs, subresources and categories that discovery lists for each resource. Only what this
 //! server implements is listed.
 
+use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
@@ -75,7 +76,6 @@ pub(super) fn subresources(row: &Resource) -> impl Iterator<Item = SubresourceVe
     row.subresources.iter().filter_map(|name| {
         let own = (row.group(), row.version(), row.kind());
         let ((group, version, kind), verbs) = match *name {
-            "status" | "approval" => (own, READ_AND_UPDATE),
             "scale" => (("autoscaling", "v1", "Scale"), READ_AND_UPDATE),
             "finalize" => (own, &["update"][..]),
             "binding" => (("", "v1", "Binding"), CREATE_ONLY),
@@ -88,6 +88,7 @@ pub(super) fn subresources(row: &Resource) -> impl Iterator<Item = SubresourceVe
             "proxy" if row.kind() == "Node" => (("", "v1", "NodeProxyOptions"), PROXY),
             "proxy" if row.kind() == "Service" => (("", "v1", "ServiceProxyOptions"), PROXY),
             "proxy" => (("", "v1", "PodProxyOptions"), PROXY),
+            name if ObjectPart::from_subresource(name).is_some() => (own, READ_AND_UPDATE),
             _ => return None,
         };
         Some(SubresourceVerbs { name, group, version, kind, verbs })
