@@ -36,7 +36,7 @@ pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
     external_ips, ingress_class, limits, node_restriction, param_access, pod_security, policy_expressions,
-    pull_secrets, requestor, runtime_class, signer_access, signing_request,
+    pull_secrets, requestor, resize, runtime_class, signer_access, signing_request,
 };
 use crate::object_rules::metadata;
 use crate::{ApiServer, RequestContext, Target, Verb};
@@ -64,6 +64,7 @@ pub(crate) async fn admit(
     pod_security::check(admission, new, old)?;
     external_ips::check(admission, new, old)?;
     limits::check(admission, new, old)?;
+    resize::admit(admission, new, old)?;
     param_access::check(admission, new, old)?;
     policy_expressions::check(admission, new, old)?;
     if let Some(dynamic) = &mut dynamic {

@@ -3,5 +3,6 @@
 
 pub mod disruption;
 pub mod limit_range;
+pub mod pod_resize;
 pub mod pod_security;
 pub mod quota;

@@ -13,6 +13,10 @@ pub enum ObjectPart {
     Finalize,
     /// The conditions of a CertificateSigningRequest.
     Approval,
+    /// The ephemeral containers of a pod.
+    EphemeralContainers,
+    /// The resources of a pod and of its containers.
+    Resize,
 }
 
 impl ObjectPart {
@@ -25,6 +29,8 @@ impl ObjectPart {
             "status" => Self::Status,
             "finalize" => Self::Finalize,
             "approval" => Self::Approval,
+            "ephemeralcontainers" => Self::EphemeralContainers,
+            "resize" => Self::Resize,
             _ => return None,
         })
     }
@@ -34,7 +40,7 @@ impl ObjectPart {
     #[must_use]
     pub fn is_desired_state(self) -> bool {
         match self {
-            Self::Whole | Self::Scale => true,
+            Self::Whole | Self::Scale | Self::EphemeralContainers | Self::Resize => true,
             Self::Status | Self::Finalize | Self::Approval => false,
         }
     }

@@ -10,6 +10,7 @@ use xebec_schema::schema_table::{self, TypeSchema};
 use xebec_schema::{equality, normal_form};
 
 use crate::custom::CustomVersion;
+use crate::object_part::ObjectPart;
 
 /// A kind: its names, and how it is stored, validated and printed.
 pub struct Resource {
@@ -266,6 +267,11 @@ pub trait Strategy: Send + Sync {
     /// Additional violations that only apply to updates, such as changes of immutable fields.
     fn validate_update(&self, _new: &Object, _old: &Object) -> Vec<FieldError> {
         Vec::new()
+    }
+
+    /// Like [`Strategy::validate_update`], for kinds whose subresources may change what an update may not.
+    fn validate_part_update(&self, _part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
+        self.validate_update(new, old)
     }
 
     /// The violations of a write to the subresource `status`.

@@ -82,7 +82,8 @@ static TABLE: SharedRows = LazyLock::new(|| {
                 "attach",
                 "portforward",
                 "proxy",
-                "ephemeralcontainers"
+                "ephemeralcontainers",
+                "resize"
             ],
             Pod
         ),

@@ -68,7 +68,7 @@ impl PodInfo {
             required_spread: SpreadConstraint::from_pod(pod, "DoNotSchedule"),
             preferred_spread: SpreadConstraint::from_pod(pod, "ScheduleAnyway"),
             tolerations: tolerations(pod),
-            requests: requests(pod),
+            requests: held_requests(pod),
             ports: host_ports(pod),
             owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),
             is_terminating: pod.is_terminating(),
@@ -80,6 +80,13 @@ impl PodInfo {
         let labels = self.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         selector.is_some_and(|selector| selector.matches_labels(labels))
     }
+}
+
+/// A pod keeps its earlier requests while a resize has not taken effect.
+fn held_requests(pod: &Object) -> Resources {
+    let mut held = requests(pod);
+    held.raise_to(&Resources::from_quantities(pod.get(&["status", "resources", "requests"])));
+    held
 }
 
 fn preferred_affinity(pod: &Object) -> Vec<(i128, PodAffinityTerm)> {

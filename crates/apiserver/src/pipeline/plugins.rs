@@ -13,6 +13,7 @@ pub(super) mod policy_expressions;
 pub(super) mod priority;
 pub(super) mod pull_secrets;
 pub(super) mod requestor;
+pub(super) mod resize;
 pub(super) mod runtime_class;
 pub(super) mod signer_access;
 pub(super) mod signing_request;

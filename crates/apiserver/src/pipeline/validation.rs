@@ -7,6 +7,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::metadata;
+use xebec_kinds::object_part::ObjectPart;
 
 use super::AdmissionContext;
 use super::plugins::{signer_access, signing_request};
@@ -82,7 +83,7 @@ pub(crate) fn run(
             // The stored object may predate a default or the normal form. Neither is a change.
             let mut old = old.clone();
             super::defaulting::run(admission, &mut old);
-            row.strategy.validate_update(new, &old)
+            row.strategy.validate_part_update(admission.target.part().unwrap_or(ObjectPart::Whole), new, &old)
         }
     });
     if !causes.is_empty() {

@@ -1,5 +1,6 @@
 //! Webhooks and policies. The webhooks are HTTPS servers on loopback.
 
+mod pod_subresources;
 mod policies;
 mod webhook_failures;
 mod webhook_requests;

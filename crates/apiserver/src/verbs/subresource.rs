@@ -4,6 +4,7 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_apply::{FieldSet, WriteScope};
+use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::resource::Resource;
 
@@ -33,6 +34,9 @@ pub(super) fn merge(row: &Resource, part: ObjectPart, old: &Object, request: &Ob
             new
         }),
     };
+    if part == ObjectPart::Resize {
+        pod_resize::drop_other_changes(&mut new, old);
+    }
     for field in writable_metadata(row, part) {
         let (own, given) = (old.get(&["metadata", field]), request.get(&["metadata", field]));
         // An empty list or map equals a missing one.
@@ -62,6 +66,10 @@ fn own_paths(row: &Resource, part: ObjectPart) -> Vec<Vec<&str>> {
         ObjectPart::Status => vec![vec!["status"]],
         ObjectPart::Finalize => vec![vec!["spec", "finalizers"]],
         ObjectPart::Approval => vec![vec!["status", "conditions"]],
+        ObjectPart::EphemeralContainers => vec![vec!["spec", "ephemeralContainers"]],
+        ObjectPart::Resize => {
+            ["containers", "initContainers", "resources"].map(|field| vec!["spec", field]).into()
+        }
     }
 }
 

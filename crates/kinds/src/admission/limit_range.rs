@@ -138,7 +138,7 @@ pub(crate) fn add(to: &mut ResourceList, more: &ResourceList) {
     }
 }
 
-fn raise_to(to: &mut ResourceList, min: &ResourceList) {
+pub(crate) fn raise_to(to: &mut ResourceList, min: &ResourceList) {
     for (name, amount) in min {
         let slot = to.entry(name.clone()).or_insert(*amount);
         if *slot < *amount {

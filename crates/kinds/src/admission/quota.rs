@@ -9,7 +9,7 @@ use xebec_api::object::{Object, list};
 use xebec_api::pod::{is_terminal, qos_class};
 use xebec_api::quantity::Quantity;
 
-use crate::admission::limit_range::{add, amounts, total};
+use crate::admission::limit_range::{add, amounts, raise_to, total};
 use crate::registry::KindRegistry;
 use crate::resource::Resource;
 
@@ -114,22 +114,25 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
     usage
 }
 
+/// The `requests` or `limits` of a pod with its overhead, and at least those from before a resize.
+pub(super) fn pod_total(pod: &Object, field: &str) -> ResourceList {
+    let (mut total, mut overhead) = (total(pod, field), amounts(pod.get(&["spec", "overhead"])));
+    // The overhead does not create a limit where there is none.
+    overhead.retain(|name, _| field == "requests" || total.contains_key(name));
+    add(&mut total, &overhead);
+    raise_to(&mut total, &amounts(pod.get(&["status", "resources", field])));
+    total
+}
+
 fn add_pod_usage(pod: &Object, usage: &mut ResourceList) {
-    let overhead = amounts(pod.get(&["spec", "overhead"]));
-    let (mut requests, mut limits) = (total(pod, "requests"), total(pod, "limits"));
-    add(&mut requests, &overhead);
-    for (name, limit) in &mut limits {
-        // The overhead does not create a limit where there is none.
-        *limit = overhead.get(name).map_or(*limit, |added| *limit + *added);
-    }
-    for (name, amount) in requests {
+    for (name, amount) in pod_total(pod, "requests") {
         // Extended resources are counted only with the prefix `requests.`.
         if !name.contains('/') {
             usage.insert(name.clone(), amount);
         }
         usage.insert(format!("requests.{name}"), amount);
     }
-    for (name, amount) in limits {
+    for (name, amount) in pod_total(pod, "limits") {
         usage.insert(format!("limits.{name}"), amount);
     }
 }

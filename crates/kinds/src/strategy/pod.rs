@@ -12,6 +12,7 @@ use xebec_api::quantity::Quantity;
 use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::pod_spec::{self, PodOwner};
 use crate::field_ref::FieldRef;
+use crate::object_part::ObjectPart;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of Pods.
@@ -64,6 +65,14 @@ impl Strategy for Pod {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         update::validate(new, old)
+    }
+
+    fn validate_part_update(&self, part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
+        match part {
+            ObjectPart::EphemeralContainers => pod_spec::ephemeral_containers::validate(new, old),
+            ObjectPart::Resize => pod_spec::resize::validate(new, old),
+            _ => self.validate_update(new, old),
+        }
     }
 
     fn default_grace_seconds(&self, object: &Object) -> Option<u32> {

@@ -4,8 +4,10 @@
 mod affinity;
 mod containers;
 mod env;
+pub(super) mod ephemeral_containers;
 mod network;
 mod probes;
+pub(super) mod resize;
 mod resources;
 mod restart;
 mod scheduling;

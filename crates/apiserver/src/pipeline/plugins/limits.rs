@@ -4,6 +4,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_api::pod::qos_class;
 use xebec_kinds::admission::limit_range;
+use xebec_kinds::object_part::ObjectPart;
 
 use super::memory_toleration;
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -28,7 +29,7 @@ pub(crate) fn give_defaults(
     Ok(())
 }
 
-/// Refuses new pods, and claims (which can grow), outside the limits.
+/// Refuses new and resized pods, and claims (which can grow), outside the limits.
 pub(crate) fn check(
     admission: &AdmissionContext<'_>,
     new: &Object,
@@ -36,7 +37,9 @@ pub(crate) fn check(
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
     let violations = match row.storage_name().as_str() {
-        "pods" if old.is_none() => limit_range::pod_violations(&ranges(admission)?, new),
+        "pods" if old.is_none() || admission.target.part() == Some(ObjectPart::Resize) => {
+            limit_range::pod_violations(&ranges(admission)?, new)
+        }
         "persistentvolumeclaims" => limit_range::claim_violations(&ranges(admission)?, new),
         _ => return Ok(()),
     };

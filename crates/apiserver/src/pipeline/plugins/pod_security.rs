@@ -7,6 +7,7 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_security::violation;
+use xebec_kinds::object_part::ObjectPart;
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -35,6 +36,10 @@ pub(crate) fn check(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
+    // No level restricts resources, so a pod that predates its namespace's level can be resized.
+    if admission.target.part() == Some(ObjectPart::Resize) {
+        return Ok(());
+    }
     let row = &admission.target.row;
     let Some(path) = path(&row.storage_name()) else { return Ok(()) };
     let Some(spec) = new.get(path).filter(|spec| old.and_then(|old| old.get(path)) != Some(*spec)) else {

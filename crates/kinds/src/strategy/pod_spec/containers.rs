@@ -41,7 +41,8 @@ fn validate_init(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn validate_container<'a>(
+/// The rules for containers of every type. `names` collects the names that are taken.
+pub(super) fn validate_container<'a>(
     container: &FieldRef<'a>,
     volumes: &BTreeSet<&str>,
     names: &mut BTreeSet<&'a str>,

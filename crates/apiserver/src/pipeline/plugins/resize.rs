@@ -1,0 +1,32 @@
+//! Admits the resize of a pod that has a node. A pod without one simply starts with its new size.
+
+use xebec_api::error::ApiError;
+use xebec_api::object::Object;
+use xebec_api::pod::node_name;
+use xebec_kinds::admission::pod_resize;
+use xebec_kinds::object_part::ObjectPart;
+use xebec_state::Key;
+
+use crate::pipeline::{AdmissionContext, forbidden};
+use crate::store::codec;
+
+const NO_EFFECT: &str = "the resize has no effect on running containers: replace the pod to change its size";
+
+/// Refuses a size that the node cannot have room for, and keeps the old size counted.
+pub(crate) fn admit(
+    admission: &AdmissionContext<'_>,
+    new: &mut Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    let (row, is_resize) = (&admission.target.row, admission.target.part() == Some(ObjectPart::Resize));
+    let Some(old) = old.filter(|old| is_resize && row.has_new_content(new, old)) else { return Ok(()) };
+    let Some(node) = node_name(old) else { return Ok(()) };
+    if let Some(node) = admission.state.get(&Key::new("nodes", "", node))
+        && let Some(detail) = pod_resize::node_shortage(new, old, &codec::decode(node)?)
+    {
+        return Err(forbidden(row, new.name(), &detail));
+    }
+    pod_resize::record_held_resources(new, old);
+    admission.ctx.warnings.add(NO_EFFECT.to_owned());
+    Ok(())
+}
