@@ -102,7 +102,7 @@ impl NodeReporter {
                 .await?;
         }
         let expected = self.status(&stored, self.clock.now());
-        if is_current(&stored, &expected) {
+        if stored.get(&["status"]).is_some_and(|status| is_current(status, &expected)) {
             return Ok(());
         }
         self.client
@@ -139,7 +139,7 @@ impl NodeReporter {
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
         json!({
             "capacity": self.resources.capacity().to_json(),
-            "allocatable": self.resources.allocatable().to_json(),
+            "allocatable": with_extended_resources(self.resources.allocatable().to_json(), stored),
             "addresses": [
                 {"type": "InternalIP", "address": self.address},
                 {"type": "Hostname", "address": self.name},
@@ -210,10 +210,23 @@ fn conditions(stored: &Object, pressure: NodePressure, drain: Option<DrainOrder>
     all
 }
 
-/// Whether the API has every field of this status, and none that is null in it.
-fn is_current(stored: &Object, expected: &Value) -> bool {
-    let stored = stored.get(&["status"]).unwrap_or(&Value::Null);
-    expected.as_object().into_iter().flatten().all(|(key, value)| stored[key] == *value)
+/// Completes a merge patch of `allocatable`: it follows the extended resources that others put into the
+/// capacity, such as `example.com/dongle`.
+fn with_extended_resources(mut allocatable: Value, stored: &Object) -> Value {
+    let lists =
+        ["capacity", "allocatable"].map(|list| stored.get(&["status", list]).and_then(Value::as_object));
+    for (name, _) in lists.into_iter().flatten().flatten().filter(|(name, _)| name.contains('/')) {
+        allocatable[name] = stored.get(&["status", "capacity", name]).cloned().unwrap_or_default();
+    }
+    allocatable
+}
+
+/// Whether a merge patch would change nothing.
+fn is_current(stored: &Value, patch: &Value) -> bool {
+    match patch {
+        Value::Object(fields) => fields.iter().all(|(name, value)| is_current(&stored[name], value)),
+        _ => stored == patch,
+    }
 }
 
 #[cfg(test)]

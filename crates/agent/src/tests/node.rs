@@ -85,3 +85,25 @@ async fn host_network_pods_restart_after_an_address_change() {
     assert_eq!(restarts, [1, 0]);
     cluster.stop().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn extended_resources_of_the_capacity_are_allocatable() {
+    let cluster = TestCluster::start().await;
+    let status = json!({"capacity": {"example.com/new": "5"}, "allocatable": {"example.com/gone": "1"}});
+    cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "status": status}));
+    let reporter = cluster.spawn_node_reporter();
+    let node = |cluster: &TestCluster| cluster.api.store.get("nodes", "", "n1").expect("a node");
+    cluster.until("the status", |cluster| node(cluster).get(&["status", "nodeInfo"]).is_some()).await;
+    let node = node(&cluster);
+    for list in ["capacity", "allocatable"] {
+        let extended: Vec<_> =
+            node.text_map(&["status", list]).filter(|(name, _)| name.contains('/')).collect();
+        assert_eq!(extended, [("example.com/new", "5")]);
+    }
+    let _ = cluster.api.take_calls();
+    cluster.advance_seconds(60).await;
+    let calls = cluster.api.take_calls();
+    assert!(!calls.iter().any(|call| call.starts_with("patch nodes")), "{calls:?}");
+    cluster.stop().await;
+    reporter.await.expect("it ends with the agent");
+}
