@@ -10,6 +10,8 @@ mod taints;
 mod topology_spread;
 mod unschedulable;
 
+use std::collections::BTreeSet;
+
 use crate::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo};
 
 use inter_pod_affinity::InterPodAffinity;
@@ -34,21 +36,45 @@ pub fn filter_failures(
     nodes: &[NodeInfo],
     namespaces: &NamespaceLabels,
 ) -> Vec<Vec<FilterFailure>> {
-    let allowed_names = pod.affinity.names();
-    let spread = TopologySpread::count(pod, nodes);
-    let inter_pod_affinity = InterPodAffinity::evaluate(pod, nodes, namespaces);
-    let check_node = |node: &NodeInfo| {
+    let filters = PodFilters::new(pod, nodes, namespaces);
+    nodes.iter().map(|node| filters.check(node)).collect()
+}
+
+/// All filters for one pod, with what they have counted across nodes.
+pub(crate) struct PodFilters<'a> {
+    pod: &'a PodInfo,
+    allowed_names: Option<BTreeSet<&'a str>>,
+    spread: TopologySpread<'a>,
+    inter_pod_affinity: InterPodAffinity<'a>,
+}
+
+impl<'a> PodFilters<'a> {
+    pub(crate) fn new(pod: &'a PodInfo, nodes: &'a [NodeInfo], namespaces: &'a NamespaceLabels) -> Self {
+        Self {
+            pod,
+            allowed_names: pod.affinity.names(),
+            spread: TopologySpread::count(pod, nodes),
+            inter_pod_affinity: InterPodAffinity::evaluate(pod, nodes, namespaces),
+        }
+    }
+
+    pub(crate) fn check(&self, node: &NodeInfo) -> Vec<FilterFailure> {
         // Kubernetes runs no filters on nodes that the pod's affinity excludes by name.
-        if allowed_names.as_ref().is_some_and(|names| !names.contains(node.name.as_str())) {
+        if self.allowed_names.as_ref().is_some_and(|names| !names.contains(node.name.as_str())) {
             return vec![FilterFailure::NotInNodeNames];
         }
-        let mut results = FILTERS.iter().map(|filter| filter(pod, node));
+        let mut results = FILTERS.iter().map(|filter| filter(self.pod, node));
         results.find(|reasons| !reasons.is_empty()).unwrap_or_else(|| {
-            let cross_node = spread.check(node).or_else(|| inter_pod_affinity.check(node));
+            let cross_node = self.spread.check(node).or_else(|| self.inter_pod_affinity.check(node));
             cross_node.into_iter().collect()
         })
-    };
-    nodes.iter().map(check_node).collect()
+    }
+
+    /// Counts as if another pod had left (-1) or joined (1) a node.
+    pub(crate) fn recount(&mut self, other: &'a PodInfo, node: &'a NodeInfo, change: i64) {
+        self.spread.recount(other, node, change);
+        self.inter_pod_affinity.recount(other, node, change);
+    }
 }
 
 /// Whether a pod tolerates the `NoSchedule` and `NoExecute` taints of a node.

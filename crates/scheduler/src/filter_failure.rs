@@ -1,6 +1,7 @@
 //! Why a node cannot run a pod, with the numbers behind the decision. `Display` prints Kubernetes'
 //! wording.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use xebec_api::taint::Taint;
@@ -52,6 +53,39 @@ pub enum FilterFailure {
         /// The node's allocatable amount.
         allocatable: i128,
     },
+}
+
+impl FilterFailure {
+    /// Whether the failure could end if pods left the node.
+    pub(crate) fn is_caused_by_pods(&self) -> bool {
+        match self {
+            Self::Insufficient { requested, allocatable, .. } => requested <= allocatable,
+            Self::PodAntiAffinity
+            | Self::ExistingAntiAffinity
+            | Self::TopologySpread
+            | Self::PortTaken { .. }
+            | Self::TooManyPods { .. } => true,
+            Self::Unschedulable
+            | Self::OtherNode
+            | Self::Untolerated(_)
+            | Self::NotInNodeNames
+            | Self::NodeAffinity
+            | Self::PodAffinity
+            | Self::TopologyLabel => false,
+        }
+    }
+}
+
+/// Kubernetes' wording: `0/2 nodes are available: 1 Insufficient cpu, 1 Too many pods.`
+pub(crate) fn summarize(nodes: usize, reasons: impl IntoIterator<Item = impl ToString>) -> String {
+    if nodes == 0 {
+        return "no nodes available to schedule pods".to_owned();
+    }
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    reasons.into_iter().for_each(|reason| *counts.entry(reason.to_string()).or_default() += 1);
+    let mut reasons: Vec<String> = counts.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
+    reasons.sort();
+    format!("0/{nodes} nodes are available: {}.", reasons.join(", "))
 }
 
 impl fmt::Display for FilterFailure {

@@ -12,7 +12,7 @@ use xebec_api::taint::{Taint, taints};
 use crate::pod_info::PodInfo;
 
 /// A node and the resources that its pods use.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct NodeInfo {
     /// The node's name.
     pub name: String,
@@ -29,6 +29,8 @@ pub struct NodeInfo {
     pub(crate) pods_per_owner: BTreeMap<String, i128>,
     /// The pods on this node.
     pub(crate) pods: Vec<Arc<PodInfo>>,
+    /// The lowest priority of `pods`.
+    lowest_priority: Option<i64>,
 }
 
 /// The requests that a pod without any is counted with, as in Kubernetes.
@@ -55,11 +57,7 @@ impl NodeInfo {
             taints: taints(node),
             unschedulable: node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)),
             allocatable: Resources::from_quantities(node.get(&["status", "allocatable"])),
-            requested: Resources::default(),
-            estimated: (0, 0),
-            ports: Vec::new(),
-            pods_per_owner: BTreeMap::new(),
-            pods: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -76,7 +74,42 @@ impl NodeInfo {
         if !pod.owner_uid.is_empty() {
             *self.pods_per_owner.entry(pod.owner_uid.clone()).or_default() += 1;
         }
+        self.lowest_priority = Some(self.lowest_priority.unwrap_or(i64::MAX).min(pod.priority));
         self.pods.push(pod.clone());
+    }
+
+    /// Adds a pod, unless the node with that pod fails a test. Returns whether it passed.
+    pub(crate) fn add_if(&mut self, pod: &Arc<PodInfo>, test: impl FnOnce(&Self) -> bool) -> bool {
+        let before = (self.requested.clone(), self.estimated, self.lowest_priority);
+        self.add(pod);
+        if test(self) {
+            return true;
+        }
+        (self.requested, self.estimated, self.lowest_priority) = before;
+        self.ports.truncate(self.ports.len() - pod.ports.len());
+        if let Some(count) = self.pods_per_owner.get_mut(&pod.owner_uid) {
+            *count -= 1;
+        }
+        self.pods.pop();
+        false
+    }
+
+    pub(crate) fn has_pods_below(&self, priority: i64) -> bool {
+        self.lowest_priority.is_some_and(|lowest| lowest < priority)
+    }
+
+    /// The node with only the pods of at least this priority.
+    pub(crate) fn without_pods_below(&self, priority: i64) -> Self {
+        let mut node = Self {
+            name: self.name.clone(),
+            labels: self.labels.clone(),
+            taints: self.taints.clone(),
+            unschedulable: self.unschedulable,
+            allocatable: self.allocatable.clone(),
+            ..Self::default()
+        };
+        self.pods.iter().filter(|pod| pod.priority >= priority).for_each(|pod| node.add(pod));
+        node
     }
 }
 

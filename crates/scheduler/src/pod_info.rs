@@ -47,6 +47,12 @@ pub struct PodInfo {
     pub(crate) owner_uid: String,
     /// Whether the pod is being deleted.
     pub(crate) is_terminating: bool,
+    /// Whether `spec.preemptionPolicy` lets the pod preempt others.
+    pub(crate) may_preempt: bool,
+    /// `status.nominatedNodeName`.
+    pub(crate) nominated_node: String,
+    /// Whether the pod only holds room on a node, and is not bound to it.
+    pub(crate) is_placeholder: bool,
 }
 
 impl PodInfo {
@@ -72,7 +78,16 @@ impl PodInfo {
             ports: host_ports(pod),
             owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),
             is_terminating: pod.is_terminating(),
+            may_preempt: pod.text(&["spec", "preemptionPolicy"]) != "Never",
+            nominated_node: pod.text(&["status", "nominatedNodeName"]).to_owned(),
+            is_placeholder: false,
         }
+    }
+
+    /// A stand-in that holds the pod's room on its nominated node.
+    #[must_use]
+    pub fn into_placeholder(self) -> Self {
+        Self { is_placeholder: true, ..self }
     }
 
     /// Whether a selector matches the pod's labels. `None` matches nothing.

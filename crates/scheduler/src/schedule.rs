@@ -1,32 +1,42 @@
 //! One scheduling pass over all pending pods.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use xebec_api::object::Object;
+
 use crate::decision::{SchedulingDecision, SchedulingOutcome};
+use crate::disruption_budgets::DisruptionBudgets;
 use crate::filter::filter_failures;
+use crate::filter_failure::summarize;
+use crate::preemption::preempt;
 use crate::score::pick_node;
 use crate::{NamespaceLabels, NodeInfo, PodInfo};
 
 /// Schedules pods by descending priority, then by age. Each scheduled pod uses resources of its
-/// node, which later pods cannot use.
+/// node, which later pods cannot use. So does a nominated pod, which goes first among its equals.
+///
+/// `list_budgets` returns the PodDisruptionBudgets of a namespace. Only a preemption calls it.
 #[must_use]
 pub fn schedule(
     nodes: &[NodeInfo],
     pods: &[Arc<PodInfo>],
     namespaces: &NamespaceLabels,
+    list_budgets: &dyn Fn(&str) -> Vec<Object>,
 ) -> Vec<SchedulingDecision> {
     let mut nodes = nodes.to_vec();
+    let mut budgets = DisruptionBudgets::new(list_budgets);
     let mut queue: Vec<&Arc<PodInfo>> = pods.iter().collect();
-    queue.sort_by_key(|pod| (Reverse(pod.priority), &pod.created, &pod.namespace, &pod.name));
+    queue.sort_by_key(|pod| {
+        (Reverse(pod.priority), pod.nominated_node.is_empty(), &pod.created, &pod.namespace, &pod.name)
+    });
     queue
         .into_iter()
         .map(|pod| SchedulingDecision {
             namespace: pod.namespace.clone(),
             name: pod.name.clone(),
             uid: pod.uid.clone(),
-            outcome: schedule_pod(pod, &mut nodes, namespaces),
+            outcome: schedule_pod(pod, &mut nodes, namespaces, &mut budgets),
         })
         .collect()
 }
@@ -35,35 +45,21 @@ fn schedule_pod(
     pod: &Arc<PodInfo>,
     nodes: &mut [NodeInfo],
     namespaces: &NamespaceLabels,
+    budgets: &mut DisruptionBudgets<'_>,
 ) -> SchedulingOutcome {
-    let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
-    let mut candidates = Vec::new();
-    for (index, failures) in filter_failures(pod, nodes, namespaces).into_iter().enumerate() {
-        if failures.is_empty() {
-            candidates.push(index);
-        }
-        for failure in failures {
-            *reasons.entry(failure.to_string()).or_default() += 1;
-        }
+    let failures = filter_failures(pod, nodes, namespaces);
+    let feasible: Vec<usize> = (0..nodes.len()).filter(|index| failures[*index].is_empty()).collect();
+    let nominated = feasible.iter().copied().find(|index| nodes[*index].name == pod.nominated_node);
+    if let Some(index) = nominated.or_else(|| pick_node(pod, nodes, &feasible, namespaces)) {
+        nodes[index].add(pod);
+        return SchedulingOutcome::Bind { node: nodes[index].name.clone() };
     }
-    match pick_node(pod, nodes, &candidates, namespaces) {
-        Some(index) => {
-            nodes[index].add(pod);
-            SchedulingOutcome::Bind { node: nodes[index].name.clone() }
-        }
-        None => SchedulingOutcome::Unschedulable { message: unschedulable_message(nodes.len(), &reasons) },
+    let message = summarize(nodes.len(), failures.iter().flatten());
+    if !nodes.iter().any(|node| node.has_pods_below(pod.priority)) {
+        return SchedulingOutcome::Unschedulable { message, nomination: None };
     }
-}
-
-/// Kubernetes' wording: `0/2 nodes are available: 1 Insufficient cpu, 1 Too many pods.`
-fn unschedulable_message(nodes: usize, reasons: &BTreeMap<String, usize>) -> String {
-    if nodes == 0 {
-        return "no nodes available to schedule pods".to_owned();
-    }
-    let mut reasons: Vec<String> =
-        reasons.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
-    reasons.sort();
-    format!("0/{nodes} nodes are available: {}.", reasons.join(", "))
+    let (nomination, result) = preempt(pod, nodes, namespaces, budgets);
+    SchedulingOutcome::Unschedulable { message: format!("{message} preemption: {result}"), nomination }
 }
 
 #[cfg(test)]

@@ -54,14 +54,14 @@ impl SpreadConstraint {
             && (!self.honors_taints || is_tolerated(pod, node))
     }
 
-    /// The number of matching pods on a node, without terminating ones.
+    /// Whether another pod matches and is not terminating.
+    pub(crate) fn counts(&self, pod: &PodInfo, other: &PodInfo) -> bool {
+        !other.is_terminating && other.namespace == pod.namespace && other.is_selected(self.selector.as_ref())
+    }
+
+    /// The number of pods on a node that count.
     pub(crate) fn count_matching_pods(&self, pod: &PodInfo, node: &NodeInfo) -> i64 {
-        let counts = |other: &PodInfo| {
-            !other.is_terminating
-                && other.namespace == pod.namespace
-                && other.is_selected(self.selector.as_ref())
-        };
-        let count = node.pods.iter().filter(|other| counts(other)).count();
+        let count = node.pods.iter().filter(|other| self.counts(pod, other)).count();
         i64::try_from(count).unwrap_or(i64::MAX)
     }
 }

@@ -170,6 +170,7 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     }
     let mut pod = old.clone();
     pod.set(&["spec", "nodeName"], binding.node.as_str());
+    pod.remove(&["status", "nominatedNodeName"]);
     set_scheduled(&mut pod, &rfc3339(admission.now));
     Ok((pod, revision(&old)))
 }

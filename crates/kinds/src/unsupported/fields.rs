@@ -79,14 +79,14 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "",
         ignored: &[
             ignored("configSource externalID", NonZero, "Kubernetes no longer uses it"),
-            ignored("podPreemptionPolicy", Never, "pods are never preempted"),
+            ignored("podPreemptionPolicy", Never, "a resize never preempts pods"),
         ],
     },
     TypeSupport {
         types: "scheduling.v1.PriorityClass",
-        supported: "description globalDefault value",
+        supported: "description globalDefault preemptionPolicy value",
         partial: "",
-        ignored: &[ignored("preemptionPolicy", Never, "pods are never preempted")],
+        ignored: &[],
     },
     TypeSupport {
         types: "certificates.v1.CertificateSigningRequestSpec",

@@ -18,7 +18,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             hostAliases hostIPC hostNetwork hostPID hostUsers hostname imagePullSecrets nodeName nodeSelector os \
             overhead priority priorityClassName readinessGates resources restartPolicy runtimeClassName schedulerName \
             schedulingGates serviceAccount serviceAccountName subdomain terminationGracePeriodSeconds \
-            tolerations topologySpreadConstraints",
+            preemptionPolicy tolerations topologySpreadConstraints",
         partial: "containers initContainers securityContext volumes",
         ignored: &[
             ignored("ephemeralContainers", NonZero, "ephemeral containers are not started"),
@@ -27,7 +27,6 @@ pub(super) const ROWS: &[TypeSupport] = &[
                 NonZero,
                 "the host name is the hostname field, or else the pod's name",
             ),
-            ignored("preemptionPolicy", Never, "pods are never preempted"),
             ignored("resourceClaims", NonZero, "no devices are allocated"),
             ignored("setHostnameAsFQDN", NonZero, "the pod's host name has no domain"),
             ignored("shareProcessNamespace", NonZero, "each container has its own PID namespace"),

@@ -2,6 +2,7 @@
 //! one log entry. The next pass runs when pods, nodes or namespaces change.
 
 mod background_writes;
+mod victims;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,14 +11,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use xebec_api::error::Reason;
+use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{Binding, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 use xebec_kinds::resource_table;
 use xebec_scheduler::{
-    NamespaceLabels, PodInfo, SchedulingDecision, SchedulingOutcome, is_pending, schedule,
+    NamespaceLabels, Nomination, PodInfo, SchedulingDecision, SchedulingOutcome, is_pending, schedule,
 };
 use xebec_state::{Key, State};
 
@@ -29,6 +30,7 @@ use crate::leader::node_occupancy::NodeOccupancy;
 use crate::leader::state_changes::{self, StateChanges};
 
 pub(super) const COMPONENT: &str = "default-scheduler";
+const NOMINATED_NODE: &[&str] = &["status", "nominatedNodeName"];
 /// The minimum delay before unschedulable pods are tried again.
 const UNSCHEDULABLE_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The additional delay after a failed write, if nothing changes earlier.
@@ -166,7 +168,8 @@ impl Scheduler {
         let infos: Vec<Arc<PodInfo>> = pods.iter().map(|pod| Arc::new(PodInfo::from_object(pod))).collect();
         let mut nodes = self.occupancy.nodes();
         self.background.reserve(&mut nodes, &self.pending);
-        let decisions = schedule(&nodes, &infos, &self.namespaces);
+        let decisions =
+            schedule(&nodes, &infos, &self.namespaces, &|namespace| budgets(&self.state, namespace));
         metrics.record_algorithm(started_at.elapsed());
         let unschedulable = decisions
             .iter()
@@ -174,7 +177,7 @@ impl Scheduler {
             .count();
         metrics.set_pending(0, unschedulable);
         (0..unschedulable).for_each(|_| metrics.record_attempt("unschedulable", started_at.elapsed()));
-        if self.writer.passes_webhooks() {
+        if self.writer.passes_webhooks(&decisions) {
             self.background.start(&self.writer, pods, decisions, started_at);
             if unschedulable == 0 { PassOutcome::AllBound } else { PassOutcome::SomeUnschedulable }
         } else {
@@ -184,9 +187,10 @@ impl Scheduler {
 }
 
 impl DecisionWriter {
-    fn passes_webhooks(&self) -> bool {
+    fn passes_webhooks(&self, decisions: &[SchedulingDecision]) -> bool {
         let written = [("pods", "binding"), ("pods", "status"), ("events", "")];
         written.iter().any(|(plural, subresource)| self.term.context.api.has_webhooks(plural, subresource))
+            || decisions.iter().any(has_victims) && self.term.context.api.has_webhooks("pods", "")
     }
 
     async fn write(
@@ -196,19 +200,23 @@ impl DecisionWriter {
         started_at: Instant,
     ) -> PassOutcome {
         let bound = self.bind(pods, decisions, started_at).await;
-        let unschedulable: Vec<(&Object, &str)> = decisions
+        let unschedulable: Vec<_> = decisions
             .iter()
             .filter_map(|decision| match &decision.outcome {
-                SchedulingOutcome::Unschedulable { message } => {
-                    Some((find_pod(pods, decision)?, message.as_str()))
+                SchedulingOutcome::Unschedulable { message, nomination } => {
+                    Some((find_pod(pods, decision)?, message.as_str(), nomination.as_ref()))
                 }
                 SchedulingOutcome::Bind { .. } => None,
             })
             .collect();
         let mut reported = true;
         for chunk in unschedulable.chunks(MAX_CONCURRENT_EVENTS) {
-            let reports =
-                join_all(chunk.iter().map(|(pod, message)| self.report_unschedulable(pod, message))).await;
+            let reports = join_all(
+                chunk
+                    .iter()
+                    .map(|(pod, message, nomination)| self.write_unschedulable(pod, message, *nomination)),
+            )
+            .await;
             reported &= reports.into_iter().all(|is_written| is_written);
         }
         match (bound && reported, unschedulable.is_empty()) {
@@ -248,33 +256,64 @@ impl DecisionWriter {
         outcomes.iter().all(Result::is_ok)
     }
 
+    /// Reports an unschedulable pod, then deletes its victims. In this order, no pod is lost for one that
+    /// has changed or holds no room. Returns false if this has to be tried again.
+    async fn write_unschedulable(
+        &self,
+        pod: &Object,
+        message: &str,
+        nomination: Option<&Nomination>,
+    ) -> bool {
+        match (self.report_unschedulable(pod, message, nomination).await, nomination) {
+            (Ok(()), None) => true,
+            (Ok(()), Some(nomination)) => Box::pin(self.delete_victims(pod, nomination)).await,
+            (Err(error), _) => {
+                tracing::debug!(pod = pod.name(), "failed to update the PodScheduled condition: {error}");
+                // For other errors, the pod or the term has changed or will change.
+                !matches!(
+                    error.reason,
+                    Reason::ServiceUnavailable | Reason::Timeout | Reason::TooManyRequests
+                )
+            }
+        }
+    }
+
     /// Writes to a pod's status and to an Event why it is unschedulable, unless the status says so
-    /// already. Returns false if this has to be tried again.
-    async fn report_unschedulable(&self, pod: &Object, message: &str) -> bool {
-        let is_reported = is_reported(pod, message);
-        if is_reported && !self.repeat_events {
-            return true;
+    /// already.
+    async fn report_unschedulable(
+        &self,
+        pod: &Object,
+        message: &str,
+        nomination: Option<&Nomination>,
+    ) -> Result<(), ApiError> {
+        let is_reported = is_reported(pod, message, nomination);
+        if !is_reported || self.repeat_events {
+            let failed = event(pod, EventType::Warning, "FailedScheduling", message.to_owned());
+            events::record(&self.term, &self.context, &failed).await;
         }
-        let api = &self.term.context.api;
-        let failed = event(pod, EventType::Warning, "FailedScheduling", message.to_owned());
-        events::record(&self.term, &self.context, &failed).await;
         if is_reported {
-            return true;
+            return Ok(());
         }
-        let row = resource_table::find("", "pods").expect("pods are in the table");
-        let target = Target::object(row, pod.namespace(), pod.name()).subresource("status");
-        let updated = with_unschedulable_condition(pod, message, &rfc3339(self.term.context.clock.now()));
-        let Err(error) = api.update(&self.context, &target, updated).await else { return true };
-        tracing::debug!(pod = pod.name(), "failed to update the PodScheduled condition: {error}");
-        // For other errors, the pod or the term has changed or will change.
-        !matches!(error.reason, Reason::ServiceUnavailable | Reason::Timeout | Reason::TooManyRequests)
+        let mut updated = with_unschedulable_condition(pod, message, &rfc3339(self.term.context.clock.now()));
+        updated.set(NOMINATED_NODE, nominated_node(nomination));
+        self.term
+            .context
+            .api
+            .update(&self.context, &pod_target(pod).subresource("status"), updated)
+            .await
+            .map(drop)
     }
 }
 
-/// Whether a pod's status says that it is unschedulable for this reason.
-fn is_reported(pod: &Object, message: &str) -> bool {
+/// Whether a pod's status says that it is unschedulable for this reason, and has this nomination.
+fn is_reported(pod: &Object, message: &str, nomination: Option<&Nomination>) -> bool {
     let current = xebec_api::pod::condition(pod, "PodScheduled");
     current.is_some_and(|current| current["status"] == "False" && current["message"] == message)
+        && pod.text(NOMINATED_NODE) == nominated_node(nomination)
+}
+
+fn nominated_node(nomination: Option<&Nomination>) -> &str {
+    nomination.map_or("", |nomination| &nomination.node)
 }
 
 fn pending(state: &State) -> BTreeSet<Key> {
@@ -286,6 +325,21 @@ fn namespaces(state: &State) -> NamespaceLabels {
     let all =
         state.list("namespaces", None).filter_map(|(_, _, entry)| state_changes::object_from_entry(entry));
     NamespaceLabels::from_objects(&all.collect::<Vec<Object>>())
+}
+
+fn budgets(state: &State, namespace: &str) -> Vec<Object> {
+    let entries = state.list("policy/poddisruptionbudgets", Some(namespace));
+    entries.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)).collect()
+}
+
+fn pod_target(pod: &Object) -> Target {
+    let row = resource_table::find("", "pods").expect("pods are in the table");
+    Target::object(row, pod.namespace(), pod.name())
+}
+
+fn has_victims(decision: &SchedulingDecision) -> bool {
+    matches!(&decision.outcome,
+        SchedulingOutcome::Unschedulable { nomination: Some(nomination), .. } if !nomination.victims.is_empty())
 }
 
 fn find_pod<'a>(pods: &'a [Object], decision: &SchedulingDecision) -> Option<&'a Object> {

@@ -1,6 +1,7 @@
 //! Tests of the leader's loops with a store in memory and paused time. Without leadership they write
 //! nothing.
 
+mod preemption;
 mod slow_webhooks;
 
 use std::sync::Arc;

@@ -1,60 +1,77 @@
 //! Inter-pod affinity. A node fits if its domain satisfies the pod's required affinity, and if
 //! neither the pod's anti-affinity nor that of the running pods excludes the domain.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use crate::pod_affinity_term::PodAffinityTerm;
 use crate::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo};
 
 /// A topology key and a node's value for it.
 type Domain<'a> = (&'a str, &'a str);
+/// The number of matches in each domain that has any.
+type DomainCounts<'a> = BTreeMap<Domain<'a>, i64>;
 
 /// The domains that match the pod's terms, and the terms of other pods that match the pod.
 pub(super) struct InterPodAffinity<'a> {
     pod: &'a PodInfo,
+    namespaces: &'a NamespaceLabels,
     /// Domains with a pod that matches all of the pod's affinity terms.
-    affinity: BTreeSet<Domain<'a>>,
-    /// No pod matches the affinity terms, but the pod matches them itself: the first pod of a group
-    /// may go anywhere.
-    is_first: bool,
+    affinity: DomainCounts<'a>,
+    /// Whether the pod matches its own affinity terms. The first pod of such a group may go anywhere.
+    matches_itself: bool,
     /// Domains with a pod that matches the pod's anti-affinity.
-    anti_affinity: BTreeSet<Domain<'a>>,
+    anti_affinity: DomainCounts<'a>,
     /// Domains with a pod whose anti-affinity matches this pod.
-    existing_anti_affinity: BTreeSet<Domain<'a>>,
+    existing_anti_affinity: DomainCounts<'a>,
 }
 
 impl<'a> InterPodAffinity<'a> {
-    pub(super) fn evaluate(pod: &'a PodInfo, nodes: &'a [NodeInfo], namespaces: &NamespaceLabels) -> Self {
+    pub(super) fn evaluate(pod: &'a PodInfo, nodes: &'a [NodeInfo], namespaces: &'a NamespaceLabels) -> Self {
         let (affinity, anti_affinity, existing_anti_affinity) = Default::default();
-        let mut result = Self { pod, affinity, is_first: false, anti_affinity, existing_anti_affinity };
+        let matches_itself = matches_affinity(pod, pod, namespaces);
+        let mut result =
+            Self { pod, namespaces, affinity, matches_itself, anti_affinity, existing_anti_affinity };
         let has_terms = !(pod.required_affinity.is_empty() && pod.required_anti_affinity.is_empty());
         for node in nodes {
-            for other in node.pods.iter().filter(|_| has_terms) {
-                if matches_affinity(pod, other, namespaces) {
-                    result
-                        .affinity
-                        .extend(pod.required_affinity.iter().filter_map(|term| domain(term, node)));
-                }
-                let terms = pod.required_anti_affinity.iter().filter(|term| term.selects(other, namespaces));
-                result.anti_affinity.extend(terms.filter_map(|term| domain(term, node)));
-            }
-            for other in node.pods.iter().filter(|other| !other.required_anti_affinity.is_empty()) {
-                let terms = other.required_anti_affinity.iter().filter(|term| term.selects(pod, namespaces));
-                result.existing_anti_affinity.extend(terms.filter_map(|term| domain(term, node)));
+            for other in
+                node.pods.iter().filter(|other| has_terms || !other.required_anti_affinity.is_empty())
+            {
+                result.recount(other, node, 1);
             }
         }
-        result.is_first = result.affinity.is_empty() && matches_affinity(pod, pod, namespaces);
         result
     }
 
+    pub(super) fn recount(&mut self, other: &'a PodInfo, node: &'a NodeInfo, change: i64) {
+        let (pod, namespaces) = (self.pod, self.namespaces);
+        let count = |counts: &mut DomainCounts<'a>, term: &'a PodAffinityTerm| {
+            if let Some(domain) = domain(term, node)
+                && *counts.entry(domain).and_modify(|count| *count += change).or_insert(change) == 0
+            {
+                counts.remove(&domain);
+            }
+        };
+        // A nominated pod may still go elsewhere, so no pod follows it.
+        if !other.is_placeholder && matches_affinity(pod, other, namespaces) {
+            pod.required_affinity.iter().for_each(|term| count(&mut self.affinity, term));
+        }
+        for term in pod.required_anti_affinity.iter().filter(|term| term.selects(other, namespaces)) {
+            count(&mut self.anti_affinity, term);
+        }
+        for term in other.required_anti_affinity.iter().filter(|term| term.selects(pod, namespaces)) {
+            count(&mut self.existing_anti_affinity, term);
+        }
+    }
+
     pub(super) fn check(&self, node: &NodeInfo) -> Option<FilterFailure> {
+        let is_first = self.matches_itself && self.affinity.is_empty();
         let satisfied = |term: &PodAffinityTerm| {
             let domain = domain(term, node);
-            domain.is_some_and(|domain| self.is_first || self.affinity.contains(&domain))
+            domain.is_some_and(|domain| is_first || self.affinity.contains_key(&domain))
         };
-        let is_in = |domains: &BTreeSet<Domain<'_>>| {
+        let is_in = |domains: &DomainCounts<'_>| {
             let mut labels = node.labels.iter();
-            labels.any(|(key, value)| domains.contains(&(key.as_str(), value.as_str())))
+            labels.any(|(key, value)| domains.contains_key(&(key.as_str(), value.as_str())))
         };
         if !self.pod.required_affinity.iter().all(satisfied) {
             Some(FilterFailure::PodAffinity)

@@ -20,6 +20,16 @@ impl<'a> TopologySpread<'a> {
         Self { constraints: pod.required_spread.iter().map(count).collect(), pod }
     }
 
+    pub(super) fn recount(&mut self, other: &PodInfo, node: &'a NodeInfo, change: i64) {
+        for (constraint, domains) in &mut self.constraints {
+            if constraint.counts(self.pod, other)
+                && let Some(domain) = counted_domain(constraint, self.pod, node)
+            {
+                *domains.entry(domain).or_default() += change;
+            }
+        }
+    }
+
     pub(super) fn check(&self, node: &NodeInfo) -> Option<FilterFailure> {
         self.constraints.iter().find_map(|(constraint, domains)| {
             let Some(domain) = node.labels.get(&constraint.topology_key) else {
@@ -34,7 +44,6 @@ impl<'a> TopologySpread<'a> {
     }
 }
 
-/// Counts only nodes that have the labels of all constraints and that the pod is eligible for.
 fn count_per_domain<'a>(
     constraint: &SpreadConstraint,
     pod: &PodInfo,
@@ -42,14 +51,16 @@ fn count_per_domain<'a>(
 ) -> DomainCounts<'a> {
     let mut domains = DomainCounts::new();
     for node in nodes {
-        let has_topology_labels =
-            pod.required_spread.iter().all(|other| node.labels.contains_key(&other.topology_key));
-        if let Some(domain) = node.labels.get(&constraint.topology_key)
-            && has_topology_labels
-            && constraint.includes_node(pod, node)
-        {
-            *domains.entry(domain.as_str()).or_default() += constraint.count_matching_pods(pod, node);
+        if let Some(domain) = counted_domain(constraint, pod, node) {
+            *domains.entry(domain).or_default() += constraint.count_matching_pods(pod, node);
         }
     }
     domains
+}
+
+/// A node counts only if it has the labels of all constraints and the pod is eligible for it.
+fn counted_domain<'a>(constraint: &SpreadConstraint, pod: &PodInfo, node: &'a NodeInfo) -> Option<&'a str> {
+    let domain = node.labels.get(&constraint.topology_key)?;
+    let has_labels = pod.required_spread.iter().all(|other| node.labels.contains_key(&other.topology_key));
+    (has_labels && constraint.includes_node(pod, node)).then_some(domain.as_str())
 }

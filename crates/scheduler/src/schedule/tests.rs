@@ -3,7 +3,6 @@
 use expect_test::{Expect, expect};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use xebec_api::object::Object;
 
 use super::*;
 
@@ -36,7 +35,9 @@ fn pod(name: &str, cpu: &str, extra: Value) -> PodInfo {
 fn decide(nodes: &[NodeInfo], pods: &[PodInfo]) -> Vec<SchedulingDecision> {
     let namespace = object(json!({"metadata": {"name": "other", "labels": {"team": "b"}}}));
     let pods: Vec<Arc<PodInfo>> = pods.iter().cloned().map(Arc::new).collect();
-    schedule(nodes, &pods, &NamespaceLabels::from_objects([&namespace]))
+    schedule(nodes, &pods, &NamespaceLabels::from_objects([&namespace]), &|_| {
+        unreachable!("no pod has a lower priority")
+    })
 }
 
 fn check(nodes: &[NodeInfo], pods: &[PodInfo], expect: &Expect) {
@@ -44,7 +45,7 @@ fn check(nodes: &[NodeInfo], pods: &[PodInfo], expect: &Expect) {
         .into_iter()
         .map(|decision| match decision.outcome {
             SchedulingOutcome::Bind { node } => format!("{} -> {node}\n", decision.name),
-            SchedulingOutcome::Unschedulable { message } => format!("{}: {message}\n", decision.name),
+            SchedulingOutcome::Unschedulable { message, .. } => format!("{}: {message}\n", decision.name),
         })
         .collect();
     expect.assert_eq(&lines.concat());
@@ -315,7 +316,7 @@ fn required_topology_spread_is_satisfied() {
 fn schedule_individually(nodes: &[NodeInfo], pods: &[PodInfo]) -> String {
     let place = |pod: &PodInfo| match decide(nodes, std::slice::from_ref(pod)).remove(0).outcome {
         SchedulingOutcome::Bind { node } => format!("{} -> {node}\n", pod.name),
-        SchedulingOutcome::Unschedulable { message } => format!("{}: {message}\n", pod.name),
+        SchedulingOutcome::Unschedulable { message, .. } => format!("{}: {message}\n", pod.name),
     };
     pods.iter().map(place).collect()
 }

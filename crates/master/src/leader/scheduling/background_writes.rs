@@ -12,7 +12,7 @@ use xebec_api::object::Object;
 use xebec_scheduler::{NodeInfo, PodInfo, SchedulingDecision, SchedulingOutcome};
 use xebec_state::Key;
 
-use super::{DecisionWriter, PassOutcome, WRITE_RETRY_DELAY, is_reported};
+use super::{DecisionWriter, PassOutcome, WRITE_RETRY_DELAY, has_victims, is_reported};
 
 /// The number of concurrent tasks. Further pods wait for the pass that follows the end of one.
 const MAX_TASKS: usize = 1024;
@@ -21,7 +21,7 @@ const MAX_TASKS: usize = 1024;
 #[derive(Default)]
 pub(super) struct BackgroundWrites {
     tasks: JoinSet<Key>,
-    /// The pods of the tasks, with the node that each is being bound to.
+    /// The pods of the tasks, with the node that each is being bound to or nominated for.
     pods: BTreeMap<Key, Option<(String, Arc<PodInfo>)>>,
 }
 
@@ -66,10 +66,13 @@ impl BackgroundWrites {
     ) {
         let reservation = match &decision.outcome {
             SchedulingOutcome::Bind { node } => Some((node.clone(), Arc::new(PodInfo::from_object(&pod)))),
-            SchedulingOutcome::Unschedulable { message }
-                if writer.repeat_events || !is_reported(&pod, message) =>
+            SchedulingOutcome::Unschedulable { message, nomination }
+                if writer.repeat_events
+                    || has_victims(&decision)
+                    || !is_reported(&pod, message, nomination.as_ref()) =>
             {
-                None
+                let placeholder = || Arc::new(PodInfo::from_object(&pod).into_placeholder());
+                nomination.as_ref().map(|nomination| (nomination.node.clone(), placeholder()))
             }
             SchedulingOutcome::Unschedulable { .. } => return,
         };

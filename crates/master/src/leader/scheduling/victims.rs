@@ -1,0 +1,74 @@
+//! Deletes the victims of a preemption. Each first gets the condition `DisruptionTarget`, so that its
+//! controller can tell the deletion from a failure.
+
+use futures::future::join_all;
+use serde_json::json;
+use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
+use xebec_api::pod::condition;
+use xebec_api::time::rfc3339;
+use xebec_apiserver::{DeleteOptions, Patch};
+use xebec_controllers::EventType;
+use xebec_scheduler::{Nomination, PodReference};
+use xebec_state::Key;
+
+use super::{COMPONENT, DecisionWriter, event, pod_target};
+use crate::leader::{events, state_changes};
+
+const REASON: &str = "PreemptionByScheduler";
+/// The number of one pod's victims that are deleted concurrently.
+const MAX_CONCURRENT_DELETES: usize = 16;
+
+impl DecisionWriter {
+    /// Returns false if this has to be tried again.
+    pub(super) async fn delete_victims(&self, preemptor: &Object, nomination: &Nomination) -> bool {
+        let message = format!("Preempted by pod {} on node {}", preemptor.uid(), nomination.node);
+        for chunk in nomination.victims.chunks(MAX_CONCURRENT_DELETES) {
+            let results = join_all(chunk.iter().map(|victim| self.delete_victim(victim, &message))).await;
+            let error =
+                results.into_iter().filter_map(Result::err).find(|error| error.reason != Reason::NotFound);
+            if let Some(error) = error {
+                let failed =
+                    event(preemptor, EventType::Warning, "FailedScheduling", format!("preemption: {error}"));
+                events::record(&self.term, &self.context, &failed).await;
+                return false;
+            }
+        }
+        true
+    }
+
+    async fn delete_victim(&self, victim: &PodReference, message: &str) -> Result<(), ApiError> {
+        let (api, key) = (&self.term.context.api, Key::new("pods", &victim.namespace, &victim.name));
+        let pod = api.state().get(&key).and_then(state_changes::object_from_entry);
+        let Some(pod) = pod.filter(|pod| pod.uid() == victim.uid && !pod.is_terminating()) else {
+            return Ok(());
+        };
+        Box::pin(self.mark_victim(&pod)).await?;
+        let options = DeleteOptions { uid: Some(victim.uid.clone()), ..DeleteOptions::default() };
+        Box::pin(api.delete(&self.context, &pod_target(&pod), &options)).await?;
+        let preempted = event(&pod, EventType::Normal, "Preempted", message.to_owned());
+        events::record(&self.term, &self.context, &preempted).await;
+        Ok(())
+    }
+
+    async fn mark_victim(&self, pod: &Object) -> Result<(), ApiError> {
+        if condition(pod, "DisruptionTarget")
+            .is_some_and(|it| it["status"] == "True" && it["reason"] == REASON)
+        {
+            return Ok(());
+        }
+        let condition = json!({
+            "type": "DisruptionTarget", "status": "True", "reason": REASON,
+            "message": format!("{COMPONENT}: preempting to accommodate a higher priority pod"),
+            "observedGeneration": pod.generation(), "lastTransitionTime": rfc3339(self.term.context.clock.now()),
+        });
+        let patch =
+            Patch::Strategic(json!({"metadata": {"uid": pod.uid()}, "status": {"conditions": [condition]}}));
+        self.term
+            .context
+            .api
+            .patch(&self.context, &pod_target(pod).subresource("status"), &patch)
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,61 @@
+//! The disruptions that PodDisruptionBudgets still allow during one pass.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+
+use crate::PodInfo;
+
+/// The budgets of each namespace, read when a pod of it first may become a victim.
+pub(crate) struct DisruptionBudgets<'a> {
+    list: &'a dyn Fn(&str) -> Vec<Object>,
+    by_namespace: BTreeMap<String, Vec<DisruptionBudget>>,
+}
+
+struct DisruptionBudget {
+    selector: Option<LabelSelector>,
+    allowed: i128,
+}
+
+impl<'a> DisruptionBudgets<'a> {
+    pub(crate) fn new(list: &'a dyn Fn(&str) -> Vec<Object>) -> Self {
+        Self { list, by_namespace: BTreeMap::new() }
+    }
+
+    /// Charges the loss of a pod to its budgets. Returns whether that violates one.
+    pub(crate) fn charge(&mut self, pod: &PodInfo) -> bool {
+        self.adjust(pod, -1)
+    }
+
+    /// For each pod, whether its loss after that of the pods before it would violate a budget.
+    pub(crate) fn violations(&mut self, pods: &[&PodInfo]) -> Vec<bool> {
+        let violations = pods.iter().map(|pod| self.charge(pod)).collect();
+        for pod in pods {
+            self.adjust(pod, 1);
+        }
+        violations
+    }
+
+    fn adjust(&mut self, pod: &PodInfo, change: i128) -> bool {
+        let read = || (self.list)(&pod.namespace).iter().map(DisruptionBudget::from_object).collect();
+        let budgets = self.by_namespace.entry(pod.namespace.clone()).or_insert_with(read);
+        let mut is_violated = false;
+        for budget in budgets.iter_mut().filter(|budget| pod.is_selected(budget.selector.as_ref())) {
+            budget.allowed += change;
+            is_violated |= budget.allowed < 0;
+        }
+        is_violated
+    }
+}
+
+impl DisruptionBudget {
+    fn from_object(budget: &Object) -> Self {
+        let allowed = budget.get(&["status", "disruptionsAllowed"]).and_then(Value::as_i64);
+        Self {
+            selector: budget.get(&["spec", "selector"]).map(LabelSelector::from_object),
+            allowed: allowed.unwrap_or_default().into(),
+        }
+    }
+}

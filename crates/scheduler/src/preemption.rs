@@ -1,0 +1,163 @@
+//! Makes room for a pod that fits nowhere, at the cost of pods with a lower priority.
+//!
+//! Those of them that are terminating count as gone. A later pass, also that of another leader, therefore
+//! finds the same room without further victims, and needs no memory of this one.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::disruption_budgets::DisruptionBudgets;
+use crate::filter::PodFilters;
+use crate::filter_failure::summarize;
+use crate::{FilterFailure, NamespaceLabels, NodeInfo, Nomination, PodInfo, PodReference};
+
+/// The search ends with this many nodes on which no budget would be violated.
+const MAX_CANDIDATES: usize = 100;
+
+/// Nominates a node if that helps, and holds the pod's room on it. The text says how it went, in
+/// Kubernetes' words.
+pub(crate) fn preempt(
+    pod: &PodInfo,
+    nodes: &mut [NodeInfo],
+    namespaces: &NamespaceLabels,
+    budgets: &mut DisruptionBudgets<'_>,
+) -> (Option<Nomination>, String) {
+    if !pod.may_preempt {
+        return (None, "not eligible due to preemptionPolicy=Never.".to_owned());
+    }
+    let search = VictimSearch { pod, filters: PodFilters::new(pod, nodes, namespaces), budgets };
+    let (index, victims): (usize, Vec<PodReference>) = match search.pick_node(nodes) {
+        Ok((index, victims)) => (index, victims.pods.into_iter().map(reference).collect()),
+        Err(reasons) => return (None, summarize(nodes.len(), reasons)),
+    };
+    hold_room(pod, &mut nodes[index], &victims, budgets);
+    let node = nodes[index].name.clone();
+    let result = match victims.len() {
+        0 => "not eligible due to a terminating pod on the nominated node.".to_owned(),
+        count => format!("found a potential placement for pod on node {node}, preempting {count} victims"),
+    };
+    (Some(Nomination { node, victims }), result)
+}
+
+/// Shows a preemption to the later pods of the pass.
+fn hold_room(
+    pod: &PodInfo,
+    node: &mut NodeInfo,
+    victims: &[PodReference],
+    budgets: &mut DisruptionBudgets<'_>,
+) {
+    let uids: BTreeSet<&String> = victims.iter().map(|victim| &victim.uid).collect();
+    for victim in node.pods.iter_mut().filter(|other| uids.contains(&other.uid)) {
+        budgets.charge(victim);
+        Arc::make_mut(victim).is_terminating = true;
+    }
+    node.add(&Arc::new(pod.clone().into_placeholder()));
+}
+
+fn reference(pod: &PodInfo) -> PodReference {
+    PodReference { namespace: pod.namespace.clone(), name: pod.name.clone(), uid: pod.uid.clone() }
+}
+
+/// Orders pods by what their loss costs: by priority, then by age.
+fn importance(pod: &PodInfo) -> (i64, Reverse<&str>) {
+    (pod.priority, Reverse(&pod.created))
+}
+
+/// The pods that must leave one node.
+struct VictimSet<'a> {
+    pods: Vec<&'a PodInfo>,
+    /// How many of them their budgets cannot spare.
+    violations: usize,
+}
+
+impl<'a> VictimSet<'a> {
+    /// Orders nodes by budget violations, the highest priority of a victim, the number of victims, their
+    /// other priorities, and the age of the most important one.
+    fn cost(&self) -> impl Ord + use<'a> {
+        let (highest, age) = self.pods.iter().copied().map(importance).max().unzip();
+        let sum: i128 = self.pods.iter().map(|pod| i128::from(pod.priority)).sum();
+        (self.violations, highest, self.pods.len(), sum, age)
+    }
+}
+
+/// The search for one pod. Trying a node leaves the filters and the budgets as they were.
+struct VictimSearch<'a, 'b> {
+    pod: &'a PodInfo,
+    filters: PodFilters<'a>,
+    budgets: &'a mut DisruptionBudgets<'b>,
+}
+
+impl<'a> VictimSearch<'a, '_> {
+    /// The index and the victims of the cheapest node, or the reasons of all nodes.
+    fn pick_node(mut self, nodes: &'a [NodeInfo]) -> Result<(usize, VictimSet<'a>), Vec<String>> {
+        let (mut candidates, mut reasons, mut within_budget) = (Vec::new(), Vec::new(), 0);
+        let first = nodes.iter().position(|node| node.name == self.pod.nominated_node).unwrap_or(0);
+        for index in (first..nodes.len()).chain(0..first) {
+            match self.try_node(&nodes[index]) {
+                Ok(victims) if victims.pods.is_empty() => return Ok((index, victims)),
+                Ok(victims) => {
+                    within_budget += usize::from(victims.violations == 0);
+                    candidates.push((index, victims));
+                }
+                Err(more) => reasons.extend(more),
+            }
+            if within_budget == MAX_CANDIDATES {
+                break;
+            }
+        }
+        candidates.into_iter().min_by_key(|(_, victims)| victims.cost()).ok_or(reasons)
+    }
+
+    fn try_node(&mut self, node: &'a NodeInfo) -> Result<VictimSet<'a>, Vec<String>> {
+        let priority = self.pod.priority;
+        if !self.filters.check(node).iter().all(FilterFailure::is_caused_by_pods) {
+            return Err(vec!["Preemption is not helpful for scheduling".to_owned()]);
+        }
+        if !node.has_pods_below(priority) {
+            return Err(vec!["No preemption victims found for incoming pod".to_owned()]);
+        }
+        let lower = node.pods.iter().filter(|other| other.priority < priority);
+        lower.clone().for_each(|other| self.filters.recount(other, node, -1));
+        let emptied = node.without_pods_below(priority);
+        let failures = self.filters.check(&emptied);
+        if !failures.is_empty() {
+            lower.for_each(|other| self.filters.recount(other, node, 1));
+            return Err(failures.iter().map(ToString::to_string).collect());
+        }
+        let (leaving, staying): (Vec<_>, _) =
+            lower.partition(|other| other.is_terminating || other.is_placeholder);
+        let pods = self.reprieve(node, emptied, staying);
+        for other in leaving.into_iter().map(Arc::as_ref).chain(pods.iter().copied()) {
+            self.filters.recount(other, node, 1);
+        }
+        let violations = self.budgets.violations(&pods).into_iter().filter(|violates| *violates).count();
+        Ok(VictimSet { pods, violations })
+    }
+
+    /// Puts pods back on the `emptied` node as long as the preemptor fits, and returns the others. Those
+    /// that their budgets cannot spare come first, then the more important ones.
+    fn reprieve(
+        &mut self,
+        node: &'a NodeInfo,
+        mut emptied: NodeInfo,
+        mut pods: Vec<&'a Arc<PodInfo>>,
+    ) -> Vec<&'a PodInfo> {
+        pods.sort_by(|one, other| importance(one).cmp(&importance(other)));
+        let violations = self.budgets.violations(&pods.iter().copied().map(Arc::as_ref).collect::<Vec<_>>());
+        let mut queue: Vec<_> = violations.into_iter().zip(pods).collect();
+        queue.sort_by_key(|(violates, _)| *violates);
+        let mut victims = Vec::new();
+        for (_, other) in queue.into_iter().rev() {
+            self.filters.recount(other, node, 1);
+            if !emptied.add_if(other, |node| self.filters.check(node).is_empty()) {
+                self.filters.recount(other, node, -1);
+                victims.push(other.as_ref());
+            }
+        }
+        victims
+    }
+}
+
+#[cfg(test)]
+mod tests;
