@@ -6,6 +6,7 @@ pub(crate) mod image;
 pub(crate) mod log_clue;
 pub(crate) mod missing_reference;
 pub(crate) mod node_selection;
+pub(crate) mod preemption;
 pub(crate) mod probe;
 pub(crate) mod probe_kill;
 pub(crate) mod quantity_mistake;

@@ -18,7 +18,7 @@ mod wording;
 
 use xebec_api::object::Object;
 
-use causes::terminating;
+use causes::{preemption, terminating};
 pub use evidence::cluster_facts::{ClusterFacts, LogKey};
 pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
@@ -51,12 +51,13 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     }
 }
 
-/// For an object that does not exist: suggests a similar name, and lists the objects that refer to
-/// it.
+/// For an object that does not exist: says that it was preempted or suggests a similar name, and lists
+/// the objects that refer to it.
 pub fn explain_missing(facts: &ClusterFacts, kind: &str, namespace: &str, name: &str) -> Vec<String> {
     let names = facts.objects(kind).filter(|object| object.namespace() == namespace).map(Object::name);
     let suggestion = similar_name(name, names).map(|suggestion| format!("Did you mean {suggestion}?"));
-    suggestion
+    preemption::describe_removed_victim(facts, kind, namespace, name)
+        .or(suggestion)
         .into_iter()
         .chain(config_map::describe_dangling_references(facts, kind, namespace, name))
         .collect()

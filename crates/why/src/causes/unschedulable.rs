@@ -7,7 +7,7 @@ use xebec_api::pod::{Resources, is_ready, requests};
 use xebec_api::taint::Taint;
 use xebec_scheduler::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo, filter_failures, is_pending};
 
-use super::{node_selection, quantity_mistake};
+use super::{node_selection, preemption, quantity_mistake};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
@@ -22,6 +22,9 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     let opening = format!("{} has been Pending{age}: ", kind_and_name(pod));
     if !is_pending(pod) {
         return explain_gates_or_scheduler(pod, &opening);
+    }
+    if let Some(nominated) = preemption::explain_nominated(facts, pod, &opening) {
+        return nominated;
     }
     if !facts.has_kind("Node") {
         return explain_by_condition(pod, &opening);

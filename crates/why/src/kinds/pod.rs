@@ -7,8 +7,8 @@ use xebec_api::pod::{condition, is_ready, node_name, phase};
 
 use super::node;
 use crate::causes::{
-    failed_pod, image, log_clue, missing_reference, probe, quantity_mistake, restart, service_dependency,
-    terminating, unschedulable,
+    failed_pod, image, log_clue, missing_reference, preemption, probe, quantity_mistake, restart,
+    service_dependency, terminating, unschedulable,
 };
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
@@ -20,7 +20,11 @@ use crate::wording::{ago, count, inline_message, kind_and_name, since};
 /// Explains the state of a pod.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     if pod.is_terminating() {
-        return terminating::explain_pod(facts, pod);
+        let deletion = terminating::explain_pod(facts, pod);
+        return match preemption::explain_victim(facts, pod) {
+            Some(cause) => cause.merge(deletion),
+            None => deletion,
+        };
     }
     match phase(pod) {
         "Succeeded" => return explain_succeeded(facts, pod),

@@ -3,7 +3,8 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::{Situation, node, pod};
+use super::{Situation, event, node, pod};
+use crate::{ClusterFacts, explain_missing};
 
 fn pending(requests: &Value, spec: &Value) -> Value {
     let mut pod = pod("big");
@@ -95,4 +96,22 @@ fn unsatisfied_pod_affinity() {
     two_nodes()
         .with(pending(&json!({}), &json!({"affinity": affinity})))
         .check("Pod/big", &expect!["Pod big has been Pending for 10m: the pods that its pod affinity requires are not in the topology domain of n1 and n2; start those pods first, or change its podAffinity."]);
+}
+
+#[test]
+fn both_sides_of_a_preemption() {
+    let (mut preemptor, mut victim) = (pending(&json!({"cpu": "2"}), &json!({})), pod("low"));
+    preemptor["status"]["nominatedNodeName"] = "n1".into();
+    victim["metadata"]["deletionTimestamp"] = "2026-11-24T10:10:20Z".into();
+    victim["metadata"]["deletionGracePeriodSeconds"] = 30.into();
+    victim["status"]["conditions"] =
+        json!([{"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}]);
+    let preempted = event("Pod/low", "Preempted", "Preempted by pod Pod-big on node n1", 1);
+    let situation = two_nodes().with(preemptor).with(victim).with(preempted.clone());
+    situation.check("Pod/big", &expect!["Pod big has been Pending for 10m: it is nominated for node n1, where other pods make room for it; wait for default/low to stop."]);
+    situation.check("Pod/low", &expect!["Pod low was preempted to make room for a pod of higher priority, default/big; add a node, or give the pod a higher priorityClassName. Pod low was deleted 10s ago, and its containers have 20s left of their 30s grace period. Wait for them to stop, or make them exit on SIGTERM if they always take this long."]);
+
+    let mut facts = ClusterFacts::new(0, None);
+    facts.set_objects("Event", Situation::default().with(preempted).objects);
+    expect!["It was preempted to make room for a pod of higher priority. Add a node, or give the pod a higher priorityClassName."].assert_eq(&explain_missing(&facts, "Pod", "default", "low").concat());
 }

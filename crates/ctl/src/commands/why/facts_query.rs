@@ -88,6 +88,9 @@ pub(super) async fn add_similar(
     facts: &mut ClusterFacts,
 ) -> Result<()> {
     add_kind(session, resource, namespace, facts).await?;
+    if resource.kind() == "Pod" {
+        add_kind(session, resolve_kind("events")?, namespace, facts).await?;
+    }
     if matches!(resource.kind(), "ConfigMap" | "Secret") {
         for kind in CONFIG_USER_KINDS {
             add_kind(session, resolve_kind(kind)?, namespace, facts).await?;

@@ -1,0 +1,60 @@
+//! Explains both sides of a preemption: the nominated pod that waits, and its victims.
+
+use xebec_api::object::Object;
+use xebec_api::pod::{condition, is_terminal, node_name};
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::explanation::Explanation;
+use crate::wording::{kind_and_name, list};
+
+const VICTIM_FIX: &str = "Add a node, or give the pod a higher priorityClassName.";
+
+/// Explains a pending pod that waits for others to leave its nominated node.
+pub(crate) fn explain_nominated(facts: &ClusterFacts, pod: &Object, opening: &str) -> Option<Explanation> {
+    let node = Some(pod.text(&["status", "nominatedNodeName"])).filter(|node| !node.is_empty())?;
+    let summary =
+        format!("{opening}it is nominated for node {node}, where pods of lower priority make room for it.");
+    let leaving: Vec<String> = facts
+        .objects("Pod")
+        .filter(|other| node_name(other) == Some(node) && other.is_terminating() && !is_terminal(other))
+        .map(|other| format!("{}/{}", other.namespace(), other.name()))
+        .collect();
+    let fix = if leaving.is_empty() {
+        let describe = facts.command(pod.namespace(), format!("describe pod {}", pod.name()));
+        format!("If this lasts, see the scheduler's events with {describe}.")
+    } else {
+        format!("Wait for {} to stop.", list(&leaving))
+    };
+    Some(Explanation::unhealthy(pod, summary).fix(fix))
+}
+
+/// Explains why a terminating pod was deleted, if the scheduler did it.
+pub(crate) fn explain_victim(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
+    condition(pod, "DisruptionTarget")
+        .filter(|it| it["status"] == "True" && it["reason"] == "PreemptionByScheduler")?;
+    let summary = victim_summary(facts, &kind_and_name(pod), facts.latest_event(pod, "Preempted"));
+    Some(Explanation::unhealthy(pod, summary).fix(VICTIM_FIX))
+}
+
+/// Says that an object which no longer exists was preempted, as long as the Event lasts.
+pub(crate) fn describe_removed_victim(
+    facts: &ClusterFacts,
+    kind: &str,
+    namespace: &str,
+    name: &str,
+) -> Option<String> {
+    let event = facts.in_namespace("Event", namespace).into_iter().find(|event| {
+        let subject = ["kind", "name"].map(|field| event.text(&["involvedObject", field]));
+        event.text(&["reason"]) == "Preempted" && subject == [kind, name]
+    })?;
+    Some(format!("{} {VICTIM_FIX}", victim_summary(facts, "It", Some(event))))
+}
+
+/// The Event names the preemptor only by its uid.
+fn victim_summary(facts: &ClusterFacts, subject: &str, event: Option<&Object>) -> String {
+    let uid =
+        event.and_then(|event| event.text(&["message"]).strip_prefix("Preempted by pod ")?.split(' ').next());
+    let preemptor = facts.objects("Pod").find(|pod| Some(pod.uid()) == uid);
+    let name = preemptor.map(|pod| format!(", {}/{}", pod.namespace(), pod.name())).unwrap_or_default();
+    format!("{subject} was preempted to make room for a pod of higher priority{name}.")
+}
