@@ -13,6 +13,7 @@ mod node;
 mod probes;
 mod sandboxes;
 mod sidecars;
+mod spec_changes;
 mod startup;
 mod status_writes;
 mod streams;

@@ -3,6 +3,7 @@
 
 mod configuration;
 mod lifecycle;
+mod preemption;
 mod rollouts;
 mod secrets;
 mod service_account;
@@ -32,6 +33,7 @@ fn main() -> ExitCode {
             lifecycle::crashing_container_backs_off,
             lifecycle::failed_pods_can_be_deleted,
             lifecycle::sidecar_starts_first_and_keeps_running,
+            preemption::urgent_pod_takes_an_extended_resource,
             rollouts::deployment_rolls_out_and_back,
             rollouts::stalled_rollout_exceeds_its_deadline_and_stays_available,
             rollouts::paused_deployment_scales_but_does_not_roll_out,
