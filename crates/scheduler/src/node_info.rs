@@ -98,8 +98,8 @@ impl NodeInfo {
         self.lowest_priority.is_some_and(|lowest| lowest < priority)
     }
 
-    /// The node with only the pods of at least this priority.
-    pub(crate) fn without_pods_below(&self, priority: i64) -> Self {
+    /// The node without some of its pods.
+    pub(crate) fn without_pods(&self, is_removed: impl Fn(&PodInfo) -> bool) -> Self {
         let mut node = Self {
             name: self.name.clone(),
             labels: self.labels.clone(),
@@ -108,7 +108,7 @@ impl NodeInfo {
             allocatable: self.allocatable.clone(),
             ..Self::default()
         };
-        self.pods.iter().filter(|pod| pod.priority >= priority).for_each(|pod| node.add(pod));
+        self.pods.iter().filter(|pod| !is_removed(pod)).for_each(|pod| node.add(pod));
         node
     }
 }

@@ -59,6 +59,14 @@ fn reference(pod: &PodInfo) -> PodReference {
     PodReference { namespace: pod.namespace.clone(), name: pod.name.clone(), uid: pod.uid.clone() }
 }
 
+/// Whether `pod` can get the room of `other`. A replacement waits for the pod that it replaces, so that
+/// restarting an important pod on a full node costs no other.
+fn yields_to(other: &PodInfo, pod: &PodInfo) -> bool {
+    let is_predecessor =
+        other.is_terminating && !pod.owner_uid.is_empty() && other.owner_uid == pod.owner_uid;
+    other.priority < pod.priority || is_predecessor
+}
+
 /// Orders pods by what their loss costs: by priority, then by age.
 fn importance(pod: &PodInfo) -> (i64, Reverse<&str>) {
     (pod.priority, Reverse(&pod.created))
@@ -110,23 +118,23 @@ impl<'a> VictimSearch<'a, '_> {
     }
 
     fn try_node(&mut self, node: &'a NodeInfo) -> Result<VictimSet<'a>, Vec<String>> {
-        let priority = self.pod.priority;
+        let pod = self.pod;
         if !self.filters.check(node).iter().all(FilterFailure::is_caused_by_pods) {
             return Err(vec!["Preemption is not helpful for scheduling".to_owned()]);
         }
-        if !node.has_pods_below(priority) {
+        let removable = node.pods.iter().filter(|other| yields_to(other, pod));
+        if removable.clone().next().is_none() {
             return Err(vec!["No preemption victims found for incoming pod".to_owned()]);
         }
-        let lower = node.pods.iter().filter(|other| other.priority < priority);
-        lower.clone().for_each(|other| self.filters.recount(other, node, -1));
-        let emptied = node.without_pods_below(priority);
+        removable.clone().for_each(|other| self.filters.recount(other, node, -1));
+        let emptied = node.without_pods(|other| yields_to(other, pod));
         let failures = self.filters.check(&emptied);
         if !failures.is_empty() {
-            lower.for_each(|other| self.filters.recount(other, node, 1));
+            removable.for_each(|other| self.filters.recount(other, node, 1));
             return Err(failures.iter().map(ToString::to_string).collect());
         }
         let (leaving, staying): (Vec<_>, _) =
-            lower.partition(|other| other.is_terminating || other.is_placeholder);
+            removable.partition(|other| other.is_terminating || other.is_placeholder);
         let pods = self.reprieve(node, emptied, staying);
         for other in leaving.into_iter().map(Arc::as_ref).chain(pods.iter().copied()) {
             self.filters.recount(other, node, 1);

@@ -105,6 +105,16 @@ fn a_nominated_pod_stays_with_its_node_and_takes_no_more_victims() {
 }
 
 #[test]
+fn a_replacement_waits_for_its_predecessor() {
+    let owned = |name| {
+        with(pod(name, 9, 5), &["metadata", "ownerReferences"], json!([{"uid": "rs", "controller": true}]))
+    };
+    let node = [terminating(owned("old")), pod("a", 1, 5)];
+    assert_eq!(plan(&[&node], &[owned("new")]), "new for n0");
+    assert_eq!(plan(&[&node], &[pod("p", 9, 5)]), "p for n0 -a");
+}
+
+#[test]
 fn two_pods_share_the_room_of_one_victim() {
     let pending = [pod("p", 5, 5), pod("q", 5, 5)];
     assert_eq!(plan(&[&[pod("a", 1, 10)], &[pod("b", 1, 10)]], &pending), "p for n0 -a, q for n0");

@@ -12,8 +12,7 @@ const VICTIM_FIX: &str = "Add a node, or give the pod a higher priorityClassName
 /// Explains a pending pod that waits for others to leave its nominated node.
 pub(crate) fn explain_nominated(facts: &ClusterFacts, pod: &Object, opening: &str) -> Option<Explanation> {
     let node = Some(pod.text(&["status", "nominatedNodeName"])).filter(|node| !node.is_empty())?;
-    let summary =
-        format!("{opening}it is nominated for node {node}, where pods of lower priority make room for it.");
+    let summary = format!("{opening}it is nominated for node {node}, where other pods make room for it.");
     let leaving: Vec<String> = facts
         .objects("Pod")
         .filter(|other| node_name(other) == Some(node) && other.is_terminating() && !is_terminal(other))
