@@ -11,6 +11,26 @@ use crate::field_ref::FieldRef;
 use crate::resource::Resource;
 
 const STANDARD_FINALIZERS: [&str; 3] = ["orphan", "foregroundDeletion", "kubernetes"];
+/// Only in these groups does Kubernetes require other finalizers to have the form `domain/name`. Many
+/// operators give their own kinds a finalizer such as `finalizer.example.com`.
+const STRICT_FINALIZER_GROUPS: [&str; 16] = [
+    "",
+    "apps",
+    "autoscaling",
+    "batch",
+    "certificates.k8s.io",
+    "discovery.k8s.io",
+    "events.k8s.io",
+    "flowcontrol.apiserver.k8s.io",
+    "internal.apiserver.k8s.io",
+    "lifecycle.k8s.io",
+    "networking.k8s.io",
+    "rbac.authorization.k8s.io",
+    "resource.k8s.io",
+    "scheduling.k8s.io",
+    "storage.k8s.io",
+    "storagemigration.k8s.io",
+];
 
 /// All violations of a new object. `metadata.name` is already set, even if it is generated.
 #[must_use]
@@ -19,7 +39,7 @@ pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
     let metadata = FieldRef::field(object, "metadata");
     validate_name(row, &metadata, &mut errors);
     validate_namespace(row, &metadata, &mut errors);
-    validate_mutable_fields(&metadata, &FieldRef::missing(), &mut errors);
+    validate_mutable_fields(row.group(), &metadata, &FieldRef::missing(), &mut errors);
     errors
 }
 
@@ -39,16 +59,22 @@ pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
     if old.is_terminating() {
         reject_new_finalizers(&new_meta, &old_meta, &mut errors);
     }
-    validate_mutable_fields(&new_meta, &old_meta, &mut errors);
+    let (group, _) = old.api_version().split_once('/').unwrap_or_default();
+    validate_mutable_fields(group, &new_meta, &old_meta, &mut errors);
     errors
 }
 
 /// Validates fields that can always be changed, except for values that `stored` also has.
-fn validate_mutable_fields(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_mutable_fields(
+    group: &str,
+    metadata: &FieldRef<'_>,
+    stored: &FieldRef<'_>,
+    errors: &mut Vec<FieldError>,
+) {
     validate_changed_labels(&metadata.key("labels"), &stored.key("labels"), errors);
     validate_changed_annotations(&metadata.key("annotations"), &stored.key("annotations"), errors);
     validate_owner_references(metadata, stored, errors);
-    validate_finalizers(metadata, stored, errors);
+    validate_finalizers(group, metadata, stored, errors);
 }
 
 /// Validates a map of labels, in any part of an object.
@@ -148,7 +174,12 @@ fn validate_owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, err
     }
 }
 
-fn validate_finalizers(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_finalizers(
+    group: &str,
+    metadata: &FieldRef<'_>,
+    stored: &FieldRef<'_>,
+    errors: &mut Vec<FieldError>,
+) {
     let stored = stored.items("finalizers");
     let is_stored = |text: &str| stored.iter().any(|other| other.text() == text);
     let finalizers = metadata.items("finalizers");
@@ -156,7 +187,10 @@ fn validate_finalizers(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &
         let text = finalizer.text();
         if let Err(why) = name::qualified(text) {
             errors.push(finalizer.invalid(&why));
-        } else if !text.contains('/') && !STANDARD_FINALIZERS.contains(&text) {
+        } else if STRICT_FINALIZER_GROUPS.contains(&group)
+            && !text.contains('/')
+            && !STANDARD_FINALIZERS.contains(&text)
+        {
             let why = "name is neither a standard finalizer name nor is it fully qualified";
             errors.push(finalizer.invalid(why));
         }
@@ -283,6 +317,17 @@ mod tests {
                 metadata.finalizers: Invalid value: ["mine","orphan","foregroundDeletion"]: finalizer orphan and foregroundDeletion cannot be both set
             "#]],
         );
+    }
+
+    #[test]
+    fn finalizers_need_a_slash_only_in_some_built_in_groups() {
+        let new = object(json!({"name": "a", "namespace": "a", "finalizers": ["finalizer.example.com"]}));
+        for (api_version, errors) in [("v1", 1), ("apps/v1", 1), ("policy/v1", 0), ("example.com/v1", 0)] {
+            let mut old = object(json!({"name": "a", "namespace": "a"}));
+            old.set(&["apiVersion"], api_version);
+            assert_eq!(validate_update(&new, &old).len(), errors, "{api_version}");
+        }
+        assert_eq!(validate(resource_table::resolve("leases").expect("a row"), &new), []);
     }
 
     #[test]
