@@ -4,53 +4,16 @@ use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_schema::field_path::FieldPath;
-use xebec_schema::field_path::PathSegment::{Field, Index, Key};
-use xebec_schema::schema_table::{self, Scalar, Shape};
+use xebec_schema::field_path::PathSegment::Field;
+use xebec_schema::{schema_table, strict_decoding};
 
 use crate::findings::{Findings, Violation};
 use crate::schema_node::text;
 
 /// Removes and returns the unknown fields of metadata, or finds one of a wrong type.
 pub(crate) fn decode_metadata(metadata: &mut Value) -> Result<Vec<FieldError>, FieldError> {
-    let (shape, mut unknown) = (Shape::Type("apimachinery.pkg.apis.meta.v1.ObjectMeta"), Vec::new());
-    decode(&shape, metadata, &FieldPath::ROOT, &mut unknown).map(|()| unknown)
-}
-
-fn decode(
-    shape: &Shape,
-    value: &mut Value,
-    path: &FieldPath<'_>,
-    unknown: &mut Vec<FieldError>,
-) -> Result<(), FieldError> {
-    match (shape, value) {
-        (_, Value::Null)
-        | (Shape::Type(schema_table::FIELDS_V1), _)
-        | (Shape::Type(schema_table::TIME) | Shape::Scalar(Scalar::String), Value::String(_))
-        | (Shape::Scalar(Scalar::Bool), Value::Bool(_))
-        | (Shape::Scalar(Scalar::Int64), Value::Number(_)) => Ok(()),
-        (Shape::List(shape), Value::Array(items)) => items
-            .iter_mut()
-            .enumerate()
-            .try_for_each(|(index, item)| decode(shape, item, &path.child(Index(index)), unknown)),
-        (Shape::Map(shape), Value::Object(entries)) => {
-            entries.iter_mut().try_for_each(|(key, item)| decode(shape, item, &path.child(Key(key)), unknown))
-        }
-        (Shape::Type(name), Value::Object(fields)) if *name != schema_table::TIME => {
-            let schema = schema_table::get(name).expect("the table has the types of metadata");
-            for (name, value) in fields.iter_mut() {
-                let path = path.child(Field(name));
-                match schema.field(name) {
-                    Some(field) => decode(&field.shape, value, &path, unknown)?,
-                    None => unknown.push(FieldError::invalid(path.to_text(), "unknown field")),
-                }
-            }
-            fields.retain(|name, value| !value.is_null() && schema.field(name).is_some());
-            Ok(())
-        }
-        _ => {
-            Err(FieldError::invalid(path.to_text(), "must have the type that it has in an object's metadata"))
-        }
-    }
+    let schema = schema_table::get(schema_table::OBJECT_META).expect("the table has ObjectMeta");
+    strict_decoding::decode(schema, metadata, true)
 }
 
 pub(crate) fn validate(resource: &Value, path: &FieldPath<'_>, findings: &mut Findings) {

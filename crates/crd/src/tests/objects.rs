@@ -40,9 +40,11 @@ fn embedded_resources_have_a_type_and_metadata() {
     .assert_eq(&lines(schema.validate(&object, None)));
     let object = yaml("pod: {apiVersion: v1, kind: Pod, metadata: {labels: 1}}");
     expect![[r#"
-        pod.metadata.labels: Invalid value: must have the type that it has in an object's metadata
+        pod.metadata.labels: Invalid value: invalid type: integer `1`, expected a map
     "#]]
     .assert_eq(&lines(schema.validate(&object, None)));
+    let object = yaml("pod: {apiVersion: v1, kind: Pod, metadata: {creationTimestamp: today}}");
+    assert_eq!(schema.validate(&object, None)[0].field, "pod.metadata.creationTimestamp");
 }
 
 #[test]
