@@ -1,11 +1,14 @@
 //! Evaluates the macros that bind variables: `all`, `map`, `optMap` and the others.
 
+use std::ops::Range;
+
 use super::{Evaluator, decide};
 use crate::cost::CostBudget;
 use crate::error::{EvalError, EvalResult};
 use crate::syntax::{Comprehension, Expr, MacroKind};
 use crate::value::Value;
 use crate::value::comparison::sort_by_key;
+use crate::value::list::ListValue;
 use crate::value::map::{MapEntry, MapValue};
 
 /// The values of a macro's first and second variable in one iteration.
@@ -13,13 +16,26 @@ type Iteration<'a> = (Value<'a>, Value<'a>);
 
 impl<'e, 'a> Evaluator<'e, 'a> {
     pub(super) fn run_macro(&mut self, parts: &'e Comprehension) -> EvalResult<Value<'a>> {
-        let iterations = list_iterations(parts, &self.evaluate(&parts.range)?, self.budget)?;
+        let mut iterations = MacroRange::new(parts, self.evaluate(&parts.range)?, self.budget)?;
         if matches!(parts.kind, MacroKind::All | MacroKind::Exists) {
-            let terms = iterations.iter().map(|iteration| self.evaluate_with(parts, iteration, &parts.body));
+            let terms = std::iter::from_fn(|| {
+                Some(match &iterations.advance(self.budget)? {
+                    Ok(iteration) => self.evaluate_with(parts, iteration, &parts.body),
+                    Err(error) => Err(error.clone()),
+                })
+            });
             return decide(parts.kind == MacroKind::Exists, terms);
         }
+        self.transform(parts, &mut iterations)
+    }
+
+    fn transform(
+        &mut self,
+        parts: &'e Comprehension,
+        iterations: &mut MacroRange<'a>,
+    ) -> EvalResult<Value<'a>> {
         let mut results = Vec::new();
-        for iteration in iterations {
+        while let Some(iteration) = iterations.advance(self.budget).transpose()? {
             if self.passes_filter(parts, &iteration)? {
                 let result = self.evaluate_with(parts, &iteration, &parts.body)?;
                 results.push((iteration.0, result));
@@ -49,22 +65,35 @@ impl<'e, 'a> Evaluator<'e, 'a> {
     }
 }
 
-fn list_iterations<'a>(
-    parts: &Comprehension,
-    range: &Value<'a>,
-    budget: &mut CostBudget,
-) -> EvalResult<Vec<Iteration<'a>>> {
-    let alone = |item| (item, Value::Null);
-    match (parts.kind, range) {
-        (MacroKind::OptMap | MacroKind::OptFlatMap, _) => {
-            Ok(range.to_option()?.into_iter().map(alone).collect())
+/// The iterations that remain. A list is read item by item, so a macro that ends early pays no more.
+enum MacroRange<'a> {
+    Items { list: ListValue<'a>, indexes: Range<usize>, binds_index: bool },
+    Entries(std::vec::IntoIter<Iteration<'a>>),
+}
+
+impl<'a> MacroRange<'a> {
+    fn new(parts: &Comprehension, range: Value<'a>, budget: &mut CostBudget) -> EvalResult<Self> {
+        let entries = match (parts.kind, range) {
+            (MacroKind::OptMap | MacroKind::OptFlatMap, optional) => {
+                Vec::from_iter(optional.to_option()?.map(|item| (item, Value::Null)))
+            }
+            (_, Value::List(list)) => {
+                return Ok(Self::Items { indexes: 0..list.len(), list, binds_index: parts.names.len() > 1 });
+            }
+            (_, Value::Map(map)) => map.entries(budget)?,
+            _ => return Err(EvalError::no_overload()),
+        };
+        Ok(Self::Entries(entries.into_iter()))
+    }
+
+    fn advance(&mut self, budget: &mut CostBudget) -> Option<EvalResult<Iteration<'a>>> {
+        match self {
+            Self::Items { list, indexes, binds_index } => indexes.next().map(|index| {
+                let item = list.item(index, budget)?;
+                Ok(if *binds_index { (Value::Int(index as i64), item) } else { (item, Value::Null) })
+            }),
+            Self::Entries(entries) => entries.next().map(Ok),
         }
-        (_, Value::List(list)) if parts.names.len() == 1 => {
-            Ok(list.items(budget)?.into_iter().map(alone).collect())
-        }
-        (_, Value::List(list)) => Ok((0..).map(Value::Int).zip(list.items(budget)?).collect()),
-        (_, Value::Map(map)) => map.entries(budget),
-        _ => Err(EvalError::no_overload()),
     }
 }
 

@@ -27,6 +27,12 @@ fn costly_expressions_are_stopped() {
 }
 
 #[test]
+fn a_macro_pays_only_for_the_items_that_it_reads() {
+    let source = "[lists.range(2000)].all(items, items.all(x, items.exists(y, y <= x)))";
+    assert_eq!(evaluate(source), Ok(json!(true)));
+}
+
+#[test]
 fn a_panic_of_the_library_ends_the_expression() {
     assert_fails(evaluate("'%.70000f'.format([1.0]) == '' || true"), "operation cancelled");
 }
