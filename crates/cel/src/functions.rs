@@ -2,6 +2,7 @@
 
 pub(crate) mod authorizer;
 pub(crate) mod conversions;
+mod corrections;
 pub(crate) mod library;
 mod lists;
 mod operators;
@@ -31,6 +32,7 @@ pub(crate) fn call<'a>(
         conversions::call,
         time::call,
         urls::call,
+        corrections::call,
     ];
     for family in families {
         if let Some(result) = family(&call.name, args, budget)? {

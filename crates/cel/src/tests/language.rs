@@ -62,6 +62,19 @@ fn libraries() {
 }
 
 #[test]
+fn versions_networks_and_formats_get_the_verdicts_of_kubernetes() {
+    assert_each_line_holds(
+        "semver('1.2.3+a') == semver('1.2.3+b') && !semver('v1.2.3+a', true).isGreaterThan(semver('1.2.3'))
+        isCIDR('0.0.0.0/0') && isCIDR('fd00:0001::/32') && !isCIDR('010.0.0.0/8') && !isCIDR('10.0.0.0/08')
+        !format.dns1123Subdomain().validate(object.text.substring(0, 70)).hasValue()
+        format.dns1123Subdomain().validate('A').hasValue() && format.dns1123Label().validate('a.b').hasValue()
+        !format.uri().validate('/a').hasValue() && format.uri().validate('a').hasValue()",
+    );
+    assert_fails(evaluate("semver('1.2.3+!').major()"), "semver");
+    assert_fails(evaluate("cidr('10.0.0.0/8').containsCIDR('010.0.0.0/8')"), "parse error");
+}
+
+#[test]
 fn errors_say_what_is_wrong() {
     for (source, expected) in [
         ("object = 1", "1:8: Syntax error: token recognition error at: '='"),
