@@ -37,6 +37,7 @@ mod streams;
 mod table_response;
 mod version;
 mod watch;
+mod websocket_token;
 
 use std::sync::Arc;
 

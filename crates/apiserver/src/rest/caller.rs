@@ -17,7 +17,7 @@ use xebec_api::error::ApiError;
 use super::options::MAX_MANAGER_BYTES;
 use super::query::Query;
 use super::request_info::RequestInfo;
-use super::{Reply, RestApi};
+use super::{Reply, RestApi, websocket_token};
 use crate::audit::AuditTrail;
 use crate::authentication::request_identity;
 use crate::{AccessRequest, RequestContext};
@@ -28,7 +28,8 @@ const PUBLIC: [&str; 4] = ["/healthz", "/livez", "/readyz", "/version"];
 /// Authenticates a request and adds its [`RequestContext`] to the extensions.
 pub(super) async fn admit(State(api): State<Arc<RestApi>>, request: Request, next: Next) -> Response {
     let reply = Reply::for_request(&request);
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
+    websocket_token::move_to_authorization(&mut parts.headers);
     let (uri, audit) = (parts.uri.clone(), AuditTrail::begin(api.server.settings(), &parts));
     let info = RequestInfo::parse(&parts.method, &uri);
     let attributes = info.attributes();

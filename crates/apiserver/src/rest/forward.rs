@@ -6,12 +6,13 @@
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use http::header::{CONNECTION, COOKIE, HOST, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
+use http::header::{CONNECTION, COOKIE, HOST, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use xebec_api::error::{ApiError, Reason};
 
+use super::websocket_token;
 use crate::ApiServer;
 use crate::outbound::{ConnectionPool, Destination};
 
@@ -29,8 +30,6 @@ const HOP_BY_HOP: [&str; 9] = [
 ];
 /// How the names of headers with credentials or an identity begin.
 const IDENTITY_PREFIXES: [&str; 3] = ["authorization", "impersonate-", "x-remote-"];
-/// Browsers cannot set headers on a WebSocket, so they send their token as a subprotocol.
-const TOKEN_PROTOCOL_PREFIX: &str = "base64url.bearer.authorization.k8s.io.";
 
 /// A request that is safe to pass on.
 pub(super) struct ForwardedRequest {
@@ -148,10 +147,7 @@ fn remove_identity(headers: &mut HeaderMap) {
     for name in headers.keys().filter(is_identity).cloned().collect::<Vec<_>>() {
         headers.remove(name);
     }
-    let protocols = header_tokens(headers, SEC_WEBSOCKET_PROTOCOL.as_str());
-    let protocols =
-        protocols.filter(|it| !it.starts_with(TOKEN_PROTOCOL_PREFIX)).collect::<Vec<_>>().join(", ");
-    replace(headers, SEC_WEBSOCKET_PROTOCOL, protocols.as_bytes());
+    websocket_token::take(headers);
 }
 
 /// Copies until either side closes, so that a server cannot hold the connection of a caller who left.
