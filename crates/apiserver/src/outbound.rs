@@ -27,6 +27,7 @@ pub(crate) use destination::Destination;
 pub(crate) use service_endpoints::{EndpointError, ServiceReference};
 pub(crate) use webhook_client::WebhookClient;
 
+use crate::ApiServer;
 use crate::store::codec;
 
 /// The maximum size of an answer that a master reads into memory.
@@ -72,6 +73,11 @@ pub(crate) async fn read_answer(response: Response<Incoming>) -> Result<Bytes, O
     }
     let quote = String::from_utf8_lossy(&body[..body.len().min(MAX_QUOTED_BYTES)]);
     Err(OutboundError(format!("the server answered {status}: {:?}", quote.trim())))
+}
+
+/// Services and tunnels need the server, which a task that outlives its request does not have.
+fn require_cluster(server: Option<&ApiServer>) -> Result<&ApiServer, OutboundError> {
+    server.ok_or_else(|| OutboundError::new("this call cannot reach a Service: use a URL"))
 }
 
 fn stored_object(state: &State, resource: &str, namespace: &str, name: &str) -> Option<Object> {

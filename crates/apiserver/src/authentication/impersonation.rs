@@ -11,8 +11,8 @@ use crate::{AUTHENTICATED_GROUP, AccessRequest, ApiServer, RequestContext, User}
 
 const EXTRA_PREFIX: &str = "impersonate-extra-";
 const AUTHENTICATION_API: &str = "authentication.k8s.io";
-const ANONYMOUS_USER: &str = "system:anonymous";
-const UNAUTHENTICATED_GROUP: &str = "system:unauthenticated";
+pub(super) const ANONYMOUS_USER: &str = "system:anonymous";
+pub(super) const UNAUTHENTICATED_GROUP: &str = "system:unauthenticated";
 /// The maximum number of impersonation headers in a request.
 const MAX_HEADERS: usize = 512;
 

@@ -14,6 +14,7 @@ use xebec_api::error::ApiError;
 
 pub use self::oidc::{OidcConfig, OidcProvider};
 pub use self::token_webhook::{TokenWebhook, TokenWebhookConfig};
+use super::impersonation::{ANONYMOUS_USER, UNAUTHENTICATED_GROUP};
 use super::{claimed_issuer, secret_token, service_account, unauthorized};
 use crate::settings::read_configured_file;
 use crate::{AUTHENTICATED_GROUP, ApiServer, NODES_GROUP, User};
@@ -46,7 +47,8 @@ fn complete_user(mut user: User) -> Result<User, String> {
     if user.is_in(NODES_GROUP) {
         return Err(format!("members of {NODES_GROUP} must log in with a certificate"));
     }
-    if !user.is_in(AUTHENTICATED_GROUP) {
+    let is_anonymous = user.name == ANONYMOUS_USER || user.is_in(UNAUTHENTICATED_GROUP);
+    if !is_anonymous && !user.is_in(AUTHENTICATED_GROUP) {
         user.groups.push(AUTHENTICATED_GROUP.to_owned());
     }
     Ok(user)

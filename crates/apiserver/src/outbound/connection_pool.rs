@@ -67,6 +67,16 @@ impl ConnectionPool {
         &self,
         server: &ApiServer,
         destination: Destination,
+        request: Request<Body>,
+    ) -> Result<Response<Incoming>, OutboundError> {
+        self.exchange(Some(server), destination, request).await
+    }
+
+    /// Like [`ConnectionPool::send`]. A direct destination needs no server.
+    pub(super) async fn exchange(
+        &self,
+        server: Option<&ApiServer>,
+        destination: Destination,
         mut request: Request<Body>,
     ) -> Result<Response<Incoming>, OutboundError> {
         loop {
@@ -89,7 +99,7 @@ impl ConnectionPool {
 
     async fn connect(
         &self,
-        server: &ApiServer,
+        server: Option<&ApiServer>,
         destination: &Destination,
     ) -> Result<SendRequest<Body>, OutboundError> {
         let permit = self.permits.clone().try_acquire_owned();

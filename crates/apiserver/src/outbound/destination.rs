@@ -62,12 +62,17 @@ impl Destination {
         host.parse().map_or_else(|_| format!("{host}:{port}"), |ip| SocketAddr::new(ip, port).to_string())
     }
 
-    pub(super) async fn connect(&self, server: &ApiServer) -> Result<Box<dyn ByteStream>, OutboundError> {
+    pub(super) async fn connect(
+        &self,
+        server: Option<&ApiServer>,
+    ) -> Result<Box<dyn ByteStream>, OutboundError> {
         let connected = match self {
             Self::Direct { host, port } => {
                 connect_directly(host, *port).await.map_err(OutboundError::from_cause)
             }
-            Self::Tunneled { node, start } => connect_through(server, node, start.clone()).await,
+            Self::Tunneled { node, start } => {
+                connect_through(super::require_cluster(server)?, node, start.clone()).await
+            }
         };
         connected.map_err(|error| OutboundError(format!("dial tcp {}: {error}", self.authority())))
     }

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{
     ClientCredentials, ConnectionPool, DEADLINE_EXCEEDED, Destination, OutboundError, ServerTrust,
-    ServiceReference, read_answer,
+    ServiceReference, read_answer, require_cluster,
 };
 use crate::ApiServer;
 
@@ -77,14 +77,14 @@ impl WebhookClient {
         let separator = if endpoint.path.contains('?') { '&' } else { '?' };
         let path = format!("{}{separator}timeout={}s", endpoint.path, timeout.as_millis().div_ceil(1000));
         let request = Request::post(&path).header(CONTENT_TYPE, JSON);
-        let answer = endpoint.call(server, request, body.into(), timeout).await;
+        let answer = endpoint.call(Some(server), request, body.into(), timeout).await;
         answer.map_err(|error| endpoint.failure("Post", &path, &error))
     }
 
-    /// Gets the body of a successful answer.
-    pub(crate) async fn get(&self, server: &ApiServer, timeout: Duration) -> Result<Bytes, OutboundError> {
+    /// Gets the body of a successful answer from a URL.
+    pub(crate) async fn get(&self, timeout: Duration) -> Result<Bytes, OutboundError> {
         let endpoint = self.0.clone()?;
-        let answer = endpoint.call(server, Request::get(&endpoint.path), Body::empty(), timeout).await;
+        let answer = endpoint.call(None, Request::get(&endpoint.path), Body::empty(), timeout).await;
         answer.map_err(|error| endpoint.failure("Get", &endpoint.path, &error))
     }
 }
@@ -129,7 +129,7 @@ impl WebhookEndpoint {
     /// The box keeps this state out of the future of every write that calls no webhook.
     fn call<'a>(
         &'a self,
-        server: &'a ApiServer,
+        server: Option<&'a ApiServer>,
         mut request: request::Builder,
         body: Body,
         timeout: Duration,
@@ -143,18 +143,18 @@ impl WebhookEndpoint {
         }
         let exchange = async move {
             let request = request.body(body).map_err(OutboundError::from_cause)?;
-            read_answer(self.pool.send(server, self.destination(server)?, request).await?).await
+            read_answer(self.pool.exchange(server, self.destination(server)?, request).await?).await
         };
         let answer = tokio::time::timeout(timeout, exchange);
         answer.map(|answer| answer.unwrap_or_else(|_| Err(OutboundError::new(DEADLINE_EXCEEDED)))).boxed()
     }
 
-    fn destination(&self, server: &ApiServer) -> Result<Destination, OutboundError> {
+    fn destination(&self, server: Option<&ApiServer>) -> Result<Destination, OutboundError> {
         match &self.location {
             WebhookLocation::Url(destination) => Ok(destination.clone()),
-            WebhookLocation::Service(service) => {
-                service.resolve(&server.state(), rand::random()).map_err(OutboundError::from_cause)
-            }
+            WebhookLocation::Service(service) => service
+                .resolve(&require_cluster(server)?.state(), rand::random())
+                .map_err(OutboundError::from_cause),
         }
     }
 

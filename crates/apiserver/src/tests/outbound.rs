@@ -69,12 +69,11 @@ async fn calls_to_a_service_share_a_connection_while_the_pod_is_ready() {
 
 #[tokio::test]
 async fn credentials_reach_the_server() {
-    let (api, (server, credentials)) =
-        (api().await, TlsServer::start_mutual(Router::new().fallback(echo)).await);
+    let (server, credentials) = TlsServer::start_mutual(Router::new().fallback(echo)).await;
     let get = async |credentials: ClientCredentials| {
         let client =
             WebhookClient::from_url(&server.url("/keys?a=b"), server.ca_pem().as_bytes(), &credentials);
-        client.expect("a valid URL").get(&api.0, TIMEOUT).await
+        client.expect("a valid URL").get(TIMEOUT).await
     };
     let answer = get(ClientCredentials { token: "t".into(), ..credentials }).await;
     assert_eq!(answer.expect("admitted"), "GET /keys?a=b [] authorization=\"Bearer t\"");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use jsonwebtoken::Validation;
@@ -27,7 +28,7 @@ pub struct OidcConfig {
     pub ca_file: Option<PathBuf>,
     /// The claim with the user's name; `sub` by default.
     pub username_claim: Option<String>,
-    /// The prefix of user names; by default `ISSUER#`, except for the claim `email`.
+    /// The prefix of user names, or `-` for none. If empty, `ISSUER#`, except for the claim `email`.
     pub username_prefix: Option<String>,
     /// The claim with the user's groups.
     pub groups_claim: Option<String>,
@@ -42,7 +43,7 @@ pub struct OidcConfig {
 /// An OpenID provider. It is first contacted when one of its tokens arrives.
 pub struct OidcProvider {
     config: OidcConfig,
-    keys: ProviderKeys,
+    keys: Arc<ProviderKeys>,
 }
 
 impl OidcProvider {
@@ -55,7 +56,7 @@ impl OidcProvider {
             return Err("oidc.client_id: set it to the client ID that the provider gave this cluster".into());
         }
         let ca_pem = read_optional_file("oidc.ca_file", config.ca_file.as_ref())?;
-        let keys = ProviderKeys::new(&config.issuer_url, ca_pem);
+        let keys = ProviderKeys::new(&config.issuer_url, ca_pem).map(Arc::new);
         Ok(Self {
             config: config.clone(),
             keys: keys.map_err(|why| format!("oidc.issuer_url or oidc.ca_file: {why}"))?,
@@ -76,7 +77,7 @@ impl OidcProvider {
         // Expiry is checked below, with the injected clock.
         validation.validate_exp = false;
         let mut refusal = "the provider has no such key, or cannot be reached".to_owned();
-        for key in self.keys.find(server, header.kid.as_deref()).await {
+        for key in self.keys.find(&server.settings().clock, header.kid.as_deref()).await {
             match jsonwebtoken::decode::<Value>(token, &key, &validation) {
                 Ok(verified) => return self.config.user(&verified.claims, server.settings().clock.now()),
                 Err(error) => refusal = format!("it is not valid: {error}"),
@@ -109,10 +110,10 @@ impl OidcConfig {
         if claim == "email" && claims.get("email_verified").is_some_and(|verified| verified != true) {
             return Err("its email address is not verified".into());
         }
-        Ok(match (self.username_prefix.as_deref(), claim) {
-            (Some("-"), _) | (None, "email") => name.to_owned(),
-            (Some(prefix), _) => format!("{prefix}{name}"),
-            (None, _) => format!("{}#{name}", self.issuer_url),
+        Ok(match (self.username_prefix.as_deref().unwrap_or_default(), claim) {
+            ("-", _) | ("", "email") => name.to_owned(),
+            ("", _) => format!("{}#{name}", self.issuer_url),
+            (prefix, _) => format!("{prefix}{name}"),
         })
     }
 

@@ -10,11 +10,11 @@ use jsonwebtoken::DecodingKey;
 use jsonwebtoken::jwk::Jwk;
 use serde::Deserialize as _;
 use serde_json::Value;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::CALL_TIMEOUT;
-use crate::ApiServer;
 use crate::authentication::service_account::DISCOVERY_PATH;
+use crate::clock::Clock;
 use crate::outbound::{ClientCredentials, WebhookClient};
 
 const MIN_FETCH_DISTANCE_SECONDS: u64 = 10;
@@ -28,7 +28,7 @@ pub(super) struct ProviderKeys {
     ca_pem: String,
     discovery: WebhookClient,
     cached: ArcSwap<KeySet>,
-    fetching: Mutex<()>,
+    fetching: Arc<Mutex<()>>,
 }
 
 #[derive(Default)]
@@ -53,41 +53,42 @@ impl ProviderKeys {
             ca_pem,
             discovery,
             cached: ArcSwap::default(),
-            fetching: Mutex::default(),
+            fetching: Arc::default(),
         })
     }
 
     /// The keys with this ID, or all keys for a token that names none.
-    pub(super) async fn find(&self, server: &ApiServer, id: Option<&str>) -> Vec<DecodingKey> {
-        let now = || server.settings().clock.now().as_second();
-        let age = || now().abs_diff(self.cached.load().fetched_at);
+    pub(super) async fn find(self: &Arc<Self>, clock: &Arc<dyn Clock>, id: Option<&str>) -> Vec<DecodingKey> {
+        let age = || clock.now().as_second().abs_diff(self.cached.load().fetched_at);
         let known = self.cached.load().select(id);
         // A known key never waits for the fetch of another request.
         if !known.is_empty() && (age() < MAX_AGE_SECONDS || self.fetching.try_lock().is_err()) {
             return known;
         }
-        let _fetching = self.fetching.lock().await;
+        let fetching = self.fetching.clone().lock_owned().await;
         if age() >= MIN_FETCH_DISTANCE_SECONDS {
-            let keys = self.fetch(server).await.unwrap_or_else(|error| {
-                tracing::warn!(
-                    issuer = self.issuer,
-                    error,
-                    "failed to fetch the keys of the OpenID provider"
-                );
-                self.cached.load().keys.clone()
-            });
-            self.cached.store(Arc::new(KeySet { fetched_at: now(), keys }));
+            // The task outlives a client that gives up; otherwise the next request would start over. It
+            // ends with the timeouts of its calls, and logs their failure.
+            let _ = tokio::spawn(self.clone().refresh(clock.clone(), fetching)).await;
         }
         self.cached.load().select(id)
     }
 
-    async fn fetch(&self, server: &ApiServer) -> Result<Vec<(Option<String>, DecodingKey)>, String> {
-        let configuration = get_json(server, &self.discovery).await?;
+    async fn refresh(self: Arc<Self>, clock: Arc<dyn Clock>, _fetching: OwnedMutexGuard<()>) {
+        let keys = self.fetch().await.unwrap_or_else(|error| {
+            tracing::warn!(issuer = self.issuer, error, "failed to fetch the keys of the OpenID provider");
+            self.cached.load().keys.clone()
+        });
+        self.cached.store(Arc::new(KeySet { fetched_at: clock.now().as_second(), keys }));
+    }
+
+    async fn fetch(&self) -> Result<Vec<(Option<String>, DecodingKey)>, String> {
+        let configuration = get_json(&self.discovery).await?;
         if configuration["issuer"] != self.issuer {
             return Err(format!("it calls itself {}: set oidc.issuer_url to that", configuration["issuer"]));
         }
         let url = configuration["jwks_uri"].as_str().ok_or("its configuration has no jwks_uri")?;
-        let key_set = get_json(server, &client(url, &self.ca_pem)?).await?;
+        let key_set = get_json(&client(url, &self.ca_pem)?).await?;
         let keys = key_set["keys"].as_array().ok_or("its key set has no keys")?;
         Ok(keys.iter().filter_map(parse_key).take(MAX_KEYS).collect())
     }
@@ -104,7 +105,7 @@ fn client(url: &str, ca_pem: &str) -> Result<WebhookClient, String> {
         .map_err(|error| error.to_string())
 }
 
-async fn get_json(server: &ApiServer, client: &WebhookClient) -> Result<Value, String> {
-    let body = client.get(server, CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
+async fn get_json(client: &WebhookClient) -> Result<Value, String> {
+    let body = client.get(CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
     serde_json::from_slice(&body).map_err(|error| format!("its answer is not JSON: {error}"))
 }

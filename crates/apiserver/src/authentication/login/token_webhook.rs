@@ -1,6 +1,6 @@
 //! Asks a webhook for the user of a token, with a TokenReview.
 //!
-//! Answers are cached by the hash of the token. A failed call is not.
+//! Answers are cached by the hash of the token. A failed call is not, nor a refusal with an error.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -21,6 +21,8 @@ const DEFAULT_CACHE_SECONDS: u64 = 120;
 const MAX_CACHED_TOKENS: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
 /// Unauthenticated clients cause these calls, so their number is bounded.
 const MAX_CONCURRENT_CALLS: usize = 64;
+/// How much of the webhook's own error the log quotes.
+const MAX_ERROR_CHARS: usize = 256;
 
 /// The table `token_webhook` of a master's configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -108,7 +110,12 @@ impl TokenWebhook {
         let answer = self.client.post(server, review.to_string().into(), CALL_TIMEOUT).await;
         let answer = serde_json::from_slice::<Value>(&answer.map_err(|error| error.to_string())?);
         let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
-        Ok(reviewed_user(&answer["status"], &audience))
+        match (reviewed_user(&answer["status"], &audience), answer["status"]["error"].as_str()) {
+            (None, Some(error)) if !error.is_empty() => {
+                Err(format!("it answered: {error:.MAX_ERROR_CHARS$}"))
+            }
+            (user, _) => Ok(user),
+        }
     }
 
     fn answers(&self) -> MutexGuard<'_, LruCache<String, CachedAnswer>> {

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
+use axum::extract::Request;
+use axum::middleware::map_request;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::HeaderMap;
@@ -11,6 +13,7 @@ use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
+use tokio::sync::watch;
 
 use super::{RestFixture, TestRequest};
 use crate::ApiServerSettings;
@@ -79,21 +82,20 @@ async fn impersonation_carries_uid_and_extra() {
 }
 
 /// A provider that publishes these keys, and by mistake a symmetric one.
-async fn start_provider(keys: Arc<ArcSwap<TokenKeys>>) -> TlsServer {
+fn provider_routes(keys: Arc<ArcSwap<TokenKeys>>) -> Router {
     let configuration = |headers: HeaderMap| async move {
         let issuer = format!("https://{}", headers["host"].to_str().expect("ASCII"));
         Json(json!({"issuer": issuer, "jwks_uri": format!("{issuer}/keys")}))
     };
     let key_set =
         move || async move { Json(json!({"keys": [keys.load().public_jwk(), {"kty": "oct", "k": "YWJj"}]})) };
-    TlsServer::start(Router::new().route(DISCOVERY_PATH, get(configuration)).route("/keys", get(key_set)))
-        .await
+    Router::new().route(DISCOVERY_PATH, get(configuration)).route("/keys", get(key_set))
 }
 
 #[tokio::test]
 async fn id_tokens_log_in_across_a_key_rotation() {
     let (keys, clock) = (Arc::new(ArcSwap::from_pointee(new_keys())), Arc::new(FixedClock::default()));
-    let provider = start_provider(keys.clone()).await;
+    let provider = TlsServer::start(provider_routes(keys.clone())).await;
     let ca = ca_file(&provider);
     let config = json!({"issuer_url": provider.url(""), "client_id": "xebec", "ca_file": ca.path(),
         "username_claim": "email", "groups_claim": "teams", "required_claims": {"hd": "a.io"}});
@@ -133,22 +135,84 @@ async fn id_tokens_log_in_across_a_key_rotation() {
 }
 
 #[tokio::test]
-async fn webhook_reviews_each_foreign_token_once() {
-    let (calls, clock) = (Arc::new(AtomicUsize::new(0)), Arc::new(FixedClock::default()));
-    let counter = calls.clone();
-    let review = move |Json(review): Json<Value>| async move {
-        counter.fetch_add(1, Ordering::Relaxed);
-        Json(
-            json!({"status": {"authenticated": review["spec"]["token"] == "good", "user": {"username": "joe"}}}),
-        )
-    };
+async fn a_fetch_of_keys_outlives_the_client_that_gave_up() {
+    let keys = Arc::new(ArcSwap::from_pointee(new_keys()));
+    let ((counter, mut calls), (gate, is_open)) = (watch::channel(0), watch::channel(false));
+    let hold = map_request(move |request: Request| {
+        counter.send_modify(|calls| *calls += 1);
+        let mut is_open = is_open.clone();
+        async move {
+            is_open.wait_for(|is_open| *is_open).await.expect("the test runs");
+            request
+        }
+    });
+    let provider = TlsServer::start(provider_routes(keys.clone()).layer(hold)).await;
+    let (ca, issuer) = (ca_file(&provider), provider.url(""));
+    let config = json!({"issuer_url": issuer, "client_id": "a", "ca_file": ca.path(), "username_prefix": ""});
+    let oidc = Some(OidcProvider::new(&serde_json::from_value(config).expect("valid")).expect("valid"));
+    let rest = RestFixture::with_settings(ApiServerSettings { oidc, ..Default::default() }).await;
+    let claims = json!({"iss": issuer, "aud": "a", "exp": 4_000_000_000_u64, "sub": "admin"});
+    let token = keys.load().encode(&claims).expect("signed");
+    tokio::select! {
+        answer = log_in(&rest, &token) => panic!("answered without keys: {answer}"),
+        _ = calls.changed() => {}
+    }
+    gate.send_replace(true);
+    let user = log_in(&rest, &token).await;
+    assert!(user.contains(&format!("{issuer}#admin")), "an empty prefix is the default one: {user}");
+    assert_eq!(*calls.borrow(), 2, "the configuration and the keys, once each");
+}
+
+/// A server whose webhook computes the status of each review from the token.
+async fn with_webhook(
+    clock: Arc<FixedClock>,
+    status: impl Fn(&Value) -> Value + Clone + Send + Sync + 'static,
+) -> (RestFixture, TlsServer) {
+    let review =
+        |Json(review): Json<Value>| async move { Json(json!({"status": status(&review["spec"]["token"])})) };
     let webhook = TlsServer::start(Router::new().route("/", post(review))).await;
     let ca = ca_file(&webhook);
     let config =
         TokenWebhookConfig { url: webhook.url("/"), ca_file: Some(ca.path().into()), ..Default::default() };
     let token_webhook = Some(TokenWebhook::new(&config).expect("valid"));
-    let settings = ApiServerSettings { token_webhook, clock: clock.clone(), ..Default::default() };
-    let rest = RestFixture::with_settings(settings).await;
+    let settings = ApiServerSettings { token_webhook, clock, ..Default::default() };
+    (RestFixture::with_settings(settings).await, webhook)
+}
+
+fn accept_as_name(token: &Value) -> Value {
+    json!({"authenticated": true, "user": {"username": token}})
+}
+
+#[tokio::test]
+async fn an_error_of_the_webhook_is_not_cached() {
+    let calls = Arc::new(AtomicUsize::new(0));
+    let status = move |token: &Value| match calls.fetch_add(1, Ordering::Relaxed) {
+        0 => json!({"error": "the directory is down"}),
+        _ => accept_as_name(token),
+    };
+    let (rest, _webhook) = with_webhook(Arc::default(), status).await;
+    assert!(log_in(&rest, "joe").await.starts_with("401"));
+    assert!(log_in(&rest, "joe").await.contains(r#""username":"joe""#));
+}
+
+#[tokio::test]
+async fn an_anonymous_user_lacks_the_rights_of_authenticated_ones() {
+    let (rest, _webhook) = with_webhook(Arc::default(), accept_as_name).await;
+    let review = json!({"spec": {"token": "system:anonymous"}});
+    let reviewed = rest.send("POST", "/apis/authentication.k8s.io/v1/tokenreviews", &review).await.json();
+    let user = &reviewed["status"]["user"];
+    assert_eq!((&user["username"], user["groups"].get(0)), (&json!("system:anonymous"), None));
+}
+
+#[tokio::test]
+async fn webhook_reviews_each_foreign_token_once() {
+    let (calls, clock) = (Arc::new(AtomicUsize::new(0)), Arc::new(FixedClock::default()));
+    let counter = calls.clone();
+    let status = move |token: &Value| {
+        counter.fetch_add(1, Ordering::Relaxed);
+        json!({"authenticated": token == "good", "user": {"username": "joe"}})
+    };
+    let (rest, _webhook) = with_webhook(clock.clone(), status).await;
     let own =
         new_keys().encode(&json!({"iss": "https://kubernetes.default.svc.cluster.local"})).expect("signed");
     for expected_calls in [2, 2, 4] {
@@ -161,4 +225,15 @@ async fn webhook_reviews_each_foreign_token_once() {
     let reviews = "/apis/authentication.k8s.io/v1/tokenreviews";
     let reviewed = rest.send("POST", reviews, &json!({"spec": {"token": "good"}})).await.json();
     assert_eq!(reviewed["status"]["user"]["username"], "joe");
+}
+
+#[tokio::test]
+async fn browsers_send_their_token_as_a_websocket_protocol() {
+    let (rest, _webhook) = with_webhook(Arc::default(), accept_as_name).await;
+    let call = |encoded: &str| {
+        let protocols = format!("v4.channel.k8s.io, base64url.bearer.authorization.k8s.io.{encoded}");
+        rest.call(self_review().anonymous().header("sec-websocket-protocol", &protocols))
+    };
+    assert_eq!(call("am9l").await.json()["status"]["userInfo"]["username"], "joe");
+    assert_eq!(call("!").await.code, 401);
 }
