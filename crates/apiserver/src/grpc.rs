@@ -7,6 +7,7 @@ mod call_gate;
 mod convert;
 mod identity;
 mod pods;
+mod resource_info;
 mod resources;
 
 pub use crate::authentication::request_identity::PeerCertificates;

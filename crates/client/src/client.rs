@@ -143,8 +143,17 @@ impl Client {
     /// # Errors
     /// As for every request.
     pub async fn discover(&self) -> Result<v1::DiscoverResponse, ApiError> {
+        self.discover_with_schemas("").await
+    }
+
+    /// Like [`Client::discover`], with the schemas of one definition, such as `boats.example.com`.
+    ///
+    /// # Errors
+    /// As for every request.
+    pub async fn discover_with_schemas(&self, definition: &str) -> Result<v1::DiscoverResponse, ApiError> {
         self.call(RetryPolicy::Always, |channel, timeout| async move {
-            let request = call::with_timeout(v1::DiscoverRequest {}, timeout);
+            let request =
+                call::with_timeout(v1::DiscoverRequest { schemas_of: definition.to_owned() }, timeout);
             Ok(resources(channel).discover(request).await?.into_inner())
         })
         .await

@@ -132,16 +132,3 @@ fn event_message(kind: WatchKind, object: v1::Object, revision: u64) -> v1::Watc
     };
     v1::WatchEvent { r#type: kind.into(), object: Some(object), resource_version: revision.to_string() }
 }
-
-pub(super) fn info(row: &Resource) -> v1::ResourceInfo {
-    v1::ResourceInfo {
-        group: row.group().to_owned(),
-        version: row.version().to_owned(),
-        resource: row.plural().to_owned(),
-        singular: row.singular().to_owned(),
-        kind: row.kind().to_owned(),
-        short_names: row.short_names().to_vec(),
-        namespaced: row.namespaced,
-        subresources: row.subresources.iter().map(|name| (*name).to_owned()).collect(),
-    }
-}

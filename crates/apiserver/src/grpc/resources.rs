@@ -11,9 +11,9 @@ use xebec_rpc::object;
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
 
-use super::convert;
 use super::identity::authenticate;
-use crate::{ApiServer, RequestContext};
+use super::{convert, resource_info};
+use crate::{AccessRequest, ApiServer, RequestContext};
 
 type GrpcResult<T> = Result<Response<T>, Status>;
 
@@ -121,6 +121,21 @@ impl ResourcesService {
             self.server.delete(&ctx, &convert::target(&self.server, request.target).await?, &options).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
+
+    async fn discover_kinds(
+        &self,
+        request: Request<v1::DiscoverRequest>,
+    ) -> Result<v1::DiscoverResponse, ApiError> {
+        let (ctx, request) = self.open(request)?;
+        if !request.schemas_of.is_empty() {
+            self.server.check_access(&ctx, &AccessRequest::for_path("get", "/openapi/v3")).await?;
+        }
+        let kinds = self.server.kinds(&self.server.state());
+        Ok(v1::DiscoverResponse {
+            resources: resource_info::describe_all(&kinds, &request.schemas_of),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+        })
+    }
 }
 
 type EventStream = Pin<Box<dyn Stream<Item = Result<v1::WatchEvent, Status>> + Send>>;
@@ -167,10 +182,6 @@ impl Resources for ResourcesService {
 
     /// Every authenticated user may list the kinds.
     async fn discover(&self, request: Request<v1::DiscoverRequest>) -> GrpcResult<v1::DiscoverResponse> {
-        let opened = self.open(request).map(|_| v1::DiscoverResponse {
-            resources: self.server.kinds(&self.server.state()).all().map(|row| convert::info(row)).collect(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-        });
-        to_grpc_result(opened)
+        to_grpc_result(self.discover_kinds(request).await)
     }
 }

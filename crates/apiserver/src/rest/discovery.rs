@@ -14,6 +14,7 @@ use axum::response::Response;
 use axum::routing::get;
 use http::StatusCode;
 use serde_json::{Value, json};
+use xebec_kinds::category::categories;
 use xebec_kinds::custom::CustomKind;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
@@ -148,7 +149,8 @@ fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
     if !row.short_names().is_empty() {
         whole["shortNames"] = json!(row.short_names());
     }
-    if let Some(categories) = verbs::categories(row) {
+    let categories = categories(row);
+    if !categories.is_empty() {
         whole["categories"] = json!(categories);
     }
     let subresources = verbs::subresources(row).map(|subresource| {

@@ -121,7 +121,7 @@ async fn errors_carry_their_status() {
     let mut jane = Request::new(get());
     jane.extensions_mut().insert(certificate("jane", "people"));
     assert_eq!(service.get(jane).await.expect_err("no permission").code(), Code::PermissionDenied);
-    let discover = service.discover(Request::new(v1::DiscoverRequest {})).await;
+    let discover = service.discover(Request::new(v1::DiscoverRequest::default())).await;
     assert_eq!(discover.expect_err("the identity is unknown").code(), Code::Unauthenticated);
 
     let invalid =
@@ -151,8 +151,11 @@ async fn errors_carry_their_status() {
 async fn everything_served_can_be_discovered() {
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
-    let found =
-        service.discover(admin_request(v1::DiscoverRequest {})).await.expect("discovered").into_inner();
+    let found = service
+        .discover(admin_request(v1::DiscoverRequest::default()))
+        .await
+        .expect("discovered")
+        .into_inner();
     assert_eq!(found.resources.len(), xebec_kinds::resource_table::all().len());
     let pods = found.resources.iter().find(|row| row.resource == "pods").expect("pods");
     assert_eq!((pods.kind.as_str(), pods.short_names.as_slice()), ("Pod", &["po".to_owned()][..]));

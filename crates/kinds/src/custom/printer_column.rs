@@ -22,6 +22,8 @@ pub struct PrinterColumn {
     pub description: String,
     /// Columns with a priority other than 0 are only shown with `-o wide`.
     pub priority: i64,
+    /// The path of the value, as the definition spells it.
+    pub json_path: String,
     /// Kubernetes accepts paths that it cannot parse. Their cells are empty.
     path: Option<JsonPath>,
 }
@@ -51,6 +53,7 @@ impl PrinterColumn {
             format: text(entry, "format").to_owned(),
             description,
             priority: entry["priority"].as_i64().unwrap_or_default(),
+            json_path: path.to_owned(),
             path: JsonPath::parse(path).ok(),
         }
     }

@@ -1,6 +1,7 @@
 //! Aggregated discovery: all groups, versions and resources in one document.
 
 use serde_json::{Value, json};
+use xebec_kinds::category::categories;
 use xebec_kinds::resource::Resource;
 
 use super::super::negotiate::MediaRange;
@@ -53,7 +54,8 @@ fn resource(row: &Resource, version: &str) -> Value {
     if !row.short_names().is_empty() {
         value["shortNames"] = json!(row.short_names());
     }
-    if let Some(categories) = verbs::categories(row) {
+    let categories = categories(row);
+    if !categories.is_empty() {
         value["categories"] = json!(categories);
     }
     let subresources = verbs::subresources(row).map(|subresource| {

@@ -1,4 +1,4 @@
-//! The verbs, subresources and categories that discovery lists for each resource. Only what this
+//! The verbs and subresources that discovery lists for each resource. Only what this
 //! server implements is listed.
 
 use xebec_kinds::object_part::ObjectPart;
@@ -13,31 +13,6 @@ const READ_AND_UPDATE: &[&str] = &["get", "patch", "update"];
 const CREATE_ONLY: &[&str] = &["create"];
 const PROXY: &[&str] = &["create", "delete", "get", "patch", "update"];
 const STREAM: &[&str] = &["create", "get"];
-
-/// The category `all`, for `kubectl get all`.
-const ALL: [&str; 10] = [
-    "pods",
-    "replicationcontrollers",
-    "services",
-    "apps/daemonsets",
-    "apps/deployments",
-    "apps/replicasets",
-    "apps/statefulsets",
-    "autoscaling/horizontalpodautoscalers",
-    "batch/cronjobs",
-    "batch/jobs",
-];
-/// The category `api-extensions`.
-const EXTENSIONS: [&str; 8] = [
-    "apiextensions.k8s.io/customresourcedefinitions",
-    "apiregistration.k8s.io/apiservices",
-    "admissionregistration.k8s.io/mutatingadmissionpolicies",
-    "admissionregistration.k8s.io/mutatingadmissionpolicybindings",
-    "admissionregistration.k8s.io/mutatingwebhookconfigurations",
-    "admissionregistration.k8s.io/validatingwebhookconfigurations",
-    "admissionregistration.k8s.io/validatingadmissionpolicies",
-    "admissionregistration.k8s.io/validatingadmissionpolicybindings",
-];
 
 /// A subresource, with the kind of its requests and responses.
 pub(super) struct SubresourceVerbs<'a> {
@@ -56,19 +31,6 @@ pub(super) fn for_resource(row: &Resource) -> &'static [&'static str] {
         row if row.has_deletecollection() => STORED,
         _ => STORED_WITHOUT_DELETECOLLECTION,
     }
-}
-
-/// The categories of a resource.
-pub(super) fn categories(row: &Resource) -> Option<Vec<&str>> {
-    if let Some(custom) = &row.custom {
-        let categories = &custom.definition.categories;
-        return (!categories.is_empty()).then(|| categories.iter().map(String::as_str).collect());
-    }
-    let name = row.storage_name();
-    if ALL.contains(&name.as_str()) {
-        return Some(vec!["all"]);
-    }
-    EXTENSIONS.contains(&name.as_str()).then(|| vec!["api-extensions"])
 }
 
 /// The subresources that this server serves.
