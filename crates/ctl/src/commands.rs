@@ -51,7 +51,11 @@ use crate::session::{Session, connection};
 pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
     match &cli.command {
         Command::Config(command) => return config::run(&cli.global, command, out),
-        Command::Explain(args) => return explain::run(args, out),
+        Command::Explain(args)
+            if !args.needs_cluster() || connection::kubeconfig_path(&cli.global).is_err() =>
+        {
+            return explain::run_offline(args, out);
+        }
         Command::Version(args) => return Box::pin(version::run(&cli.global, args, out)).await,
         Command::Completion(args) => return complete::print_script(args, out),
         Command::Complete(args) => return Box::pin(complete::run(&cli.global, args, out)).await,
@@ -103,12 +107,9 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Cluster(command) => Box::pin(cluster::run(session, &command, out)).await?,
         Command::ClusterInfo => Box::pin(cluster_info::run(session, out)).await?,
         Command::ApiVersions => Box::pin(api_versions::run(session, out)).await?,
+        Command::Explain(args) => return Box::pin(explain::run(session, &args, out)).await,
         Command::Diff(args) => return Box::pin(diff::run(session, &args, out)).await,
-        Command::Config(_)
-        | Command::Completion(_)
-        | Command::Complete(_)
-        | Command::Explain(_)
-        | Command::Version(_) => {
+        Command::Config(_) | Command::Completion(_) | Command::Complete(_) | Command::Version(_) => {
             bail!("this command runs without a session")
         }
         Command::ApiResources(args) => Box::pin(api_resources::run(session, &args, out)).await?,

@@ -1,6 +1,7 @@
 //! Runs command lines against a fake master or the real API server, and checks their output.
 
 mod commands;
+mod custom_kinds;
 mod get_round_trip;
 mod guestbook;
 mod manifest_sources;
@@ -65,14 +66,7 @@ async fn run_xctl_into(sink: &CapturedOutput, client: Client, words: &str) -> St
 async fn run_xctl_with_output(mut out: Output, sink: &CapturedOutput, client: Client, words: &str) -> String {
     let words = std::iter::once("xctl").chain(words.split_whitespace()).map(OsString::from);
     let cli = parse(words).expect("valid command line");
-    let session = Session {
-        client,
-        namespace: cli.global.namespace.clone().unwrap_or_else(|| "default".to_owned()),
-        namespace_is_forced: cli.global.namespace.is_some(),
-        // Five seconds after the time in the fixture of the fake API server.
-        custom_kinds: Default::default(),
-        now: || xebec_api::time::parse("2026-11-24T10:00:05Z").map_or(0, |time| time.as_second()),
-    };
+    let session = test_session(client, cli.global.namespace.clone());
     let outcome = crate::commands::execute(&session, cli.command, &mut out).await;
     let code = outcome.unwrap_or_else(|error| {
         out.error(&error_hints::format_error(&error));
@@ -80,6 +74,17 @@ async fn run_xctl_with_output(mut out: Output, sink: &CapturedOutput, client: Cl
     });
     let text = sink.text();
     if code == ExitCode::SUCCESS { text } else { format!("{text}[failed]\n") }
+}
+
+fn test_session(client: Client, namespace: Option<String>) -> Session {
+    Session {
+        client,
+        namespace_is_forced: namespace.is_some(),
+        namespace: namespace.unwrap_or_else(|| "default".to_owned()),
+        custom_kinds: Default::default(),
+        // Five seconds after the time in the fixture of the fake API server.
+        now: || xebec_api::time::parse("2026-11-24T10:00:05Z").map_or(0, |time| time.as_second()),
+    }
 }
 
 #[test]

@@ -117,6 +117,13 @@ impl Resource {
         }
     }
 
+    /// The plural with the group, such as `pods` or `deployments.apps`.
+    #[must_use]
+    pub fn qualified_name(&self) -> String {
+        let dot = if self.group().is_empty() { "" } else { "." };
+        format!("{}{dot}{}", self.plural(), self.group())
+    }
+
     /// The kind, unless it is a custom one. Those may have the name of a built-in kind.
     #[must_use]
     pub fn built_in_kind(&self) -> Option<&str> {

@@ -1,10 +1,9 @@
 //! Decides which candidates complete the last word of a command line. Pure: the caller fetches the names of
-//! objects.
+//! kinds and objects.
 
 mod shells;
 
 use clap::{Arg, Command, CommandFactory as _};
-use xebec_kinds::resource_table;
 
 use crate::cli::Cli;
 
@@ -15,6 +14,8 @@ pub(crate) use shells::Shell;
 pub(crate) enum Candidates {
     /// These words.
     Words(Vec<String>),
+    /// The names of kinds, each with a prefix such as `pods,`.
+    Kinds { prefix: String },
     /// The names of objects of this kind, each with a prefix such as `pod/`.
     Names { kind: String, prefix: String },
     /// The containers of this pod, or of the first pod of this TYPE/NAME.
@@ -215,15 +216,9 @@ fn kind_and_name(last: &str) -> Candidates {
     }
 }
 
-/// Resource kinds, also after a comma. Only plural names are offered.
+/// Resource kinds, also after a comma.
 fn kind_names(last: &str) -> Candidates {
-    let (before, _) =
-        last.rsplit_once(',').map_or((String::new(), last), |(before, rest)| (format!("{before},"), rest));
-    let mut kinds: Vec<String> =
-        resource_table::all().iter().map(|resource| format!("{before}{}", resource.plural())).collect();
-    kinds.sort();
-    kinds.dedup();
-    Candidates::Words(kinds)
+    Candidates::Kinds { prefix: last.trim_end_matches(|letter| letter != ',').to_owned() }
 }
 
 #[cfg(test)]

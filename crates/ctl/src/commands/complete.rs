@@ -9,15 +9,19 @@ use anyhow::Result;
 use clap::Args;
 use serde_json::Value;
 use xebec_client::ListParams;
+use xebec_kinds::resource_table;
 
 use crate::cli::GlobalArgs;
 use crate::cli::completion::{self, Candidates, Shell};
 use crate::output::Output;
 use crate::selection::pod_lookup;
+use crate::selection::resource_arg::distinct_plural;
 use crate::session::{Session, connection};
 
 /// Completion gives up after this time, so that the shell does not hang.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// After this time, only the built-in kinds are offered.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_millis(750);
 /// Maximum number of candidates.
 const MAX_CANDIDATES: usize = 1000;
 
@@ -72,6 +76,10 @@ async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<St
         Candidates::Words(words) => Ok(words),
         Candidates::ShellDefault => Ok(Vec::new()),
         Candidates::Contexts => crate::commands::config::context_names(global),
+        Candidates::Kinds { prefix } => {
+            let names = kind_names(open_session(global, words).ok(), DISCOVERY_TIMEOUT).await;
+            Ok(names.iter().map(|name| format!("{prefix}{name}")).collect())
+        }
         Candidates::Names { kind, prefix } => {
             let session = open_session(global, words)?;
             let resource = session.resolve_kind(&kind).await?;
@@ -90,6 +98,17 @@ async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<St
             Ok(names.into_iter().map(str::to_owned).collect())
         }
     }
+}
+
+/// The plurals of the built-in kinds, and of the custom ones if the cluster answers in time.
+pub(crate) async fn kind_names(session: Option<Session>, timeout: Duration) -> BTreeSet<String> {
+    let mut names: BTreeSet<_> = resource_table::all().iter().map(|row| row.plural().to_owned()).collect();
+    if let Some(session) = session
+        && let Ok(Ok(custom)) = tokio::time::timeout(timeout, session.custom_rows()).await
+    {
+        names.extend(custom.into_iter().map(distinct_plural));
+    }
+    names
 }
 
 fn open_session(global: &GlobalArgs, words: &[String]) -> Result<Session> {

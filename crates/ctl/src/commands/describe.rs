@@ -21,6 +21,7 @@ use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;
+use crate::output::error_hints::is_forbidden;
 use crate::session::Session;
 use page::DescriptionPage;
 
@@ -133,8 +134,12 @@ async fn describe_object(
         _ => generic::describe(object, &mut page),
     }
     if args.show_events {
-        let events = events::list_events(session, object).await?;
-        events::describe(&events, (session.now)(), &mut page);
+        match events::list_events(session, object).await {
+            Ok(events) => events::describe(&events, (session.now)(), &mut page),
+            // As in kubectl, the permission for the object is enough.
+            Err(error) if is_forbidden(&error) => {}
+            Err(error) => return Err(error),
+        }
     }
     Ok(page.finish())
 }

@@ -1,16 +1,20 @@
-//! `explain`: describes a kind and its fields. The OpenAPI schemas are compiled into this program, so no
-//! cluster is contacted.
+//! `explain`: describes a kind and its fields. The schemas of built-in kinds are compiled into this
+//! program, so only custom kinds need a cluster.
 
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::Value;
+use xebec_kinds::resource::Resource;
 use xebec_kinds::{openapi, resource_table};
 use xebec_why::similar_name;
 
+use crate::output::printable::printable;
 use crate::output::{Output, wrap};
 use crate::selection::resource_arg;
+use crate::session::Session;
 
 /// Maximum depth of `--recursive`: some types contain themselves.
 const MAX_DEPTH: usize = 12;
@@ -30,22 +34,59 @@ pub(crate) struct ExplainArgs {
     pub(crate) recursive: bool,
 }
 
-/// Prints the explanation.
-pub(crate) fn run(args: &ExplainArgs, out: &mut Output) -> Result<ExitCode> {
-    let columns = out.columns().unwrap_or(DEFAULT_COLUMNS);
-    out.write_bytes(explain(&args.path, args.recursive, columns)?.as_bytes())?;
+impl ExplainArgs {
+    /// Whether the path may name a custom kind. `services.example.com` does, though it starts like a
+    /// built-in one.
+    pub(crate) fn needs_cluster(&self) -> bool {
+        let Ok((row, fields)) = split_path(&self.path, &[]) else { return true };
+        let is_field = |name: &str| row.schema().is_some_and(|schema| schema.field(name).is_some());
+        fields.split_once('.').is_some_and(|(first, _)| !is_field(first))
+    }
+}
+
+/// Explains a built-in or custom kind.
+pub(crate) async fn run(session: &Session, args: &ExplainArgs, out: &mut Output) -> Result<ExitCode> {
+    let (row, fields) = split_path(&args.path, &session.custom_rows().await?)?;
+    if row.custom.is_none() {
+        return run_offline(args, out);
+    }
+    print(&session.row_with_schema(row).await?, fields, args.recursive, out)
+}
+
+/// Explains a built-in kind.
+pub(crate) fn run_offline(args: &ExplainArgs, out: &mut Output) -> Result<ExitCode> {
+    let (row, fields) = split_built_in_path(&args.path)?;
+    print(row, fields, args.recursive, out)
+}
+
+fn print(row: &Arc<Resource>, fields: &str, recursive: bool, out: &mut Output) -> Result<ExitCode> {
+    let text = explain(row, fields, recursive, out.columns().unwrap_or(DEFAULT_COLUMNS))?;
+    out.write_bytes(printable(&text).as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// The OpenAPI schemas of one API group and version.
+/// Splits a path into the kind and the fields. Groups have dots too, so the longest name of a kind counts.
+fn split_path<'a>(path: &'a str, custom: &[&'static Resource]) -> Result<(&'static Resource, &'a str)> {
+    let mut kind = path;
+    while let Some((shorter, _)) = kind.rsplit_once('.')
+        && resource_arg::find_among(kind, custom).is_none()
+    {
+        kind = shorter;
+    }
+    Ok((resource_arg::resolve_among(kind, custom)?, path[kind.len()..].trim_start_matches('.')))
+}
+
+fn split_built_in_path(path: &str) -> Result<(&'static Arc<Resource>, &str)> {
+    let (row, fields) = split_path(path, &[])?;
+    Ok((resource_table::by_kind(&row.api_version(), row.kind()).expect("the row is from the table"), fields))
+}
+
+/// The OpenAPI schemas of one version of a kind, and of the types in it.
 struct VersionSchemas(Value);
 
 impl VersionSchemas {
-    fn load(group: &str, version: &str) -> Option<Self> {
-        let rows =
-            resource_table::all_versions().filter(|row| row.group() == group && row.version() == version);
-        let rows: Vec<_> = rows.cloned().collect();
-        Some(Self(openapi::v3(&rows).pointer("/components/schemas")?.clone()))
+    fn load(row: &Arc<Resource>) -> Self {
+        Self(openapi::v3(std::slice::from_ref(row))["components"]["schemas"].take())
     }
 
     fn kind_schema(&self, kind: &str, group: &str) -> Option<&Value> {
@@ -89,15 +130,11 @@ impl VersionSchemas {
     }
 }
 
-fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
-    let (kind, fields) = path.split_once('.').unwrap_or((path, ""));
-    let resource = resource_arg::resolve_kind(kind)?;
-    let version = resource.version();
-    let schemas = VersionSchemas::load(resource.group(), version)
-        .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
+fn explain(resource: &Arc<Resource>, fields: &str, recursive: bool, columns: usize) -> Result<String> {
+    let (version, schemas) = (resource.version(), VersionSchemas::load(resource));
     let kind_schema = schemas
         .kind_schema(resource.kind(), resource.group())
-        .ok_or_else(|| anyhow!("no schema found for {path:?}"))?;
+        .ok_or_else(|| anyhow!("no schema found for {}", resource.qualified_name()))?;
     let (mut schema, mut field) = (kind_schema, None);
     for name in fields.split('.').filter(|name| !name.is_empty()) {
         let element = schemas.element_schema(schema);
@@ -188,6 +225,18 @@ fn list_fields(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn explain(path: &str, recursive: bool, columns: usize) -> Result<String> {
+        let (row, fields) = split_built_in_path(path)?;
+        super::explain(row, fields, recursive, columns)
+    }
+
+    #[test]
+    fn built_in_kinds_need_no_cluster() {
+        let needs_cluster = |path: &str| ExplainArgs { path: path.into(), recursive: false }.needs_cluster();
+        assert_eq!(["po", "po.spek", "po.spec.x", "deploy.apps.spec.paused"].map(needs_cluster), [false; 4]);
+        assert_eq!(["boats", "boats.spec", "services.example.com"].map(needs_cluster), [true; 3]);
+    }
 
     #[test]
     fn explains_kinds_and_fields() {

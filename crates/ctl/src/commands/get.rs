@@ -96,7 +96,14 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
             return watch::run(session, args, only, out).await;
         }
         for arg in &resource_args {
-            groups.push((arg.resource, fetch_objects(session, args, arg, &mut missing).await?));
+            match fetch_objects(session, args, arg, &mut missing).await {
+                Ok(objects) => groups.push((arg.resource, objects)),
+                // A category may have kinds that the user may not read. They must not hide the others.
+                Err(error) if resource_args.len() > 1 && error_hints::is_forbidden(&error) => {
+                    missing.push(error.to_string())
+                }
+                Err(error) => return Err(error),
+            }
         }
     } else {
         groups = fetch_manifest_objects(session, args).await?;
@@ -106,7 +113,7 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
     }
     let is_empty = groups.iter().all(|(_, objects)| objects.is_empty());
     // If a named object is missing, print nothing: a script would take an empty list for the object.
-    if !(is_named && is_empty) {
+    if !is_empty || (!is_named && missing.is_empty()) {
         print::print_objects(session, args, groups, out)?;
     }
     if missing.is_empty() { Ok(()) } else { bail!("{}", missing.join("; ")) }

@@ -16,6 +16,7 @@ use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
 use crate::output::Output;
+use crate::selection::resource_arg::distinct_plural;
 use crate::session::update::update_with_retry;
 use crate::session::{Session, reference};
 use progress::RolloutProgress;
@@ -132,7 +133,8 @@ async fn resolve_workloads(
         if resource.group() != "apps"
             || !matches!(resource.kind(), "Deployment" | "DaemonSet" | "StatefulSet")
         {
-            bail!("{} have no rollouts: only deployments, daemonsets and statefulsets do", resource.plural());
+            let plural = distinct_plural(resource);
+            bail!("{plural} have no rollouts: only deployments, daemonsets and statefulsets do");
         }
         if !arg.names.is_empty() {
             if !args.selector.is_empty() {

@@ -13,6 +13,7 @@ use xebec_kinds::resource::Resource;
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::resource_arg::distinct_plural;
 use crate::session::Session;
 use crate::session::update::update_with_retry;
 
@@ -139,13 +140,13 @@ async fn update_each(
 
 /// The path of the pod spec in objects of this kind.
 fn template_path(resource: &Resource) -> Result<&'static [&'static str]> {
-    match resource.kind() {
+    match resource.built_in_kind().unwrap_or_default() {
         "Pod" => Ok(&["spec"]),
         "CronJob" => Ok(&["spec", "jobTemplate", "spec", "template", "spec"]),
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" | "Job" | "ReplicationController" => {
             Ok(&["spec", "template", "spec"])
         }
-        _ => bail!("{} have no containers", resource.plural()),
+        _ => bail!("{} have no containers", distinct_plural(resource)),
     }
 }
 

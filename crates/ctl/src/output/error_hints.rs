@@ -106,6 +106,11 @@ fn hint_for(error: &ApiError) -> Option<String> {
     }
 }
 
+/// Returns whether the user lacks the permission for a request.
+pub(crate) fn is_forbidden(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<ApiError>().is_some_and(|error| error.reason == Reason::Forbidden)
+}
+
 #[cfg(test)]
 mod tests {
     use anyhow::Context as _;

@@ -7,6 +7,7 @@ use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, ManifestArgs};
+use crate::output::error_hints::is_forbidden;
 use crate::session::Session;
 
 /// The options that select objects without naming them.
@@ -44,8 +45,8 @@ enum SelectedObject {
     Found(&'static Resource, Object),
 }
 
-/// Resolves the selected objects without checking that named objects exist. An invalid document yields its
-/// error in place.
+/// Resolves the selected objects without checking that named objects exist. An invalid document, or a
+/// forbidden kind among several, yields its error in place.
 ///
 /// # Errors
 /// An unknown kind, names together with `-l` or `--all`, or neither of them.
@@ -99,7 +100,9 @@ async fn select_objects(
         bail!("-A requires -l, --field-selector or --all: a name is only unique within a namespace");
     }
     let mut selected = Vec::new();
-    for arg in session.resource_args(words).await? {
+    let args = session.resource_args(words).await?;
+    let has_several_kinds = args.len() > 1;
+    for arg in args {
         let resource = arg.resource;
         match (arg.names.is_empty(), object_selector.has_query()) {
             (false, false) => {
@@ -107,10 +110,15 @@ async fn select_objects(
                 let named = arg.names.into_iter().map(|name| (resource, namespace.to_owned(), name));
                 selected.extend(named.map(|target| Ok(SelectedObject::Named(target))));
             }
-            (true, true) => {
-                let found = list_matching(session, resource, object_selector).await?;
-                selected.extend(found.into_iter().map(|object| Ok(SelectedObject::Found(resource, object))));
-            }
+            (true, true) => match list_matching(session, resource, object_selector).await {
+                Ok(found) => {
+                    selected.extend(found.into_iter().map(|it| Ok(SelectedObject::Found(resource, it))))
+                }
+                Err(error) if has_several_kinds && is_forbidden(&error) => {
+                    selected.push(Err(error.to_string()))
+                }
+                Err(error) => return Err(error),
+            },
             (true, false) => bail!("specify the {} by name, or use -l SELECTOR or --all", resource.plural()),
             (false, true) => bail!("names cannot be combined with -l, --field-selector or --all"),
         }

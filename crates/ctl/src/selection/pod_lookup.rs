@@ -4,6 +4,7 @@
 use anyhow::{Result, anyhow, bail};
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
 use xebec_client::ListParams;
 
 use crate::output::Output;
@@ -31,19 +32,25 @@ pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Objec
             session.client.get(resource_arg::resolve_kind("pods")?, &session.namespace, word).await?,
         ]);
     };
-    let owner = resource_arg::resolve_kind(kind)?;
+    let owner = session.resolve_kind(kind).await?;
     let object = session.client.get(owner, session.namespace_for(owner), name).await?;
-    if owner.kind() == "Pod" {
+    if owner.built_in_kind() == Some("Pod") {
         return Ok(vec![object]);
     }
-    let selector = object.get(&["spec", "selector"]);
-    let labels = selector.and_then(|selector| selector.get("matchLabels").or(Some(selector)));
-    let labels = labels.and_then(Value::as_object).filter(|labels| !labels.is_empty());
-    let labels = labels.ok_or_else(|| anyhow!("{} do not select pods", owner.plural()))?;
-    let pairs = labels.iter().filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
-    let mut pods = list_selected_pods(session, pairs.collect::<Vec<_>>().join(",")).await?;
+    let selector = pod_selector(&object)
+        .ok_or_else(|| anyhow!("{word} selects no pods by labels: name a pod instead"))?;
+    let mut pods = list_selected_pods(session, selector.to_string()).await?;
     pods.sort_by_key(|pod| pod.text(&["status", "phase"]) != "Running");
     Ok(pods)
+}
+
+/// `spec.selector` in either of its forms. `None` if it would select every pod.
+fn pod_selector(object: &Object) -> Option<LabelSelector> {
+    let field = object.get(&["spec", "selector"])?;
+    let pairs = field.as_object()?.iter().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)));
+    [LabelSelector::from_pairs(pairs), LabelSelector::from_object(field)]
+        .into_iter()
+        .find(|it| !it.is_empty())
 }
 
 /// Selects the named container, the annotated default container, or the first one. Prints a note if the first

@@ -1,22 +1,11 @@
-//! Parses the resource arguments of a command: `TYPE`, `TYPE NAME…`, `TYPE/NAME…`, `TYPE,TYPE` or `all`.
+//! Parses the resource arguments of a command: `TYPE`, `TYPE NAME…`, `TYPE/NAME…`, `TYPE,TYPE` or a
+//! category such as `all`.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Result, anyhow, bail};
 use xebec_kinds::resource::Resource;
-use xebec_kinds::resource_table;
-
-/// The kinds that `all` selects, as in kubectl.
-const ALL_KINDS: &[&str] = &[
-    "pods",
-    "replicationcontrollers",
-    "services",
-    "daemonsets.apps",
-    "deployments.apps",
-    "replicasets.apps",
-    "statefulsets.apps",
-    "horizontalpodautoscalers.autoscaling",
-    "cronjobs.batch",
-    "jobs.batch",
-];
+use xebec_kinds::{category, resource_table};
 
 /// A kind with the names of its objects. No names select all objects.
 #[derive(Clone)]
@@ -25,12 +14,12 @@ pub(crate) struct ResourceArg {
     pub(crate) names: Vec<String>,
 }
 
-/// The words of resource arguments that name a kind.
+/// The words of resource arguments that name a kind or a category.
 pub(crate) fn kind_words(words: &[String]) -> Vec<&str> {
     if words.iter().any(|word| word.contains('/')) {
         return words.iter().filter_map(|word| Some(word.split_once('/')?.0)).collect();
     }
-    words.iter().take(1).flat_map(|list| list.split(',')).filter(|word| *word != "all").collect()
+    words.iter().take(1).flat_map(|list| list.split(',')).collect()
 }
 
 /// Parses resource arguments that name built-in kinds or the `custom` ones.
@@ -45,8 +34,8 @@ pub(crate) fn parse_resource_args(
         return parse_type_name_pairs(words, custom);
     }
     let resources = resolve_kinds(first, custom)?;
-    if resources.len() > 1 && !names.is_empty() && first == "all" {
-        bail!("`all` takes no names: use TYPE/NAME for each object");
+    if !names.is_empty() && !category_members(first, custom).is_empty() {
+        bail!("`{first}` takes no names: use TYPE/NAME for each object");
     }
     Ok(resources.into_iter().map(|resource| ResourceArg { resource, names: names.to_vec() }).collect())
 }
@@ -82,37 +71,66 @@ fn parse_type_name_pairs(words: &[String], custom: &[&'static Resource]) -> Resu
 }
 
 fn resolve_kinds(list: &str, custom: &[&'static Resource]) -> Result<Vec<&'static Resource>> {
-    let mut resources: Vec<&'static Resource> = Vec::new();
+    let mut resources = Vec::new();
     for word in list.split(',').filter(|word| !word.is_empty()) {
-        let words = if word == "all" { ALL_KINDS } else { &[word] };
-        for word in words {
-            let resource = resolve_among(word, custom)?;
-            if !resources.iter().any(|known| std::ptr::eq(*known, resource)) {
-                resources.push(resource);
-            }
+        match category_members(word, custom).as_slice() {
+            [] => resources.push(resolve_among(word, custom)?),
+            members => resources.extend(members),
         }
     }
-    Ok(resources)
+    Ok(first_versions(resources))
 }
 
-/// Like [`resolve_kind`], with the `custom` kinds after the built-in ones.
-pub(crate) fn resolve_among(word: &str, custom: &[&'static Resource]) -> Result<&'static Resource> {
-    let name = word.to_ascii_lowercase();
-    resolve_kind(word)
-        .or_else(|unknown| custom.iter().copied().find(|row| row.is_named(&name)).ok_or(unknown))
+/// Keeps only the first row of each kind.
+pub(crate) fn first_versions(mut rows: Vec<&'static Resource>) -> Vec<&'static Resource> {
+    let mut seen = BTreeSet::new();
+    rows.retain(|&row| seen.insert((row.group(), row.plural())));
+    rows
 }
 
-/// Resolves a built-in kind by its name, short name or `NAME.GROUP`.
+/// The kinds of a category. A definition cannot turn the name of a kind into a category.
+fn category_members(word: &str, custom: &[&'static Resource]) -> Vec<&'static Resource> {
+    let mut members: Vec<&'static Resource> = category::built_in_members(word).map(AsRef::as_ref).collect();
+    if !members.is_empty() || find_among(word, custom).is_none() {
+        members.extend(custom.iter().filter(|row| category::categories(row).contains(&word)));
+    }
+    members
+}
+
+/// Resolves a built-in kind.
 pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
-    resource_table::resolve(word).map(AsRef::as_ref).ok_or_else(|| {
-        let similar = resource_table::all().iter().find(|resource| {
-            let similar = |name: &str| is_typo(name, &word.to_ascii_lowercase());
-            similar(resource.plural()) || similar(resource.singular())
-        });
-        let hint =
-            similar.map(|resource| format!(" (did you mean {:?}?)", resource.plural())).unwrap_or_default();
+    resolve_among(word, &[])
+}
+
+/// Like [`find_among`], with an error that suggests a similar name.
+pub(crate) fn resolve_among(word: &str, custom: &[&'static Resource]) -> Result<&'static Resource> {
+    find_among(word, custom).ok_or_else(|| {
+        let name = word.to_ascii_lowercase();
+        let similar =
+            known_rows(custom).find(|row| is_typo(row.plural(), &name) || is_typo(row.singular(), &name));
+        let hint = similar.map(|row| format!(" (did you mean {:?}?)", row.plural())).unwrap_or_default();
         anyhow!("unknown kind {word:?}{hint}: `xctl api-resources` lists all kinds")
     })
+}
+
+/// Finds a built-in kind or else a `custom` one by `NAME`, `NAME.GROUP` or `NAME.VERSION.GROUP`.
+pub(crate) fn find_among(word: &str, custom: &[&'static Resource]) -> Option<&'static Resource> {
+    let word = word.to_ascii_lowercase();
+    known_rows(custom).find(|row| row.is_named(&word)).or_else(|| {
+        let (name, rest) = word.split_once('.')?;
+        let (version, group) = rest.split_once('.')?;
+        known_rows(custom).find(|row| row.version() == version && row.group() == group && row.is_named(name))
+    })
+}
+
+/// The plural of a kind, with the group if the plural alone means a built-in kind.
+pub(crate) fn distinct_plural(row: &Resource) -> String {
+    let is_shadowed = row.custom.is_some() && resource_table::resolve(row.plural()).is_some();
+    if is_shadowed { row.qualified_name() } else { row.plural().to_owned() }
+}
+
+fn known_rows(custom: &[&'static Resource]) -> impl Iterator<Item = &'static Resource> {
+    resource_table::all_versions().map(AsRef::as_ref).chain(custom.iter().copied())
 }
 
 /// Returns whether the words differ by one letter or by two swapped letters.

@@ -1,18 +1,19 @@
-//! Finds the custom kinds that a command names. Built-in kinds need no request.
+//! Finds the custom kinds that a command names. Built-in kinds need no request, and custom ones only
+//! discovery, which every user may use.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::Result;
-use serde_json::json;
+use anyhow::{Result, anyhow};
+use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 use xebec_api::object::Object;
-use xebec_client::{ApiError, Reason};
+use xebec_client::ApiError;
 use xebec_kinds::custom::{self, CustomKind};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
-use xebec_rpc::v1::ResourceInfo;
+use xebec_rpc::v1::{CustomVersion, ResourceInfo};
 
 use super::Session;
 use crate::selection::resource_arg::{self, ResourceArg};
@@ -26,13 +27,13 @@ const ESTABLISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// it ends.
 #[derive(Default)]
 pub(crate) struct CustomKinds {
-    discovered: OnceCell<Vec<CustomKind>>,
+    discovered: OnceCell<()>,
     rows: Mutex<Vec<&'static Resource>>,
 }
 
 impl CustomKinds {
     /// The versions of each kind, the preferred one first.
-    pub(crate) fn rows(&self) -> Vec<&'static Resource> {
+    fn rows(&self) -> Vec<&'static Resource> {
         self.rows.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -76,15 +77,33 @@ impl Session {
         if let Some(row) = resource_table::by_kind(api_version, kind) {
             return Ok(Some(row));
         }
+        let find = || {
+            self.custom_kinds
+                .rows()
+                .into_iter()
+                .find(|row| row.kind() == kind && row.api_version() == api_version)
+        };
         // The group of a custom kind has a dot.
-        if let Some((group, _)) = api_version.split_once('/').filter(|(group, _)| group.contains('.')) {
-            self.load(|row| row.group() == group && row.kind() == kind).await?;
+        if api_version.contains('.') && find().is_none() {
+            self.discover_once().await?;
         }
-        Ok(self
-            .custom_kinds
-            .rows()
-            .into_iter()
-            .find(|row| row.api_version() == api_version && row.kind() == kind))
+        Ok(find())
+    }
+
+    /// All versions of all custom kinds, the preferred one of each kind first.
+    pub(crate) async fn custom_rows(&self) -> Result<Vec<&'static Resource>, ApiError> {
+        self.discover_once().await?;
+        Ok(self.custom_kinds.rows())
+    }
+
+    /// The row of a custom kind with its schema, which the other rows lack.
+    pub(crate) async fn row_with_schema(&self, row: &Resource) -> Result<Arc<Resource>> {
+        let name = row.qualified_name();
+        let all = self.client.discover_with_schemas(&name).await?.resources;
+        let info = all.iter().find(|info| info.group == row.group() && info.resource == row.plural());
+        info.and_then(from_discovery)
+            .and_then(|kind| kind.served().find(|served| served.version() == row.version()).cloned())
+            .ok_or_else(|| anyhow!("{name} is no longer served: `xctl api-resources` lists all kinds"))
     }
 
     /// If `written` is a definition, waits until its kind is served. If that fails, the requests for its
@@ -104,33 +123,20 @@ impl Session {
     }
 
     async fn load_named(&self, words: impl IntoIterator<Item = &str>) -> Result<(), ApiError> {
-        for word in words {
-            if resource_table::resolve(word).is_none() {
-                let word = word.to_ascii_lowercase();
-                self.load(|row| row.is_named(&word)).await?;
-            }
+        if words.into_iter().any(|word| resource_arg::find_among(word, &[]).is_none()) {
+            self.discover_once().await?;
         }
         Ok(())
     }
 
-    async fn load(&self, matches: impl Fn(&Resource) -> bool) -> Result<(), ApiError> {
-        if self.custom_kinds.rows().into_iter().any(&matches) {
-            return Ok(());
-        }
-        let discovered = self.custom_kinds.discovered.get_or_try_init(|| Box::pin(self.discover())).await?;
-        let Some(summary) = discovered.iter().find(|kind| matches(kind.storage())) else { return Ok(()) };
-        // Everybody may use discovery, but only the definition has the columns and the other versions.
-        let defined = match Box::pin(self.client.get(DEFINITIONS, "", &summary.definition().name)).await {
-            Ok(definition) => CustomKind::from_definition(&definition, None),
-            Err(error) if error.reason == Reason::Forbidden => None,
-            Err(error) => return Err(error),
-        };
-        self.custom_kinds.add(defined.unwrap_or_else(|| summary.clone()));
-        Ok(())
+    async fn discover_once(&self) -> Result<(), ApiError> {
+        self.custom_kinds.discovered.get_or_try_init(|| Box::pin(self.discover())).await.copied()
     }
 
-    async fn discover(&self) -> Result<Vec<CustomKind>, ApiError> {
-        Ok(self.client.discover().await?.resources.iter().filter_map(from_discovery).collect())
+    async fn discover(&self) -> Result<(), ApiError> {
+        let all = self.client.discover().await?.resources;
+        all.iter().filter_map(from_discovery).for_each(|kind| self.custom_kinds.add(kind));
+        Ok(())
     }
 }
 
@@ -149,18 +155,34 @@ fn as_established(mut definition: Object) -> Option<CustomKind> {
 
 /// What discovery tells about a custom kind. `None` for a built-in one.
 fn from_discovery(info: &ResourceInfo) -> Option<CustomKind> {
-    // Only the server follows the paths of `scale`.
-    let paths = json!({"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"});
-    let subresources: serde_json::Value =
-        info.subresources.iter().map(|name| (name, paths.clone())).collect();
+    let preferred = &info.custom_versions.first()?.name;
+    let versions: Value =
+        info.custom_versions.iter().map(|version| version_entry(version, preferred)).collect();
     let spec = json!({
         "group": info.group,
         "scope": if info.namespaced { "Namespaced" } else { "Cluster" },
-        "names": {"kind": info.kind, "plural": info.resource, "singular": info.singular, "shortNames": info.short_names},
-        "versions": [{"name": info.version, "served": true, "storage": true, "subresources": subresources}],
+        "names": {"kind": info.kind, "plural": info.resource, "singular": info.singular,
+            "shortNames": info.short_names, "categories": info.categories},
+        "versions": versions,
     });
     let mut definition = Object::default();
     definition.set(&["metadata", "name"], format!("{}.{}", info.resource, info.group));
     definition.set(&["spec"], spec);
     as_established(definition)
+}
+
+/// An entry of `spec.versions`. The storage version and the paths of `scale` matter only to the server.
+fn version_entry(version: &CustomVersion, preferred: &str) -> Value {
+    let paths = json!({"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"});
+    let columns = version.columns.iter().map(
+        |it| json!({"name": it.name, "type": it.r#type, "jsonPath": it.json_path, "priority": it.priority}),
+    );
+    json!({
+        "name": version.name,
+        "served": true,
+        "storage": version.name == preferred,
+        "subresources": version.subresources.iter().map(|name| (name, paths.clone())).collect::<Value>(),
+        "additionalPrinterColumns": columns.collect::<Value>(),
+        "schema": {"openAPIV3Schema": version.schema.parse::<Value>().unwrap_or_default()},
+    })
 }

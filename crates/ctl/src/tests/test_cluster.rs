@@ -52,10 +52,10 @@ spec:
     spec: {containers: [{name: shop, image: 'shop:1', envFrom: [{configMapRef: {name: ledger}}]}]}
 ";
 
-fn admin_certificate() -> CertificateDer<'static> {
+fn certificate(user: &str, group: &str) -> CertificateDer<'static> {
     let mut params = CertificateParams::new(Vec::new()).expect("valid parameters");
-    params.distinguished_name.push(DnType::CommonName, "xebec-admin");
-    params.distinguished_name.push(DnType::OrganizationName, "system:masters");
+    params.distinguished_name.push(DnType::CommonName, user);
+    params.distinguished_name.push(DnType::OrganizationName, group);
     let key = KeyPair::generate().expect("key is generated");
     params.self_signed(&key).expect("certificate is signed").der().clone()
 }
@@ -67,10 +67,19 @@ pub(super) async fn start_api_server() -> Client {
 
 /// Like `start_api_server`, with a server for the streams of pods.
 pub(super) async fn start_api_server_with(agent: Option<FakeAgent>) -> Client {
-    let fixture = FakeApiServer::new().await;
-    let chain: PeerCertificates = Arc::new(vec![admin_certificate()]);
+    serve_as(&FakeApiServer::new().await, "xebec-admin", "system:masters", agent).await
+}
+
+/// Returns a client whose requests arrive in the name of this user.
+pub(super) async fn serve_as(
+    fixture: &FakeApiServer,
+    user: &str,
+    group: &str,
+    agent: Option<FakeAgent>,
+) -> Client {
+    let chain: PeerCertificates = Arc::new(vec![certificate(user, group)]);
     let service = ResourcesServer::with_interceptor(
-        ResourcesService::new(fixture.server),
+        ResourcesService::new(fixture.server.clone()),
         move |mut request: tonic::Request<()>| {
             request.extensions_mut().insert(Arc::clone(&chain));
             Ok(request)

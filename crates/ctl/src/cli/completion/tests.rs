@@ -37,8 +37,8 @@ fn completes_commands_kinds_and_options() {
     assert!(["get", "why", "rollout", "completion"].iter().all(|it| commands.iter().any(|word| word == it)));
     assert!(!commands.iter().any(|word| word == "__complete"), "{commands:?}");
     assert!(words("rollout ").contains(&"undo".to_owned()));
-    assert!(words("get po").contains(&"pods".to_owned()));
-    assert!(words("get pods,se").contains(&"pods,services".to_owned()));
+    assert_eq!(candidates("get po"), Candidates::Kinds { prefix: String::new() });
+    assert_eq!(candidates("get pods,se"), Candidates::Kinds { prefix: "pods,".into() });
     assert!(words("get --").contains(&"--all-namespaces".to_owned()));
     assert!(words("get --").contains(&"--namespace".to_owned()));
     assert!(words("patch pod web --type ").contains(&"json".to_owned()));

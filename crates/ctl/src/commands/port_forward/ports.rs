@@ -24,7 +24,7 @@ pub(super) async fn resolve_mappings(
 ) -> Result<(Object, Vec<PortMapping>)> {
     let pod = pod_lookup::find_pod(session, target).await?;
     let service = match target.split_once('/') {
-        Some((kind, name)) if resource_arg::resolve_kind(kind)?.kind() == "Service" => {
+        Some((kind, name)) if session.resolve_kind(kind).await?.built_in_kind() == Some("Service") => {
             Some(session.client.get(resource_arg::resolve_kind("services")?, &session.namespace, name).await?)
         }
         _ => None,
