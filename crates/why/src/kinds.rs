@@ -1,6 +1,8 @@
 //! One file for each kind of object. Each finds the first problem of an object, or reports it as healthy.
 
+pub(crate) mod api_service;
 pub(crate) mod config_map;
+pub(crate) mod definition;
 pub(crate) mod disruption_budget;
 pub(crate) mod generic;
 pub(crate) mod ingress;

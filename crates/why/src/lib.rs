@@ -24,8 +24,8 @@ pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
 use kinds::generic::built_in_kind;
 use kinds::{
-    config_map, disruption_budget, generic, ingress, job, load_balancer, namespace, node, pod, service,
-    volume_claim, workload,
+    api_service, config_map, definition, disruption_budget, generic, ingress, job, load_balancer, namespace,
+    node, pod, service, volume_claim, workload,
 };
 pub use similar::similar_name;
 
@@ -34,6 +34,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     match built_in_kind(object).unwrap_or_default() {
         "Pod" => pod::explain(facts, object),
         "Namespace" => namespace::explain(facts, object),
+        "CustomResourceDefinition" => definition::explain(facts, object),
         _ if object.is_terminating() => terminating::explain(facts, object),
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" => workload::explain(facts, object),
         "Job" => job::explain_job(facts, object),
@@ -47,6 +48,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "PersistentVolumeClaim" => volume_claim::explain(facts, object),
         "PodDisruptionBudget" => disruption_budget::explain(facts, object),
         "ConfigMap" | "Secret" => config_map::explain(facts, object),
+        "APIService" => api_service::explain(facts, object),
         _ => generic::explain(facts, object),
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A test of `xebec-ctl` parses every `xctl` command in the expected texts below `tests/`.
 
+mod api_extensions;
 mod config_maps;
 mod image_pulls;
 mod pods;
@@ -82,6 +83,7 @@ impl Situation {
 }
 
 const KINDS: &[&str] = &[
+    "APIService",
     "Pod",
     "Node",
     "Event",

@@ -81,7 +81,7 @@ async fn explain_object(session: &Session, resource: &'static Resource, name: &s
         Err(error) => return Err(error.into()),
     };
     let mut facts = new_facts(session);
-    facts_query::add_related(session, &object, &mut facts).await?;
+    facts_query::add_related(session, resource, &object, &mut facts).await?;
     let mut explanation = xebec_why::explain(&facts, &object);
     for _ in 0..MAX_LOGS {
         let Some(log_key) = explanation.missing_log.clone() else { break };

@@ -170,3 +170,29 @@ async fn completion_adds_custom_kinds_to_the_built_in_ones() {
     assert!(offline.contains("pods"));
     assert_eq!(online.symmetric_difference(&offline).collect::<Vec<_>>(), ["boats", "services.sea.io"]);
 }
+
+#[tokio::test]
+async fn why_finds_the_custom_object_that_holds_a_namespace_or_a_definition() {
+    let (admin, mut cluster) = start().await;
+    let held = json!({"apiVersion": "sea.io/v1", "kind": "Service",
+        "metadata": {"namespace": "old", "name": "tug", "finalizers": ["sea.io/keep"]}});
+    cluster.xctl("create namespace old").await;
+    apply_manifest(&admin, &held.to_string()).await;
+    let lines = "delete ns/old services.sea.io/tug -n old --wait=false\nwhy ns/old";
+    expect![[r#"
+        $ xctl delete ns/old services.sea.io/tug -n old --wait=false
+        namespace/old deleted
+        service.sea.io/tug deleted
+        $ xctl why ns/old
+        Service tug was deleted 5s ago but is blocked by the finalizer sea.io/keep, which a controller must remove; check that the finalizer's controller is running. As a result, Namespace old has been terminating for 5s and is waiting for its content to be deleted (services.sea.io tug). If that controller no longer exists, run `xctl patch service.sea.io tug --type merge -p '{"metadata":{"finalizers":null}}' -n old` to release Service tug.
+    "#]].assert_eq(&cluster.transcript(lines).await);
+    cluster.client = admin;
+    let lines = "delete crd services.sea.io --wait=false\nwhy crd services.sea.io boats.sea.io";
+    expect![[r#"
+        $ xctl delete crd services.sea.io --wait=false
+        customresourcedefinition.apiextensions.k8s.io/services.sea.io deleted
+        $ xctl why crd services.sea.io boats.sea.io
+        Service tug was deleted 5s ago but is blocked by the finalizer sea.io/keep, which a controller must remove; check that the finalizer's controller is running. As a result, CustomResourceDefinition services.sea.io is waiting for its objects to be deleted. If that controller no longer exists, run `xctl patch service.sea.io tug --type merge -p '{"metadata":{"finalizers":null}}' -n old` to release Service tug.
+        CustomResourceDefinition boats.sea.io is healthy: it serves v1 and v1beta1.
+    "#]].assert_eq(&cluster.transcript(lines).await);
+}

@@ -9,6 +9,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::object_items;
 use crate::evidence::pod_references::references;
 use crate::explanation::Explanation;
+use crate::kinds::generic::kind_argument;
 use crate::wording::{kind_and_name, list, singular_or_plural};
 
 /// Finalizers of Kubernetes, which its controllers remove themselves.
@@ -92,7 +93,7 @@ fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanati
             list(&built_in)
         );
         return (!built_in.is_empty()).then(|| {
-            let kind = object.kind().to_ascii_lowercase();
+            let kind = kind_argument(object);
             let describe = facts.command(object.namespace(), format!("describe {kind} {}", object.name()));
             Explanation::unhealthy(object, summary)
                 .fix(format!("Wait for the deletion to finish ({describe} shows its progress)."))
@@ -104,7 +105,7 @@ fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanati
         kind_and_name(object),
         list(&foreign)
     );
-    let kind = object.kind().to_ascii_lowercase();
+    let kind = kind_argument(object);
     let patch = facts.command(
         object.namespace(),
         format!("patch {kind} {} --type merge -p '{{\"metadata\":{{\"finalizers\":null}}}}'", object.name()),

@@ -37,6 +37,8 @@ pub struct ClusterFacts {
     /// The namespace that commands use without `-n`, if it is known.
     default_namespace: Option<String>,
     objects: Arc<BTreeMap<&'static str, Vec<Object>>>,
+    /// By the name of their definition, since custom kinds of different groups may share a name.
+    custom_objects: Arc<BTreeMap<String, Vec<Object>>>,
     logs: Arc<BTreeMap<LogKey, Vec<String>>>,
     /// The uids of objects that were already visited while following causes.
     visited: Vec<String>,
@@ -45,12 +47,29 @@ pub struct ClusterFacts {
 impl ClusterFacts {
     /// Creates facts without objects.
     pub fn new(now: i64, default_namespace: Option<String>) -> Self {
-        Self { now, default_namespace, objects: Arc::default(), logs: Arc::default(), visited: Vec::new() }
+        Self {
+            now,
+            default_namespace,
+            objects: Arc::default(),
+            custom_objects: Arc::default(),
+            logs: Arc::default(),
+            visited: Vec::new(),
+        }
     }
 
     /// Sets all objects of a kind, and replaces previous ones.
     pub fn set_objects(&mut self, kind: &'static str, objects: Vec<Object>) {
         Arc::make_mut(&mut self.objects).insert(kind, objects);
+    }
+
+    /// Sets all objects of a definition, such as `boats.example.com`.
+    pub fn set_custom_objects(&mut self, definition: String, objects: Vec<Object>) {
+        Arc::make_mut(&mut self.custom_objects).insert(definition, objects);
+    }
+
+    /// The custom objects, by the name of their definition.
+    pub(crate) fn custom_objects(&self) -> &BTreeMap<String, Vec<Object>> {
+        &self.custom_objects
     }
 
     /// Marks a kind as unknown.

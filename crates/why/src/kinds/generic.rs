@@ -17,9 +17,18 @@ pub(crate) fn built_in_kind(object: &Object) -> Option<&str> {
     (!api_version.contains('.') || resource_table::by_kind(api_version, kind).is_some()).then_some(kind)
 }
 
+/// The kind of an object as a command names it. Without its group, a custom kind might select another object.
+pub(crate) fn kind_argument(object: &Object) -> String {
+    let kind = object.kind().to_ascii_lowercase();
+    match object.api_version().split_once('/') {
+        Some((group, _)) if built_in_kind(object).is_none() => format!("{kind}.{group}"),
+        _ => kind,
+    }
+}
+
 /// Suggests `describe`, which shows all information.
 fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
-    let arguments = format!("describe {} {}", object.kind().to_ascii_lowercase(), object.name());
+    let arguments = format!("describe {} {}", kind_argument(object), object.name());
     format!("Run {} for details.", facts.command(object.namespace(), arguments))
 }
 

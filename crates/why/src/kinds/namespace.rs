@@ -3,13 +3,25 @@
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
+use xebec_api::pod::condition;
 use xebec_kinds::resource_table;
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::object_items;
+use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
-use crate::wording::{kind_and_name, list, since};
+use crate::kinds::api_service;
+use crate::kinds::generic::kind_argument;
+use crate::wording::{inline_message, kind_and_name, list, since};
+
+const DISCOVERY_FAILURE: &str = "NamespaceDeletionDiscoveryFailure";
+/// The conditions that hold a namespace, each with its fix. Causes come before their effects.
+const BLOCKING_CONDITIONS: [(&str, &str); 4] = [
+    (DISCOVERY_FAILURE, "Repair or delete the APIService that `xctl get apiservices` shows as unavailable."),
+    ("NamespaceDeletionContentFailure", "Check the log of the aggregated API server."),
+    ("NamespaceFinalizersRemaining", "Check that the controllers of these finalizers are running."),
+    ("NamespaceContentRemaining", "Wait for these objects to be deleted."),
+];
 
 /// Explains the state of a Namespace.
 pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
@@ -23,16 +35,11 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
     let ago = since(namespace.text(&["metadata", "deletionTimestamp"]), facts.now);
     let opening = format!("{} has been terminating{ago}", kind_and_name(namespace));
     let has_finalizers = object_items(namespace, &["metadata", "finalizers"]).next().is_some();
-    let mut remaining: BTreeMap<&str, Vec<&Object>> = BTreeMap::new();
-    for resource in
-        resource_table::all().iter().filter(|resource| resource.namespaced && resource.kind() != "Event")
-    {
-        let objects = facts.in_namespace(resource.kind(), namespace.name());
-        if !objects.is_empty() {
-            remaining.insert(resource.plural(), objects);
-        }
-    }
+    let remaining = remaining_objects(facts, namespace.name());
     if remaining.is_empty() {
+        if let Some(reported) = explain_conditions(facts, namespace, &opening) {
+            return reported;
+        }
         if has_finalizers {
             return terminating::explain(facts, namespace);
         }
@@ -53,6 +60,7 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
     let blocked = remaining
         .values()
         .flatten()
+        .filter(|object| object.is_terminating())
         .find(|object| object_items(object, &["metadata", "finalizers"]).next().is_some());
     match blocked {
         Some(blocked) => explanation.caused_by(terminating::explain(facts, blocked)),
@@ -60,9 +68,33 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
             // Pods are deleted before all other objects.
             let pods = remaining.get("pods").into_iter().flatten();
             let first = pods.chain(remaining.values().flatten()).next().expect("the namespace is not empty");
-            let kind = first.kind().to_ascii_lowercase();
+            let kind = kind_argument(first);
             let command = facts.command(namespace.name(), format!("why {kind}/{}", first.name()));
             explanation.fix(format!("Run {command} to see what blocks the first object."))
         }
     }
+}
+
+/// The known objects in a namespace, by the plural of their kind.
+fn remaining_objects<'a>(facts: &'a ClusterFacts, namespace: &str) -> BTreeMap<&'a str, Vec<&'a Object>> {
+    let rows = resource_table::all().iter().filter(|row| row.namespaced && row.kind() != "Event");
+    let built_in = rows.map(|row| (row.plural(), facts.in_namespace(row.kind(), namespace)));
+    let custom = facts.custom_objects().iter().map(|(definition, objects)| {
+        (definition.as_str(), objects.iter().filter(|object| object.namespace() == namespace).collect())
+    });
+    built_in.chain(custom).filter(|(_, objects)| !objects.is_empty()).collect()
+}
+
+/// Explains content that is not among the facts: aggregated kinds, and kinds that the user may not read.
+fn explain_conditions(facts: &ClusterFacts, namespace: &Object, opening: &str) -> Option<Explanation> {
+    BLOCKING_CONDITIONS.into_iter().find_map(|(name, fix)| {
+        let blocking = condition(namespace, name).filter(|it| it["status"] == "True")?;
+        if name == DISCOVERY_FAILURE
+            && let Some(outage) = api_service::explain_first_outage(facts)
+        {
+            return Some(Explanation::unhealthy(namespace, format!("{opening}.")).caused_by(outage));
+        }
+        let summary = format!("{opening}: {}.", inline_message(text(blocking, "/message")));
+        Some(Explanation::unhealthy(namespace, summary).fix(fix))
+    })
 }

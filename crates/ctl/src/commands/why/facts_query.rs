@@ -12,7 +12,7 @@ use xebec_rpc::v1::LogsRequest;
 use xebec_why::{ClusterFacts, LogKey};
 
 use crate::commands::logs::request_logs;
-use crate::selection::resource_arg::resolve_kind;
+use crate::selection::resource_arg::{first_versions, resolve_kind};
 use crate::session::Session;
 
 /// The limits for a container's log.
@@ -31,8 +31,14 @@ const CONFIG_USER_KINDS: &[&str] =
     &["pods", "deployments.apps", "daemonsets.apps", "statefulsets.apps", "ingresses.networking.k8s.io"];
 
 /// Reads everything that the explanation of an object may need.
-pub(super) async fn add_related(session: &Session, object: &Object, facts: &mut ClusterFacts) -> Result<()> {
-    let kinds: Vec<&[&str]> = match object.kind() {
+pub(super) async fn add_related(
+    session: &Session,
+    resource: &Resource,
+    object: &Object,
+    facts: &mut ClusterFacts,
+) -> Result<()> {
+    let mut namespace = object.namespace();
+    let kinds: Vec<&[&str]> = match resource.built_in_kind().unwrap_or_default() {
         "Pod"
         | "Deployment"
         | "ReplicaSet"
@@ -49,9 +55,15 @@ pub(super) async fn add_related(session: &Session, object: &Object, facts: &mut 
         "Namespace" if object.is_terminating() => {
             return add_namespace_content(session, object.name(), facts).await;
         }
+        "CustomResourceDefinition" if object.is_terminating() => {
+            return add_custom_kinds(session, "", |row| row.qualified_name() == object.name(), facts).await;
+        }
+        "APIService" if object.get(&["spec", "service"]).is_some() => {
+            namespace = object.text(&["spec", "service", "namespace"]);
+            vec![POD_KINDS, WORKLOAD_KINDS, SERVICE_KINDS]
+        }
         _ => Vec::new(),
     };
-    let namespace = object.namespace();
     for kind in kinds.into_iter().flatten() {
         // Read from all namespaces, since a Service that is missing here may exist in another one.
         let is_known = *kind == "services" && add_kind(session, resolve_kind(kind)?, "", facts).await?;
@@ -109,6 +121,24 @@ async fn add_node_objects(session: &Session, facts: &mut ClusterFacts) -> Result
 async fn add_namespace_content(session: &Session, namespace: &str, facts: &mut ClusterFacts) -> Result<()> {
     for resource in resource_table::all().iter().filter(|resource| resource.namespaced) {
         add_kind(session, resource, namespace, facts).await?;
+    }
+    add_kind(session, resolve_kind("apiservices")?, "", facts).await?;
+    add_custom_kinds(session, namespace, |row| row.namespaced, facts).await
+}
+
+async fn add_custom_kinds(
+    session: &Session,
+    namespace: &str,
+    is_wanted: impl Fn(&Resource) -> bool,
+    facts: &mut ClusterFacts,
+) -> Result<()> {
+    for row in first_versions(session.custom_rows().await?) {
+        // A list also fails once the kind's conversion webhook is gone. The kind stays unknown then.
+        if is_wanted(row)
+            && let Ok(list) = session.client.list(row, namespace, &ListParams::default()).await
+        {
+            facts.set_custom_objects(row.qualified_name(), list.items);
+        }
     }
     Ok(())
 }

@@ -1,0 +1,58 @@
+//! Explains an APIService: why the masters cannot reach its server.
+
+use xebec_api::object::Object;
+use xebec_api::pod::condition;
+use xebec_kinds::resource_table::serves_version;
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::json_fields::text;
+use crate::explanation::Explanation;
+use crate::kinds::service;
+use crate::wording::{inline_message, kind_and_name, since};
+
+/// Explains the state of an APIService.
+pub(crate) fn explain(facts: &ClusterFacts, api: &Object) -> Explanation {
+    let subject = kind_and_name(api);
+    let Some(available) = condition(api, "Available") else {
+        return Explanation::unhealthy(api, format!("{subject} has not been checked yet."))
+            .fix("Check again in a few seconds.");
+    };
+    let since = since(text(available, "/lastTransitionTime"), facts.now);
+    if available["status"] == "True" {
+        return Explanation::healthy(api, format!("{subject} is healthy: it has been available{since}."));
+    }
+    let message = inline_message(text(available, "/message"));
+    let outage = Explanation::unhealthy(api, format!("{subject} has been unavailable{since}: {message}."));
+    let delete = facts.command("", format!("delete apiservice {}", api.name()));
+    add_cause(facts, api, text(available, "/reason"), outage)
+        .fix(format!("If the API is no longer needed, run {delete}."))
+}
+
+/// Explains the first APIService that fails discovery. Invalid ones and built-in versions never do.
+pub(crate) fn explain_first_outage(facts: &ClusterFacts) -> Option<Explanation> {
+    let is_down = |api: &&Object| {
+        condition(api, "Available").is_some_and(|it| it["status"] != "True" && it["reason"] != "Invalid")
+    };
+    let is_built_in =
+        |api: &Object| serves_version(api.text(&["spec", "group"]), api.text(&["spec", "version"]));
+    facts.objects("APIService").filter(|api| !is_built_in(api)).find(is_down).map(|api| explain(facts, api))
+}
+
+fn add_cause(facts: &ClusterFacts, api: &Object, reason: &str, outage: Explanation) -> Explanation {
+    let [namespace, name] = ["namespace", "name"].map(|field| api.text(&["spec", "service", field]));
+    let backend = facts.find("Service", namespace, name).filter(|_| reason == "MissingEndpoints");
+    if let Some(cause) = backend.map(|backend| service::explain(facts, backend)).filter(|it| !it.healthy) {
+        return outage.caused_by(cause);
+    }
+    let on_service = |verb: &str| facts.command(namespace, format!("{verb} service/{name}"));
+    outage.fix(match reason {
+        "ServiceNotFound" => format!("Create the Service {namespace}/{name}, or correct spec.service."),
+        "ServicePortError" => format!("Set spec.service.port to a port that {} shows.", on_service("get")),
+        "MissingEndpoints" => format!("Run {} to see why it has no ready pod.", on_service("why")),
+        "Invalid" => format!("Correct it with `xctl edit apiservice {}`.", api.name()),
+        _ => format!(
+            "Check that spec.caBundle verifies a certificate for {name}.{namespace}.svc, and read {}.",
+            on_service("logs")
+        ),
+    })
+}

@@ -1,0 +1,66 @@
+//! Explains a CustomResourceDefinition: why its kind is not served, or what delays its deletion.
+
+use xebec_api::object::Object;
+use xebec_api::pod::condition;
+use xebec_kinds::custom::{CLEANUP_FINALIZER, is_established};
+
+use crate::causes::terminating;
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::json_fields::{object_items, text};
+use crate::explanation::Explanation;
+use crate::wording::{inline_message, kind_and_name, list};
+
+/// Explains the state of a definition.
+pub(crate) fn explain(facts: &ClusterFacts, definition: &Object) -> Explanation {
+    if definition.is_terminating() {
+        return explain_deletion(facts, definition);
+    }
+    if let Some(refused) = explain_refusal(definition) {
+        return refused;
+    }
+    let subject = kind_and_name(definition);
+    let served = object_items(definition, &["spec", "versions"]).filter(|version| version["served"] == true);
+    let versions: Vec<&str> = served.map(|version| text(version, "/name")).collect();
+    if versions.is_empty() {
+        return Explanation::unhealthy(definition, format!("{subject} serves no version."))
+            .fix("Set served to true in one of its spec.versions.");
+    }
+    Explanation::healthy(definition, format!("{subject} is healthy: it serves {}.", list(&versions)))
+}
+
+/// `None` if the definition is established under the names in its spec.
+fn explain_refusal(definition: &Object) -> Option<Explanation> {
+    let failure = |name: &str| {
+        let failed = condition(definition, name).filter(|it| it["status"] == "False")?;
+        Some(inline_message(text(failed, "/message")))
+    };
+    let (cause, fix) = if let Some(conflict) = failure("NamesAccepted") {
+        let group = definition.text(&["spec", "group"]);
+        (format!("{conflict} in the group {group}"), "Choose another name in spec.names.".to_owned())
+    } else if let Some(violation) = failure("Established") {
+        (violation, format!("Correct it with `xctl edit crd {}`.", definition.name()))
+    } else if is_established(definition) {
+        return None;
+    } else {
+        ("the leader has not checked it yet".to_owned(), "Check again in a few seconds.".to_owned())
+    };
+    let state = if is_established(definition) { "keeps its earlier names" } else { "is not established" };
+    Some(
+        Explanation::unhealthy(definition, format!("{} {state}: {cause}.", kind_and_name(definition)))
+            .fix(fix),
+    )
+}
+
+/// Never suggests removing the cleanup finalizer, which would leave the objects behind.
+fn explain_deletion(facts: &ClusterFacts, definition: &Object) -> Explanation {
+    if !object_items(definition, &["metadata", "finalizers"]).any(|name| name == CLEANUP_FINALIZER) {
+        return terminating::explain(facts, definition);
+    }
+    let summary = format!("{} is waiting for its objects to be deleted.", kind_and_name(definition));
+    let waiting = Explanation::unhealthy(definition, summary);
+    let mut objects = facts.custom_objects().get(definition.name()).into_iter().flatten();
+    match objects.find(|object| object.is_terminating()) {
+        Some(blocked) => waiting.caused_by(terminating::explain(facts, blocked)),
+        None => waiting.fix(format!("Run `xctl get {} -A` to see what is left.", definition.name())),
+    }
+}
