@@ -107,6 +107,9 @@ pub(crate) enum Command {
     /// Manage join tokens for nodes and masters
     #[command(subcommand)]
     Token(token::TokenCommand),
+    /// Approve or deny certificate signing requests
+    #[command(subcommand)]
+    Certificate(certificate::CertificateCommand),
     /// Show the addresses of the cluster
     ClusterInfo,
     /// Manage masters and backups

@@ -6,6 +6,7 @@ pub(crate) mod api_versions;
 pub(crate) mod apply;
 pub(crate) mod attach;
 pub(crate) mod auth;
+pub(crate) mod certificate;
 pub(crate) mod cluster;
 pub(crate) mod cluster_info;
 pub(crate) mod complete;
@@ -103,6 +104,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Annotate(args) => Box::pin(label::run(session, "annotations", &args, out)).await?,
         Command::Cordon(args) => Box::pin(cordon::run(session, true, &args, out)).await?,
         Command::Uncordon(args) => Box::pin(cordon::run(session, false, &args, out)).await?,
+        Command::Certificate(command) => Box::pin(certificate::run(session, &command, out)).await?,
         Command::Token(command) => Box::pin(token::run(session, &command, out)).await?,
         Command::Cluster(command) => Box::pin(cluster::run(session, &command, out)).await?,
         Command::ClusterInfo => Box::pin(cluster_info::run(session, out)).await?,

@@ -180,6 +180,7 @@ fn positional_values(line: &CommandLine<'_>, last: &str) -> Candidates {
             Candidates::Contexts
         }
         ["completion"] => Candidates::Words(Shell::NAMES.map(str::to_owned).to_vec()),
+        ["certificate", _] => names_of_kind("csr", ""),
         ["top", "pods"] => names_of_kind("pods", ""),
         ["top", "nodes"] => names_of_kind("nodes", ""),
         ["logs" | "exec" | "attach" | "port-forward"]

@@ -22,7 +22,17 @@ const COMMAND_GROUPS: &[(&str, &[&str])] = &[
     ("Manage nodes", &["cordon", "uncordon", "drain", "taint"]),
     (
         "Manage the cluster",
-        &["cluster-info", "cluster", "token", "version", "api-resources", "api-versions", "explain", "auth"],
+        &[
+            "cluster-info",
+            "cluster",
+            "token",
+            "certificate",
+            "version",
+            "api-resources",
+            "api-versions",
+            "explain",
+            "auth",
+        ],
     ),
     ("Configure xctl", &["config", "completion"]),
 ];

@@ -1,0 +1,66 @@
+//! `certificate approve` and `certificate deny`: add the verdict to CertificateSigningRequests.
+
+use anyhow::{Result, bail};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use xebec_api::object::{Object, list};
+use xebec_api::pod::condition;
+
+use crate::manifest::ManifestArgs;
+use crate::output::Output;
+use crate::selection::object_selector::{ObjectSelector, fetch_objects};
+use crate::session::{Session, reference};
+
+const CONDITIONS: &[&str] = &["status", "conditions"];
+
+/// The subcommands of `certificate`.
+#[derive(Subcommand)]
+pub(crate) enum CertificateCommand {
+    /// Let the signer issue the certificate; check first whom it names
+    Approve(VerdictArgs),
+    /// Refuse the certificate
+    Deny(VerdictArgs),
+}
+
+/// Selects the requests.
+#[derive(Args)]
+pub(crate) struct VerdictArgs {
+    /// NAME or csr/NAME of each CertificateSigningRequest
+    #[arg(required_unless_present = "filename", conflicts_with = "filename", value_name = "NAME")]
+    names: Vec<String>,
+    #[command(flatten)]
+    files: ManifestArgs,
+}
+
+/// Approves or denies each request. A conflict is not retried: the name may now belong to another request.
+pub(crate) async fn run(session: &Session, command: &CertificateCommand, out: &mut Output) -> Result<()> {
+    let (args, verdict, reason) = match command {
+        CertificateCommand::Approve(args) => (args, "Approved", "XctlApprove"),
+        CertificateCommand::Deny(args) => (args, "Denied", "XctlDeny"),
+    };
+    let with_kind = |name: &String| if name.contains('/') { name.clone() } else { format!("csr/{name}") };
+    let words: Vec<String> = args.names.iter().map(with_kind).collect();
+    let selector = ObjectSelector { files: args.files.clone(), ..ObjectSelector::default() };
+    let requests = fetch_objects(session, &words, &selector).await?;
+    if let Some((row, other)) = requests.iter().find(|(row, _)| !row.has_subresource("approval")) {
+        bail!(
+            "{} is not a CertificateSigningRequest: `xctl get csr` lists them",
+            reference(row, other.name())
+        );
+    }
+    for (row, mut request) in requests {
+        if condition(&request, verdict).is_none() {
+            add_verdict(&mut request, verdict, reason);
+            session.client.update_subresource(row, "approval", &request).await?;
+        }
+        out.line(format!("{} {}", reference(row, request.name()), verdict.to_lowercase()))?;
+    }
+    Ok(())
+}
+
+fn add_verdict(request: &mut Object, verdict: &str, reason: &str) {
+    let message = format!("{verdict} with xctl certificate.");
+    let added = json!({"type": verdict, "status": "True", "reason": reason, "message": message});
+    let conditions: Value = list(request, CONDITIONS).cloned().chain([added]).collect();
+    request.set(CONDITIONS, conditions);
+}
