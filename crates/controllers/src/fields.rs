@@ -27,6 +27,7 @@ macro_rules! fields {
 mod field;
 mod typed;
 
+pub(crate) mod api_service;
 pub(crate) mod cluster_role;
 pub(crate) mod condition;
 pub(crate) mod container;

@@ -1,5 +1,6 @@
 //! The storage names of resources that controllers use.
 
+pub(crate) const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
 pub(crate) const CONFIG_MAPS: &str = "configmaps";
 pub(crate) const CONTROLLER_REVISIONS: &str = "apps/controllerrevisions";
 pub(crate) const DAEMON_SETS: &str = "apps/daemonsets";

@@ -2,15 +2,17 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_kinds::resource_table;
 
 use super::waits_for_dependents;
-use crate::fields::owner_reference;
+use crate::fields::{api_service, owner_reference};
+use crate::resources::API_SERVICES;
 use crate::view::ClusterView;
 
 /// The state of an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OwnerState {
-    /// It exists, or its kind is unknown. The dependent is kept.
+    /// It exists, or its kind is unknown or aggregated. The dependent is kept.
     Exists,
     /// It is terminating and waits for its dependents.
     WaitsForDependents,
@@ -37,12 +39,23 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
         return OwnerState::InvalidNamespace;
     }
     let namespace = if namespaced { dependent.namespace() } else { "" };
-    match view.get(&resource, namespace, name) {
-        Some(owner) if owner.uid() != uid => OwnerState::Gone,
+    match view.get(&resource, namespace, name).filter(|owner| owner.uid() == uid) {
         Some(owner) if waits_for_dependents(&owner) => OwnerState::WaitsForDependents,
         Some(_) => OwnerState::Exists,
+        None if is_aggregated(view, reference) => OwnerState::Exists,
         None => OwnerState::Gone,
     }
+}
+
+/// Whether another server keeps the owner. A definition may have the same group and kind.
+fn is_aggregated(view: &dyn ClusterView, reference: &Value) -> bool {
+    let Some((group, version)) = owner_reference::API_VERSION.get(reference).split_once('/') else {
+        return false;
+    };
+    !resource_table::serves_version(group, version)
+        && view
+            .get(API_SERVICES, "", &format!("{version}.{group}"))
+            .is_some_and(|api| api_service::SERVICE_NAME.find(&api).is_some())
 }
 
 /// The storage name of the referenced kind, and whether it is namespaced.

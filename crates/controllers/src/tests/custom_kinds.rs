@@ -131,3 +131,19 @@ fn quotas_count_custom_objects_and_namespaces_delete_them() {
     settle(&mut cluster);
     assert!(cluster.names(BOATS).is_empty() && cluster.names("namespaces").is_empty());
 }
+
+#[test]
+fn dependents_of_aggregated_owners_stay_beside_a_definition_of_the_same_kind() {
+    let (mut cluster, _) = cluster_with_boat();
+    cluster.put(json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
+        "metadata": {"name": "v2.a.io"},
+        "spec": {"group": "a.io", "version": "v2", "service": {"namespace": "sea", "name": "api"},
+            "groupPriorityMinimum": 1, "versionPriority": 1}}));
+    for (name, api_version) in [("aggregated", "a.io/v2"), ("custom", "a.io/v1"), ("unknown", "b.io/v1")] {
+        let owner = json!({"apiVersion": api_version, "kind": "Boat", "name": "a", "uid": "another"});
+        cluster.put(json!({"apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": {"namespace": "sea", "name": name, "ownerReferences": [owner]}}));
+    }
+    settle(&mut cluster);
+    assert_eq!(cluster.names("configmaps"), ["aggregated", "unknown"]);
+}
