@@ -5,6 +5,7 @@
 //! while its server is available.
 
 mod availability;
+mod cached_answer;
 mod front_proxy;
 mod local_services;
 mod registration;
@@ -62,6 +63,17 @@ impl ApiServer {
         let remotes = self.remote_apis(&self.state());
         join_all(remotes.values().filter(|remote| remote.is_in_charge()).map(|remote| remote.describe(self)))
             .await
+    }
+
+    /// The paths of the remote APIs that have an OpenAPI 3 document, such as `apis/example.com/v1`.
+    pub(crate) async fn remote_openapi_paths(&self) -> Vec<String> {
+        let remotes = self.remote_apis(&self.state());
+        let documents = join_all(remotes.values().map(|remote| remote.openapi(self))).await;
+        remotes
+            .values()
+            .zip(documents)
+            .filter_map(|(remote, document)| document.map(|_| remote.path()))
+            .collect()
     }
 
     fn remote_apis(&self, state: &State) -> Arc<RemoteApis> {

@@ -5,6 +5,7 @@
 
 mod body_type;
 mod components;
+mod metrics_schema;
 mod operations;
 mod paths;
 mod v2_document;
@@ -23,7 +24,7 @@ use crate::resource_table;
 #[must_use]
 pub fn resources_by_path(kinds: &KindRegistry) -> BTreeMap<String, Vec<Arc<Resource>>> {
     let mut resources: BTreeMap<String, Vec<Arc<Resource>>> = BTreeMap::new();
-    for row in kinds.all_versions().chain(resource_table::reviews()) {
+    for row in kinds.all_versions().chain(resource_table::reviews()).chain(resource_table::metrics()) {
         resources.entry(group_path(row)).or_default().push(row.clone());
     }
     resources
@@ -86,6 +87,15 @@ mod tests {
             });
             assert_eq!(matching.count(), 1, "{path}");
         }
+    }
+
+    #[test]
+    fn metrics_are_described_as_read_only() {
+        let document = document("apis/metrics.k8s.io/v1beta1");
+        let nodes = document["paths"]["/apis/metrics.k8s.io/v1beta1/nodes"].as_object().expect("a path");
+        assert!(nodes.keys().eq(["get"]));
+        let pod = &document["components"]["schemas"]["io.k8s.metrics.v1beta1.PodMetrics"];
+        assert_eq!(pod["properties"]["containers"]["items"]["properties"]["usage"]["type"], "object");
     }
 
     #[test]

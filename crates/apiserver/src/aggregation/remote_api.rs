@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use http::Request;
+use bytes::Bytes;
 use http::header::{ACCEPT, HOST};
+use http::{Method, Request, Response};
+use hyper::body::Incoming;
 use serde_json::Value;
-use tokio::sync::Mutex;
-use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_api::pod::condition;
 use xebec_kinds::resource_table;
 
 use super::availability::Availability;
+use super::cached_answer::CachedAnswer;
 use super::{FrontProxy, add_identity, resource_list};
 use crate::outbound::{
     ConnectionPool, DEADLINE_EXCEEDED, Destination, OutboundError, ServerTrust, ServiceReference, read_answer,
@@ -22,8 +23,6 @@ use crate::{ApiServer, MASTERS_GROUP, User};
 
 /// How long a server may take to list its resources, as in Kubernetes.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long discovery reuses that list, or the failure to get it.
-const DISCOVERY_LIFETIME: Duration = Duration::from_secs(10);
 
 /// A group version that another server serves.
 pub(crate) struct RemoteApi {
@@ -36,13 +35,8 @@ pub(crate) struct RemoteApi {
     pub(super) resource_version: String,
     group_priority: i64,
     version_priority: i64,
-    /// Locked during a probe, so that concurrent requests share it.
-    discovery: Mutex<Option<CachedDiscovery>>,
-}
-
-struct CachedDiscovery {
-    fetched_at: Instant,
-    resources: Option<Vec<Value>>,
+    discovery: CachedAnswer<Option<Vec<Value>>>,
+    openapi: CachedAnswer<Option<Bytes>>,
 }
 
 impl RemoteApi {
@@ -73,7 +67,8 @@ impl RemoteApi {
             resource_version: object.resource_version().to_owned(),
             group_priority: spec["groupPriorityMinimum"].as_i64()?,
             version_priority: spec["versionPriority"].as_i64()?,
-            discovery: Mutex::default(),
+            discovery: CachedAnswer::default(),
+            openapi: CachedAnswer::default(),
         })
     }
 
@@ -84,17 +79,29 @@ impl RemoteApi {
             || !built_in.any(|row| row.group() == self.group && row.version() == self.version)
     }
 
+    /// `apis/GROUP/VERSION`.
+    pub(crate) fn path(&self) -> String {
+        format!("apis/{}/{}", self.group, self.version)
+    }
+
+    /// The server's OpenAPI 3 document, if it is up and has one.
+    pub(crate) async fn openapi(&self, server: &ApiServer) -> Option<Bytes> {
+        let fetch = async {
+            let destination = self.service.resolve(&server.state(), rand::random()).ok()?;
+            let body = self.fetch(server, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
+            // Some clients read every document, and fail if one is broken.
+            serde_json::from_slice::<Value>(&body).ok()?["openapi"].is_string().then_some(body)
+        };
+        if self.outage.is_none() { self.openapi.get(Box::pin(fetch)).await } else { None }
+    }
+
     /// The entry in discovery. It does not wait for a server that is known to be down.
     pub(super) async fn describe(&self, server: &ApiServer) -> ExternalVersion {
-        let mut cached = self.discovery.lock().await;
-        let is_expired =
-            cached.as_ref().is_none_or(|cached| cached.fetched_at.elapsed() >= DISCOVERY_LIFETIME);
-        if is_expired && self.outage.is_none() {
-            let list = self.probe(server).await.ok();
-            let resources = list.map(|list| resource_list::aggregated(&list, &self.group, &self.version));
-            *cached = Some(CachedDiscovery { fetched_at: Instant::now(), resources });
-        }
-        let resources = cached.as_ref().and_then(|cached| cached.resources.clone());
+        let fetch = async {
+            let list = self.probe(server).await.ok()?;
+            Some(resource_list::aggregated(&list, &self.group, &self.version))
+        };
+        let resources = if self.outage.is_none() { self.discovery.get(Box::pin(fetch)).await } else { None };
         ExternalVersion {
             group: self.group.clone(),
             version: self.version.clone(),
@@ -108,16 +115,16 @@ impl RemoteApi {
     /// Asks one endpoint for its `APIResourceList`.
     pub(super) async fn probe(&self, server: &ApiServer) -> Result<Value, Availability> {
         let destination = self.service.resolve(&server.state(), rand::random())?;
-        let path = format!("/apis/{}/{}", self.group, self.version);
-        let answer = tokio::time::timeout(PROBE_TIMEOUT, self.fetch(server, destination, &path)).await;
-        let answer = answer.unwrap_or_else(|_| Err(OutboundError::new(DEADLINE_EXCEEDED)));
-        answer.map_err(|error| {
+        let path = format!("/{}", self.path());
+        let body = self.fetch(server, destination, &path).await.map_err(|error| {
             let message = format!(
                 "failing or missing response from https://{}{path}: {error}",
                 self.service.authority()
             );
             Availability::failed("FailedDiscoveryCheck", message)
-        })
+        })?;
+        // As in Kubernetes, any successful answer shows that the server is there.
+        Ok(serde_json::from_slice(&body).unwrap_or_default())
     }
 
     async fn fetch(
@@ -125,9 +132,23 @@ impl RemoteApi {
         server: &ApiServer,
         destination: Destination,
         path: &str,
-    ) -> Result<Value, OutboundError> {
-        let request =
-            Request::get(path).header(HOST, self.service.authority()).header(ACCEPT, "application/json");
+    ) -> Result<Bytes, OutboundError> {
+        let answer = async { read_answer(self.send(server, destination, Method::GET, path).await?).await };
+        tokio::time::timeout(PROBE_TIMEOUT, answer)
+            .await
+            .map_err(|_| OutboundError::new(DEADLINE_EXCEEDED))?
+    }
+
+    /// Sends a request in the master's own name.
+    pub(super) async fn send(
+        &self,
+        server: &ApiServer,
+        destination: Destination,
+        method: Method,
+        path: &str,
+    ) -> Result<Response<Incoming>, OutboundError> {
+        let request = Request::builder().method(method).uri(path);
+        let request = request.header(HOST, self.service.authority()).header(ACCEPT, "application/json");
         let mut request = request.body(Body::empty()).map_err(OutboundError::from_cause)?;
         let user = User {
             name: "system:kube-aggregator".into(),
@@ -136,8 +157,6 @@ impl RemoteApi {
         };
         add_identity(request.headers_mut(), &user)?;
         let pool = self.pool.as_ref().map_err(Clone::clone)?;
-        let body = read_answer(pool.send(server, destination, request).await?).await?;
-        // As in Kubernetes, any successful answer shows that the server is there.
-        Ok(serde_json::from_slice(&body).unwrap_or_default())
+        pool.send(server, destination, request).await
     }
 }

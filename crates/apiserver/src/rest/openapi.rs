@@ -1,7 +1,7 @@
 //! `/openapi/v2`, one document, and `/openapi/v3`, an index and a document for each group and version.
 //!
 //! A client may cache a document that it requests by its current hash. A request with an old hash
-//! is redirected.
+//! is redirected. The documents of aggregated APIs come from their servers, and have no hash.
 
 mod documents;
 
@@ -58,12 +58,25 @@ async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
         cache.v3(kinds).iter().map(link).collect()
     });
     match paths.await {
-        Ok(paths) => reply.send(StatusCode::OK, &json!({"paths": paths})),
+        Ok(mut paths) => {
+            for path in api.server.remote_openapi_paths().await {
+                let link = json!({"serverRelativeURL": format!("/openapi/v3/{path}")});
+                paths.insert(path, link);
+            }
+            reply.send(StatusCode::OK, &json!({"paths": paths}))
+        }
         Err(error) => reply.fail(&error),
     }
 }
 
 async fn document(State(api): State<Arc<RestApi>>, Path(path): Path<String>, request: Request) -> Response {
+    if let Some(remote) = api.server.remote_api(&format!("/{path}"))
+        && remote.path() == path.trim_end_matches('/')
+        && let Some(document) = remote.openapi(&api.server).await
+    {
+        let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache, private")];
+        return build_response(StatusCode::OK, document.into(), &headers);
+    }
     let found =
         with_documents(&api, move |cache, kinds| cache.v3(kinds).get(path.trim_end_matches('/')).cloned());
     match found.await.and_then(|found| found.ok_or_else(no_such_resource)) {

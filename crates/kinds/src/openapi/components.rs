@@ -7,6 +7,7 @@ use xebec_schema::openapi_schemas::{GROUP_VERSION_KIND, PREFIX, custom_schema, r
 use xebec_schema::schema_table::{self, DELETE_OPTIONS, LIST_META, OBJECT_META, TypeSchema};
 
 use super::body_type::{BodyType, subresource_schema};
+use super::metrics_schema;
 use crate::resource::Resource;
 use crate::resource_table;
 
@@ -29,8 +30,7 @@ pub(super) fn for_resources(rows: &[Arc<Resource>]) -> Map<String, Value> {
         if !resource_table::is_review(row) {
             schemas.insert(list.name, list_schema(row, &object, &list.kind));
         }
-        if let Some(custom) = &row.custom {
-            let mut schema = custom_schema::from_definition(custom.schema.to_value());
+        if let Some(mut schema) = schema_outside_table(row) {
             schema[GROUP_VERSION_KIND] = json!([object.kind]);
             schemas.insert(object.name, schema);
         }
@@ -38,6 +38,13 @@ pub(super) fn for_resources(rows: &[Arc<Resource>]) -> Map<String, Value> {
     schemas.insert(format!("{PREFIX}{PATCH}"), json!({"type": "object"}));
     schemas.extend(reachable_from(roots));
     schemas
+}
+
+fn schema_outside_table(row: &Resource) -> Option<Value> {
+    match &row.custom {
+        Some(custom) => Some(custom_schema::from_definition(custom.schema.to_value())),
+        None => resource_table::is_metrics(row).then(|| metrics_schema::for_row(row)),
+    }
 }
 
 fn list_schema(row: &Resource, item: &BodyType, kind: &Value) -> Value {

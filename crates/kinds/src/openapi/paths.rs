@@ -27,6 +27,10 @@ pub(super) fn add(paths: &mut Map<String, Value>, row: &Resource) {
     if row.namespaced {
         add_path(row.plural(), &own, &["list"]);
     }
+    if resource_table::is_metrics(row) {
+        add_path(&collection, &own, &["list"]);
+        return add_path(&format!("{collection}/{{name}}"), &own, &["get"]);
+    }
     let actions: &[&str] =
         if row.has_deletecollection() { &["list", "post", "deletecollection"] } else { &["list", "post"] };
     add_path(&collection, &own, actions);

@@ -27,8 +27,11 @@ async fn registered() -> (RestFixture, TlsServer) {
     let resources = json!({"resources": [
         {"name": "flunders/status", "kind": "Flunder", "namespaced": true, "verbs": ["get"]},
         {"name": "flunders", "kind": "Flunder", "namespaced": true, "verbs": ["list", 7]}]});
-    let (server, client) =
-        TlsServer::start_mutual(Router::new().route(API, get(Json(resources))).fallback(echo)).await;
+    registered_with(Router::new().route(API, get(Json(resources))).fallback(echo)).await
+}
+
+async fn registered_with(routes: Router) -> (RestFixture, TlsServer) {
+    let (server, client) = TlsServer::start_mutual(routes).await;
     let [certificate, key] =
         [client.certificate_pem, client.key_pem].map(|pem| String::from_utf8(pem).expect("PEM"));
     let rest = rest().await;
@@ -178,4 +181,18 @@ async fn invalid_services_are_refused_and_stored_ones_do_nothing() {
     assert_eq!(reason(&rest, "old").await, "Invalid");
     assert_eq!(rest.get(API).await.code, 404);
     assert_eq!(rest.call(TestRequest::new("DELETE", &format!("{SERVICES}/old"))).await.code, 200);
+}
+
+#[tokio::test]
+async fn openapi_lists_only_the_documents_that_a_server_has() {
+    let path = format!("/openapi/v3{API}");
+    for (document, is_valid) in [(r#"{"openapi":"3.0.0"}"#, true), ("<html>", false)] {
+        let (rest, server) = registered_with(Router::new().route(&path, get(document)).fallback(echo)).await;
+        expose(&rest.api, server.port()).await;
+        assert_eq!(rest.get(&path).await.code, 404);
+        assert_eq!(reason(&rest, NAME).await, "Passed");
+        let index = rest.get("/openapi/v3").await.json();
+        assert_eq!(index["paths"][&API[1..]]["serverRelativeURL"].as_str(), is_valid.then_some(&*path));
+        assert_eq!(rest.get(&path).await.text() == document, is_valid);
+    }
 }
