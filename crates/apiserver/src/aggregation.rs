@@ -8,8 +8,10 @@ mod availability;
 mod cached_answer;
 mod front_proxy;
 mod local_services;
+mod namespace_sweep;
 mod registration;
 mod remote_api;
+mod remote_content;
 mod resource_list;
 
 use std::collections::BTreeMap;
@@ -38,6 +40,7 @@ type RemoteApis = BTreeMap<String, Arc<RemoteApi>>;
 pub(crate) struct ApiAggregator {
     front_proxy: OnceLock<FrontProxy>,
     remotes: Compiled<RemoteApis>,
+    sweeps: namespace_sweep::SweepQueue,
 }
 
 impl ApiServer {

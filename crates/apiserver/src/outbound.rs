@@ -80,6 +80,6 @@ fn require_cluster(server: Option<&ApiServer>) -> Result<&ApiServer, OutboundErr
     server.ok_or_else(|| OutboundError::new("this call cannot reach a Service: use a URL"))
 }
 
-fn stored_object(state: &State, resource: &str, namespace: &str, name: &str) -> Option<Object> {
+pub(crate) fn stored_object(state: &State, resource: &str, namespace: &str, name: &str) -> Option<Object> {
     codec::decode(state.get(&Key::new(resource, namespace, name))?).ok()
 }

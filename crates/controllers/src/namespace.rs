@@ -1,10 +1,13 @@
 //! Namespace: deletes the content of terminating namespaces, then removes the finalizer
 //! `kubernetes` from `spec`. The conditions show what is left.
 
-mod remaining_content;
+mod deletion_conditions;
+
+use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
 
 use crate::controller::{Controller, ObjectKey};
@@ -13,9 +16,11 @@ use crate::plan::{Action, Plan};
 use crate::resources::{NAMESPACES, PODS};
 use crate::view::ClusterView;
 
-use remaining_content::RemainingContent;
-
 const FINALIZER: &str = "kubernetes";
+/// Aggregated objects cause no events here, so the controller asks again: soon for the first answer, and
+/// then less often.
+const FIRST_ANSWER_INTERVAL: Duration = Duration::from_millis(200);
+const AGGREGATED_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The Namespace controller.
 pub(crate) struct Namespace;
@@ -57,15 +62,15 @@ pub(crate) fn is_namespace_terminating(view: &dyn ClusterView, namespace: &str) 
 
 /// Writes the namespace once: either the conditions, or the removal of the finalizer.
 fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut Plan) {
-    let remaining = delete_content(view, namespace, plan);
-    if remaining.objects.is_empty() && namespace::FINALIZERS.contains(namespace, FINALIZER) {
+    let Some(remaining) = delete_content(view, namespace, plan) else { return };
+    if remaining.is_empty() && namespace::FINALIZERS.contains(namespace, FINALIZER) {
         let others = namespace::FINALIZERS.iter(namespace).filter(|other| *other != FINALIZER).collect();
         let mut finalized = namespace.clone();
         namespace::FINALIZERS.set(&mut finalized, others);
         plan.actions.push(Action::UpdateSubresource("finalize", finalized));
     } else {
         let mut updated = namespace.clone();
-        remaining.write_conditions(&mut updated, now);
+        deletion_conditions::write(&mut updated, &remaining, now);
         plan.update_status(namespace, updated);
     }
 }
@@ -73,20 +78,29 @@ fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut P
 /// Deletes the content. Pods go first, since they need their Secrets, permissions and Services
 /// until they have terminated. Objects with finalizers or a grace period remain, and their deletion
 /// triggers the next reconcile. Events are not waited for, since deletions create new ones.
-fn delete_content(view: &dyn ClusterView, namespace: &Object, plan: &mut Plan) -> RemainingContent {
-    let mut remaining = RemainingContent::default();
+/// Returns `None` until the aggregated APIs have answered.
+fn delete_content(view: &dyn ClusterView, namespace: &Object, plan: &mut Plan) -> Option<RemainingContent> {
     let kinds = view.kinds();
     let (pods, others): (Vec<_>, Vec<_>) =
         kinds.stored().filter(|row| row.namespaced).partition(|row| row.storage_name() == PODS);
-    for rows in [pods, others] {
-        for row in rows {
-            delete_content_of_kind(row, view, namespace, &mut remaining, plan);
-        }
-        if !remaining.objects.is_empty() {
-            break;
-        }
+    let mut remaining = RemainingContent::default();
+    for row in pods {
+        delete_content_of_kind(row, view, namespace, &mut remaining, plan);
     }
-    remaining
+    if !remaining.is_empty() {
+        return Some(remaining);
+    }
+    let Some(mut remaining) = view.aggregated_content(namespace) else {
+        plan.requeue(FIRST_ANSWER_INTERVAL);
+        return None;
+    };
+    if !remaining.is_empty() {
+        plan.requeue(AGGREGATED_INTERVAL);
+    }
+    for row in others {
+        delete_content_of_kind(row, view, namespace, &mut remaining, plan);
+    }
+    Some(remaining)
 }
 
 fn delete_content_of_kind(
@@ -99,7 +113,7 @@ fn delete_content_of_kind(
     let resource = row.storage_name();
     for object in view.list(&resource, Some(namespace.name())) {
         if object.is_terminating() || object::FINALIZERS.first(&object).is_some() || resource == PODS {
-            remaining.count(row, &object);
+            remaining.count(row.group(), row.plural(), &object);
         }
         plan.delete(&resource, &object);
     }

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
+use xebec_kinds::remaining_content::RemainingContent;
 
 use crate::controller::ObjectKey;
 use crate::resources::PODS;
@@ -25,6 +26,10 @@ pub trait ClusterView {
 
     /// The kinds of the cluster, including the custom ones.
     fn kinds(&self) -> Arc<KindRegistry>;
+
+    /// What aggregated APIs still have in a terminating namespace, or `None` until they have answered.
+    /// The first call makes the leader delete those objects, in the background.
+    fn aggregated_content(&self, namespace: &Object) -> Option<RemainingContent>;
 
     /// All objects, of any resource, with an owner reference to this uid.
     fn owned_by(&self, uid: &str) -> Vec<Object>;

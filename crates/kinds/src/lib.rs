@@ -18,6 +18,7 @@ pub mod object_part;
 pub mod openapi;
 pub mod ordinals;
 pub mod registry;
+pub mod remaining_content;
 pub mod resource;
 pub mod resource_table;
 pub mod role_aggregation;

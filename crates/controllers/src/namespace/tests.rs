@@ -80,3 +80,28 @@ fn conditions_list_the_remaining_content() {
     cluster.edit("configmaps", "x", "c", |map| drop(map.remove(&["metadata", "finalizers"])));
     assert_eq!(cluster.run_controllers(&[&Namespace]), "finalize Namespace x\n");
 }
+
+#[test]
+fn namespace_waits_for_aggregated_apis() {
+    let (mut cluster, key) = (cluster(), ObjectKey::new(NAMESPACES, "", "x"));
+    cluster.delete(PODS, "x", "p", Some(0));
+    cluster.delete(NAMESPACES, "", "x", None);
+    cluster.aggregated_content = None;
+    assert_eq!(cluster.reconcile(&Namespace, &key).requeue_after, Some(FIRST_ANSWER_INTERVAL));
+    cluster.aggregated_content = Some(RemainingContent {
+        stale_versions: ["a.io/v1".to_owned()].into(),
+        failures: ["b.io/v1: refused".to_owned()].into(),
+        ..RemainingContent::default()
+    });
+    assert_eq!(cluster.run_controllers(&[&Namespace]), "delete ConfigMap c\nstatus Namespace x\n");
+    assert_eq!(cluster.reconcile(&Namespace, &key).requeue_after, Some(AGGREGATED_INTERVAL));
+    expect![[r#"
+        NamespaceDeletionDiscoveryFailure True DiscoveryFailed: Discovery failed for some groups, 1 failing: unable to retrieve the complete list of server APIs: a.io/v1: stale GroupVersion discovery: a.io/v1
+        NamespaceDeletionGroupVersionParsingFailure False ParsedGroupVersions: All legacy kube types successfully parsed
+        NamespaceDeletionContentFailure True ContentDeletionFailed: Failed to delete all resource types, 1 remaining: b.io/v1: refused
+        NamespaceContentRemaining False ContentRemoved: All content successfully removed
+        NamespaceFinalizersRemaining False ContentHasNoFinalizers: All content-preserving finalizers finished
+    "#]].assert_eq(&conditions(&cluster));
+    cluster.aggregated_content = Some(RemainingContent::default());
+    assert_eq!(cluster.run_controllers(&[&Namespace]), "finalize Namespace x\n");
+}

@@ -17,6 +17,7 @@ use xebec_api::time::rfc3339;
 use xebec_api::well_known::SERVICE_NAME;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS};
 use xebec_kinds::registry::KindRegistry;
+use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
 
 use crate::controller::{Controller, ObjectKey};
@@ -36,6 +37,7 @@ pub(crate) struct TestCluster {
     pub(crate) last_heartbeats: BTreeMap<String, Timestamp>,
     pub(crate) settings: ClusterSettings,
     pub(crate) masters: Vec<String>,
+    pub(crate) aggregated_content: Option<RemainingContent>,
     /// If set, creates fail with this message.
     pub(crate) create_error: Option<String>,
     rejections: BTreeMap<ObjectKey, String>,
@@ -60,6 +62,7 @@ impl TestCluster {
             last_heartbeats: BTreeMap::new(),
             settings: ClusterSettings { ca_pem: "PEM".to_owned(), ..ClusterSettings::default() },
             masters: vec!["10.99.0.11:6443".to_owned(), "10.99.0.12:6443".to_owned()],
+            aggregated_content: Some(RemainingContent::default()),
             create_error: None,
             rejections: BTreeMap::new(),
             log: Vec::new(),
@@ -257,6 +260,10 @@ impl ClusterView for TestCluster {
         let from = self.objects.range((DEFINITIONS.to_owned(), String::new(), String::new())..);
         let definitions = from.take_while(|(key, _)| key.0 == DEFINITIONS);
         Arc::new(definitions.filter_map(|(_, object)| CustomKind::from_definition(object, None)).collect())
+    }
+
+    fn aggregated_content(&self, _namespace: &Object) -> Option<RemainingContent> {
+        self.aggregated_content.clone()
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {

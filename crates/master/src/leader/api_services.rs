@@ -1,4 +1,5 @@
-//! Keeps the APIServices current. This is no controller, because it probes servers.
+//! Keeps the APIServices current, and deletes the aggregated objects of terminating namespaces. This is no
+//! controller, because it calls servers.
 
 use xebec_apiserver::RequestContext;
 
@@ -7,5 +8,7 @@ use crate::leader::LeaderTerm;
 /// Runs until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     let context = RequestContext::system("aggregator", term.number);
-    term.cancellation.run_until_cancelled(term.context.api.maintain_api_services(&context)).await;
+    let api = &term.context.api;
+    let both = async { tokio::join!(api.maintain_api_services(&context), api.sweep_namespaces()) };
+    term.cancellation.run_until_cancelled(both).await;
 }

@@ -8,6 +8,7 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_controllers::{ClusterSettings, ClusterView, ObjectKey};
 use xebec_kinds::registry::KindRegistry;
+use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, State};
 
 use crate::leader::object_index::ObjectIndex;
@@ -52,6 +53,10 @@ impl ClusterView for StateView {
 
     fn kinds(&self) -> Arc<KindRegistry> {
         self.kinds.clone()
+    }
+
+    fn aggregated_content(&self, namespace: &Object) -> Option<RemainingContent> {
+        self.term.context.api.request_sweep(namespace)
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {

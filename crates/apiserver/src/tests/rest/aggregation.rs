@@ -1,5 +1,7 @@
 //! Aggregated APIs: registration, availability, discovery, and requests in the user's name.
 
+mod namespace_deletion;
+
 use axum::Json;
 use axum::routing::get;
 use serde_json::json;

@@ -1,0 +1,122 @@
+//! [`RemoteContent`]: deletes what one aggregated API has in one namespace.
+//!
+//! No term fences a request to another server. So each deletion first checks, behind a read barrier, that
+//! the name still belongs to the terminating namespace.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Method, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use xebec_api::name;
+use xebec_api::object::{Object, list};
+use xebec_kinds::remaining_content::RemainingContent;
+
+use super::RemoteApi;
+use crate::ApiServer;
+use crate::outbound::{DEADLINE_EXCEEDED, OutboundError, read_answer, stored_object};
+
+/// The time for all kinds of one API in one namespace. The next sweep deletes the rest.
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(30);
+/// The number of failed kinds that a namespace's condition names.
+const MAX_FAILURES: usize = 16;
+const ESCAPED_IN_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
+
+/// A namespace, as distinct from a later one of the same name.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct NamespaceId {
+    name: String,
+    uid: String,
+}
+
+impl NamespaceId {
+    pub(super) fn new(namespace: &Object) -> Self {
+        Self { name: namespace.name().to_owned(), uid: namespace.uid().to_owned() }
+    }
+
+    pub(super) fn is_terminating(&self, server: &ApiServer) -> bool {
+        stored_object(&server.state(), "namespaces", "", &self.name)
+            .is_some_and(|stored| stored.uid() == self.uid && stored.is_terminating())
+    }
+}
+
+/// The plural in an entry of aggregated discovery, if the kind is namespaced and can be deleted.
+pub(super) fn deletable_plural(resource: &Value) -> Option<String> {
+    let plural = resource["resource"].as_str()?;
+    let is_deletable = resource["verbs"].as_array()?.iter().any(|verb| verb == "delete");
+    (is_deletable && resource["scope"] == "Namespaced").then(|| plural.to_owned())
+}
+
+/// The objects of one API in one namespace.
+pub(super) struct RemoteContent<'a> {
+    pub(super) server: &'a ApiServer,
+    pub(super) remote: &'a RemoteApi,
+    pub(super) namespace: &'a NamespaceId,
+}
+
+impl RemoteContent<'_> {
+    /// Deletes the objects of these kinds, and adds to `remaining` what stays or fails.
+    pub(super) async fn delete_all(&self, plurals: &[String], remaining: &mut RemainingContent) {
+        let (group, deadline) = (&self.remote.group, tokio::time::Instant::now() + SWEEP_TIMEOUT);
+        for plural in plurals {
+            let outcome = tokio::time::timeout_at(deadline, self.delete_kind(plural)).await;
+            match outcome.unwrap_or_else(|_| Err(OutboundError::new(DEADLINE_EXCEEDED))) {
+                Ok(left) => left.iter().for_each(|object| remaining.count(group, plural, object)),
+                Err(_) if remaining.failures.len() >= MAX_FAILURES => return,
+                Err(error) => {
+                    remaining.failures.insert(format!("{plural}.{group}: {error}"));
+                }
+            }
+        }
+    }
+
+    /// Returns the objects that stay. A server without `deletecollection` gets a request for each object.
+    async fn delete_kind(&self, plural: &str) -> Result<Vec<Object>, OutboundError> {
+        let collection =
+            child_path(&format!("/{}/namespaces/{}", self.remote.path(), self.namespace.name), plural)?;
+        if !self.delete(&collection).await? {
+            for object in self.list(&collection).await? {
+                if !object.is_terminating() {
+                    self.delete(&child_path(&collection, object.name())?).await?;
+                }
+            }
+        }
+        self.list(&collection).await
+    }
+
+    /// Returns whether the server knows the path and the method.
+    async fn delete(&self, path: &str) -> Result<bool, OutboundError> {
+        self.server.barrier().await?;
+        if !self.namespace.is_terminating(self.server) {
+            return Err(OutboundError::new("the namespace is gone"));
+        }
+        Ok(self.call(Method::DELETE, &format!("{path}?propagationPolicy=Background")).await?.is_some())
+    }
+
+    async fn list(&self, collection: &str) -> Result<Vec<Object>, OutboundError> {
+        let Some(body) = self.call(Method::GET, collection).await? else { return Ok(Vec::new()) };
+        let answer = Object::from_json(&body).map_err(OutboundError::from_cause)?;
+        Ok(list(&answer, &["items"]).filter_map(Value::as_object).cloned().map(Object::from_map).collect())
+    }
+
+    /// As in Kubernetes, an unknown path or method is no failure. It yields `None`.
+    async fn call(&self, method: Method, path: &str) -> Result<Option<Bytes>, OutboundError> {
+        let destination = self
+            .remote
+            .service
+            .resolve(&self.server.state(), rand::random())
+            .map_err(OutboundError::from_cause)?;
+        let response = Box::pin(self.remote.send(self.server, destination, method, path)).await?;
+        if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED) {
+            return Ok(None);
+        }
+        read_answer(response).await.map(Some)
+    }
+}
+
+/// Appends a name from the remote server, which must not lead out of the namespace.
+fn child_path(parent: &str, child: &str) -> Result<String, OutboundError> {
+    name::path_segment(child).map_err(|rule| OutboundError::new(format!("a name {rule}")))?;
+    Ok(format!("{parent}/{}", utf8_percent_encode(child, ESCAPED_IN_NAMES)))
+}
