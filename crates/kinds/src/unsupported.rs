@@ -79,7 +79,7 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
         let is_changed = old.is_none_or(|old| row.has_new_content(new, old));
         return is_changed.then(|| format!("{} has no effect: {reason}", row.kind())).into_iter().collect();
     }
-    if has_word(kinds::SUPPORTED, row.kind()) {
+    if has_word(kinds::SUPPORTED, row.kind()) || has_word(kinds::PLAIN_DATA, row.kind()) {
         return Vec::new();
     }
     let Some(root) = schema_table::for_kind(&row.api_version(), row.kind()) else { return Vec::new() };

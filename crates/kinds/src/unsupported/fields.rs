@@ -68,6 +68,12 @@ pub(super) const ROWS: &[TypeSupport] = &[
         ignored: &[ignored("protocol", AllBut("TCP UDP"), "Services forward TCP and UDP only")],
     },
     TypeSupport {
+        types: "node.v1.RuntimeClass",
+        supported: "overhead scheduling",
+        partial: "",
+        ignored: &[ignored("handler", AllBut("runc"), "nodes have only runc, and pods of this class wait")],
+    },
+    TypeSupport {
         types: "core.v1.ServiceAccount",
         supported: "automountServiceAccountToken imagePullSecrets secrets",
         partial: "",

@@ -1,18 +1,21 @@
 //! The kinds that are fully supported, and those that have no effect. `fields` and `pod_fields`
 //! list the fields of the others.
 
-/// Kinds with full support. PodTemplates, Leases and Events only need to be stored.
+/// Kinds that the cluster acts on, in all of their fields.
 pub(super) const SUPPORTED: &str = "\
-    ConfigMap Endpoints Event LimitRange Namespace ResourceQuota Secret \
-    ControllerRevision CustomResourceDefinition \
+    ConfigMap Endpoints LimitRange Namespace ResourceQuota Secret \
+    CustomResourceDefinition \
     Ingress IngressClass EndpointSlice PodDisruptionBudget \
     ClusterRole ClusterRoleBinding Role RoleBinding \
-    Lease RuntimeClass FlowSchema PriorityLevelConfiguration \
+    FlowSchema PriorityLevelConfiguration \
     MutatingWebhookConfiguration MutatingAdmissionPolicy MutatingAdmissionPolicyBinding \
     ValidatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding \
     SelfSubjectReview TokenReview TokenRequest \
     LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview \
     APIService Binding Eviction";
+
+/// Kinds that only need to be stored, as in Kubernetes.
+pub(super) const PLAIN_DATA: &str = "ControllerRevision Event Lease";
 
 /// Kinds without effect, and the reason.
 pub(super) const IGNORED: &[(&str, &str)] = &[

@@ -58,13 +58,14 @@ fn listed_fields(row: &TypeSupport) -> impl Iterator<Item = &'static str> {
 fn every_field_is_listed_once() {
     let mut walk = SchemaWalk::default();
     let bodies = ["binding", "eviction", "token"].into_iter().filter_map(resource_table::subresource_kind);
-    for row in resource_table::all().iter().chain(resource_table::reviews()).chain(bodies) {
+    for row in resource_table::served().filter(|row| !resource_table::is_metrics(row)).chain(bodies) {
         let schema =
             schema_table::for_kind(&row.api_version(), row.kind()).expect("every resource has a schema");
         let listings = [
             has_word(kinds::SUPPORTED, row.kind()),
             reason_for_kind(row.kind()).is_some(),
             find_row(schema.name).is_some(),
+            has_word(kinds::PLAIN_DATA, row.kind()),
         ];
         let count = listings.into_iter().filter(|is_listed| *is_listed).count();
         assert_eq!(count, 1, "{} {} must be listed exactly once", row.api_version(), row.kind());
@@ -96,6 +97,16 @@ fn warning_text(plural: &str, new: &Value, old: Option<&Value>) -> String {
 
 fn check(plural: &str, new: Value, expected: &Expect) {
     expected.assert_eq(&warning_text(plural, &new, None));
+}
+
+#[test]
+fn only_a_handler_that_nodes_lack_causes_a_warning() {
+    assert_eq!(warning_text("runtimeclasses", &json!({"handler": "runc"}), None), "");
+    check(
+        "runtimeclasses",
+        json!({"handler": "runsc"}),
+        &expect!["handler has no effect: nodes have only runc, and pods of this class wait"],
+    );
 }
 
 /// A pod with many fields without effect.
