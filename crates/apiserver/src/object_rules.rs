@@ -4,3 +4,4 @@ pub(crate) mod allocation;
 pub(crate) mod depth;
 pub(crate) mod managed_fields;
 pub(crate) mod metadata;
+pub(crate) mod trust_bundle;

@@ -14,6 +14,7 @@ use super::plugins::{signer_access, signing_request};
 use crate::RequestContext;
 use crate::authorizer::escalation;
 use crate::custom_kinds::schema_rules;
+use crate::object_rules::trust_bundle;
 use crate::request::option_parsing;
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
@@ -76,6 +77,9 @@ pub(crate) fn run(
     causes.extend(own);
     if row.storage_name() == DEFINITIONS {
         causes.extend(schema_rules::check(new, old));
+    }
+    if row.built_in_kind() == Some("ClusterTrustBundle") {
+        causes.extend(trust_bundle::check(new, old));
     }
     causes.extend(match old {
         None => row.strategy.validate_create(new),

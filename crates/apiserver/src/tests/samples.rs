@@ -1,10 +1,15 @@
 //! A small valid object of every kind.
 
+use std::sync::LazyLock;
+
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 
 use super::object;
+use crate::object_rules::trust_bundle::tests::certificate;
+
+static TRUST_ANCHOR: LazyLock<String> = LazyLock::new(|| certificate(true));
 
 /// A valid object of a kind. The fields that it needs besides metadata are defined below.
 pub(super) fn sample(row: &Resource, name: &str) -> Object {
@@ -118,7 +123,7 @@ fn body(row: &Resource) -> Value {
             "versions": [{"name": "v1", "served": true, "storage": true,
                 "schema": {"openAPIV3Schema": {"type": "object"}}}]}}),
         "ClusterTrustBundle" => {
-            json!({"spec": {"trustBundle": "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n"}})
+            json!({"spec": {"trustBundle": *TRUST_ANCHOR}})
         }
         "PodCertificateRequest" => {
             json!({"spec": {"signerName": "example.com/s", "stubPKCS10Request": "MAA=",

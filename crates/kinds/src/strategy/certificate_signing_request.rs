@@ -9,6 +9,9 @@ use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
 
+pub(super) const SIGNER_FORM: &str =
+    "must be a fully qualified domain and path of the form 'example.com/signer-name'";
+
 /// The strategy of CertificateSigningRequests.
 pub(crate) struct CertificateSigningRequest;
 
@@ -69,7 +72,7 @@ fn signer_name(name: &str) -> Result<(), String> {
         Some((domain, path)) if domain.contains('.') && !path.is_empty() => {
             xebec_api::name::dns_subdomain(domain)
         }
-        _ => Err("must be a fully qualified domain and path of the form 'example.com/signer-name'".into()),
+        _ => Err(SIGNER_FORM.into()),
     }
 }
 

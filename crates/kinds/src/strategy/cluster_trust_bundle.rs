@@ -1,13 +1,14 @@
 //! ClusterTrustBundles. The name of a bundle with a signer starts with the signer's name.
+//!
+//! The API server checks the certificates, so that this crate needs no X.509 parser.
 
 use xebec_api::error::FieldError;
+use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_api::{name, pem};
 
+use super::certificate_signing_request::SIGNER_FORM;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
-
-const MAX_BUNDLE_BYTES: usize = 1 << 20;
 
 /// The strategy of ClusterTrustBundles.
 pub(crate) struct ClusterTrustBundle;
@@ -18,8 +19,11 @@ impl Strategy for ClusterTrustBundle {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let bundle = FieldRef::field(object, "spec").key("trustBundle");
-        validate_name_prefix(object).into_iter().chain(validate_bundle(bundle)).collect()
+        let mut errors = Vec::from_iter(validate_name_prefix(object));
+        FieldRef::field(object, "spec")
+            .key("signerName")
+            .validate_unless_empty(qualified_signer, &mut errors);
+        errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
@@ -55,16 +59,11 @@ fn validate_name_prefix(object: &Object) -> Option<FieldError> {
     Some(FieldRef::field(object, "metadata").key("name").invalid(&detail))
 }
 
-fn validate_bundle(bundle: FieldRef<'_>) -> Option<FieldError> {
-    let text = bundle.text();
-    if text.len() > MAX_BUNDLE_BYTES {
-        return Some(bundle.too_long(MAX_BUNDLE_BYTES));
-    }
-    let detail = match pem::certificates(text.as_bytes()) {
-        Ok(anchors) if anchors.len() == text.matches("-----BEGIN ").count() => return None,
-        Ok(_) => "only CERTIFICATE blocks are allowed".to_owned(),
-        Err(pem::PemError::NoBlock) => "at least one trust anchor must be provided".to_owned(),
-        Err(error) => error.to_string(),
-    };
-    Some(FieldError::invalid(bundle.path, format!("Invalid value: \"<value omitted>\": {detail}")))
+/// Unlike a signing request, a bundle may name any signer of `kubernetes.io`.
+fn qualified_signer(signer: &str) -> Result<(), String> {
+    let (domain, path) = signer
+        .split_once('/')
+        .filter(|(domain, path)| domain.contains('.') && !path.contains('/'))
+        .ok_or(SIGNER_FORM)?;
+    name::dns_subdomain(domain).and(name::dns_subdomain(path))
 }

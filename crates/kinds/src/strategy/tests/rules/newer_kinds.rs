@@ -9,15 +9,15 @@ use super::manifest;
 #[test]
 fn invalid_specs_are_rejected() {
     let errors = [
-        ("certificates.k8s.io/v1", "ClusterTrustBundle", json!({"signerName": "a.io/b", "trustBundle": "x"})),
+        ("certificates.k8s.io/v1", "ClusterTrustBundle", json!({"signerName": "a.io/b/c"})),
         ("certificates.k8s.io/v1", "PodCertificateRequest", json!({"maxExpirationSeconds": 1})),
         ("resource.k8s.io/v1", "DeviceTaintRule", json!({"taint": {"effect": "Evict"}})),
         ("storagemigration.k8s.io/v1", "StorageVersionMigration", json!({})),
     ]
     .map(|(version, kind, spec)| create_errors(&manifest(version, kind, json!({"spec": spec}))));
     expect![[r#"
-        metadata.name: Invalid value: "a": ClusterTrustBundle for signerName a.io/b must be named with prefix a.io:b:
-        spec.trustBundle: Invalid value: "<value omitted>": at least one trust anchor must be provided
+        metadata.name: Invalid value: "a": ClusterTrustBundle for signerName a.io/b/c must be named with prefix a.io:b:c:
+        spec.signerName: Invalid value: "a.io/b/c": must be a fully qualified domain and path of the form 'example.com/signer-name'
         spec.signerName: Required value
         spec.podUID: Required value
         spec.serviceAccountUID: Required value
