@@ -10,7 +10,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::text_file;
 use xebec_raft::identity::Identity;
-use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftTimings};
+use xebec_raft::{FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings};
 use xebec_rpc::pinned::OTHER_CLUSTER;
 use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
@@ -24,8 +24,6 @@ use crate::pki::{
 };
 use crate::tokens::JoinToken;
 
-/// The newest command format that this binary supports.
-pub(crate) const FEATURE_LEVEL: u32 = 1;
 /// How long a joining master tries to reach another master.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long one master may take to answer.
@@ -210,7 +208,7 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
         peer_address: config.peer_address.clone(),
         serving_csr,
         peer_csr,
-        feature_level: FEATURE_LEVEL,
+        feature_level: FeatureLevel::SUPPORTED.0,
         pod_cidr: config.cluster.pod_cidr.clone(),
         service_cidr: config.cluster.service_cidr.clone(),
     };

@@ -35,6 +35,9 @@ pub enum MasterError {
     /// The replicated store refused a proposal.
     #[error(transparent)]
     Propose(#[from] xebec_raft::ProposeError),
+    /// This master is too old for the cluster.
+    #[error(transparent)]
+    FeatureLevel(#[from] xebec_raft::FeatureLevelError),
     /// A certificate or a key.
     #[error("certificates: {0}")]
     Certificate(String),

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
-use xebec_raft::RaftNode;
+use xebec_raft::{FeatureLevel, RaftNode};
 
 use crate::admin;
 use crate::agents::dialer::TunnelDialer;
@@ -166,6 +166,7 @@ async fn start(
     renew_port_certificate(&config, &keys, &membership.files, &peer_port)?;
     tasks.spawn(until_stopped(&stop, node.clone().announce_addresses(config.join_hosts())));
     let settings = complete_membership(&config, &membership, &node).await?;
+    FeatureLevel::from_state(&node.state()).admit(&config.name, FeatureLevel::SUPPORTED)?;
     let configured = std::mem::replace(&mut config.cluster, settings);
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
     let shared = Arc::new(MasterContext {

@@ -20,6 +20,7 @@ pub use disk::data_dir_error::{DataDirError, describe_io_error};
 pub use disk::database::DatabaseError;
 pub use disk::fdatasync::sync_file_range;
 pub use disk::identity;
+pub use node::feature_level::{FeatureLevel, FeatureLevelError};
 pub use node::leadership::Leadership;
 pub use node::options::{RaftNodeOptions, RaftTimings};
 pub use node::raft_handle::{MAX_TRANSACTION_BYTES, ProposeError};

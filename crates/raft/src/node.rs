@@ -2,6 +2,7 @@
 //! every request, and forwards to the leader what only the leader can do.
 
 mod announcement;
+pub(crate) mod feature_level;
 pub(crate) mod leadership;
 pub(crate) mod membership;
 pub(crate) mod options;

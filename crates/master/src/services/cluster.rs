@@ -9,11 +9,10 @@ use tonic::{Request, Response, Status};
 use xebec_api::error::{ApiError, Reason};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
-use xebec_raft::{MemberStatus, ProposeError};
+use xebec_raft::{FeatureLevel, MemberStatus, ProposeError};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 
-use crate::bootstrap::FEATURE_LEVEL;
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
 use crate::pki::CertificatePurpose;
@@ -160,12 +159,9 @@ impl MasterContext {
         let bad_request = |why: String| ApiError::new(Reason::BadRequest, why);
         xebec_api::name::dns_label(&request.name)
             .map_err(|why| bad_request(format!("name = {:?}: {why}", request.name)))?;
-        if request.feature_level < FEATURE_LEVEL {
-            return Err(bad_request(format!(
-                "the cluster writes format {FEATURE_LEVEL}: upgrade {}",
-                request.name
-            )));
-        }
+        FeatureLevel::from_state(&self.node.state())
+            .admit(&request.name, FeatureLevel(request.feature_level))
+            .map_err(|error| bad_request(error.to_string()))?;
         if request.raft_id == 0 {
             return Err(bad_request("raft_id: must be random, and not 0".to_owned()));
         }

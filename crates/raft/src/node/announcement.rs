@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Status};
+use tonic::{Code, Response, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
 
@@ -46,7 +46,7 @@ impl RaftHandle {
             answers.clear();
             for outcome in join_all(calls).await.into_iter().flatten() {
                 match outcome {
-                    Ok(answer) => answers.push(answer),
+                    Ok(answer) => answers.push(answer.into_inner()),
                     Err(status) if status.code() == Code::AlreadyExists => {
                         return status.message().to_owned();
                     }
@@ -64,8 +64,8 @@ impl RaftHandle {
         let Member { name, peer_address, .. } = member;
         if old_address != *peer_address {
             let probe = timeout(PROBE_TIMEOUT, self.announce_to(&old_address, None)).await;
-            if matches!(probe, Ok(Ok(answer)) if answer.raft_id == id && answer.peer_address != *peer_address)
-            {
+            let answer = probe.ok().and_then(Result::ok).map(Response::into_inner);
+            if answer.is_some_and(|answer| answer.raft_id == id && answer.peer_address != *peer_address) {
                 return Err(Status::already_exists(format!(
                     "its data folder is a copy of that of the master at {old_address}, which still runs: \
                      run only the one with the newer data, and join the other with an empty folder and a token"
@@ -106,12 +106,16 @@ impl RaftHandle {
         others.map(|(id, member)| (*id, self.peers.addresses.resolve(*id, member))).collect()
     }
 
-    async fn announce_to(&self, address: &str, own: Option<&Member>) -> Result<v1::AnnounceResponse, Status> {
+    pub(super) async fn announce_to(
+        &self,
+        address: &str,
+        own: Option<&Member>,
+    ) -> Result<Response<v1::AnnounceResponse>, Status> {
         let channel = self.peers.channels.get(address, TrafficClass::Control);
         let channel = channel.map_err(|error| Status::invalid_argument(error.to_string()))?;
         let request =
             v1::AnnounceRequest { envelope: self.peers.envelope(0), member: own.map(types::member_to_wire) };
-        Ok(PeerClient::new(channel).announce(request).await?.into_inner())
+        PeerClient::new(channel).announce(request).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Several members in one process, connected over loopback.
 
 mod faults;
+mod feature_levels;
 mod folders;
 mod membership;
 mod messages;

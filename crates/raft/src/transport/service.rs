@@ -16,6 +16,7 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::snapshot_chunk::Part;
 use xebec_state::SnapshotReader;
 
+use crate::node::feature_level::{FeatureLevel, LEVEL_HEADER};
 use crate::node::membership::MembershipChange;
 use crate::node::raft_handle::{ProposeError, RaftHandle, to_status};
 use crate::node::removal::MembershipObservation;
@@ -206,7 +207,9 @@ impl v1::peer_server::Peer for PeerRpc {
         if let Some((envelope, member)) = envelope.zip(wire.member) {
             self.0.accept_announcement(envelope.from, &types::member_from_wire(member)).await?;
         }
-        Ok(Response::new(self.0.announcement_answer()))
+        let mut response = Response::new(self.0.announcement_answer());
+        response.metadata_mut().insert(LEVEL_HEADER, FeatureLevel::SUPPORTED.0.into());
+        Ok(response)
     }
 }
 
