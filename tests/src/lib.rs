@@ -7,6 +7,7 @@
 pub mod child_process;
 pub mod curl;
 pub mod demo;
+pub mod folder_content;
 pub mod go;
 pub mod grpcurl;
 pub mod host_network;

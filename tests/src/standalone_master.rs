@@ -86,6 +86,12 @@ impl StandaloneMaster {
         Xctl::new(&self.dir.path().join("admin.kubeconfig"))
     }
 
+    /// Returns the directory with `master.toml` and the folder `data`.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
     /// Returns the master's log.
     #[must_use]
     pub fn log(&self) -> String {

@@ -1,4 +1,4 @@
-//! The release and debug binaries: static linking, size, and durability of acknowledged writes.
+//! The release and debug binaries: static linking, size, durability of acknowledged writes, and encryption.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,9 +6,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use xebec_tests::programs;
 use xebec_tests::standalone_master::StandaloneMaster;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{folder_content, programs};
 
 const MAX_RELEASE_BYTES: u64 = 60_000_000;
 const WRITES: usize = 10;
@@ -91,4 +91,53 @@ fn first_acknowledged_write_survives_a_kill() {
             xctl.run(&["get", "configmap", "first"]).with_context(|| master.log()).map(drop)
         });
     }
+}
+
+#[test]
+fn secret_leaves_the_disk_and_survives_every_change_of_keys() {
+    // Valid base64, so that it is stored as it is.
+    const MARKER: &str = "TheTreasureIsUnderTheThirdMast00";
+    let mut master = StandaloneMaster::new(&programs::xebec(), "127.77.4.1");
+    let [config, keys, secret, data] =
+        ["master.toml", "keys.yaml", "secret.yaml", "data"].map(|name| master.dir().join(name));
+    let write = |path: &PathBuf, text: String| fs::write(path, text).expect("the file is written");
+    let settings = fs::read_to_string(&config).expect("the file is readable");
+    write(&config, format!("{settings}encryption_provider_config = {keys:?}\n"));
+    write(&secret, format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: map}}\ndata: {{x: {MARKER}}}"));
+    let start = |master: &mut StandaloneMaster, providers: &[&str]| {
+        let head = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration";
+        write(
+            &keys,
+            format!("{head}\nresources: [{{resources: [secrets], providers: [{}]}}]", providers.join(",")),
+        );
+        master.start(&[]);
+    };
+    let [old, new] = ["A", "B"]
+        .map(|name| format!("{{aesgcm: {{keys: [{{name: {name}, secret: {}}}]}}}}", name.repeat(32)));
+    let (identity, xctl) = ("{identity: {}}", master.xctl());
+    let is_plain_with = |master: &mut StandaloneMaster, providers: &[&str]| {
+        start(master, providers);
+        let read = || xctl.run(&["get", "secret", "map", "-o", "yaml"]).with_context(|| master.log());
+        assert!(eventually("the Secret", TIMEOUT, read).contains(MARKER));
+        master.kill();
+        folder_content::contains(&data, MARKER)
+    };
+
+    start(&mut master, &[identity]);
+    eventually("the first write", TIMEOUT, || xctl.run(&["apply", "-f", &secret.to_string_lossy()]));
+    master.kill();
+    assert!(folder_content::contains(&data, MARKER));
+    assert!(!is_plain_with(&mut master, &[&old, identity]));
+
+    let before = folder_content::read_files(&data);
+    start(&mut master, &[&new]);
+    eventually("the refusal", TIMEOUT, || {
+        ensure!(master.log().contains("is encrypted with aesgcm key \"A\""), "{}", master.log());
+        Ok(())
+    });
+    master.kill();
+    assert!(folder_content::read_files(&data) == before, "a refused start changed the folder");
+
+    assert!(!is_plain_with(&mut master, &[&new, &old]));
+    assert!(is_plain_with(&mut master, &[identity, &new]));
 }

@@ -10,7 +10,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::text_file;
 use xebec_raft::identity::Identity;
-use xebec_raft::{FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings};
+use xebec_raft::{
+    DATA_KEY_FILE, EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher,
+};
 use xebec_rpc::pinned::OTHER_CLUSTER;
 use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
@@ -57,12 +59,13 @@ pub(crate) enum MembershipOrigin {
 /// [`MasterError`], with instructions.
 pub(crate) async fn prepare_membership(
     config: &MasterConfig,
+    encryption: &EncryptionPlan,
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
     let dir = &config.data_dir;
     create_private_folder(dir)?;
     let files = PkiFiles::open(dir)?;
-    restore::found_cluster(config, &files, now).await?;
+    restore::found_cluster(config, encryption, &files, now).await?;
     if let Some(identity) = Identity::load(dir, &config.name)? {
         if identity.removed {
             return Err(removed_error(config));
@@ -132,7 +135,7 @@ pub(crate) fn removed_error(config: &MasterConfig) -> MasterError {
 /// whether there were any.
 fn set_aside_leftovers(dir: &Path) -> Result<bool, MasterError> {
     let mut found_any = false;
-    for name in ["log", "state"] {
+    for name in ["log", "state", DATA_KEY_FILE] {
         let path = dir.join(name);
         if path.exists() {
             let aside = dir.join(format!("{name}.aside-{}", std::process::id()));
@@ -303,10 +306,12 @@ pub(crate) fn port_certificate_purposes(config: &MasterConfig) -> (CertificatePu
 pub(crate) async fn start_node(
     config: &MasterConfig,
     membership: &BootstrappedMaster,
+    cipher: RecordCipher,
     peer_tls: Connector,
 ) -> Result<RaftNode, MasterError> {
     let options = RaftNodeOptions {
         dir: config.data_dir.clone(),
+        cipher,
         cluster_id: membership.identity.cluster_id.clone(),
         raft_id: membership.identity.raft_id,
         member: member_from_config(config),

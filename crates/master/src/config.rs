@@ -46,6 +46,8 @@ pub struct MasterConfig {
     pub token_webhook: Option<TokenWebhookConfig>,
     /// The audit log of this master.
     pub audit: Option<AuditConfig>,
+    /// The file with the `EncryptionConfiguration` for this master's data folder.
+    pub encryption_provider_config: Option<PathBuf>,
     /// Settings of the whole cluster.
     #[serde(default)]
     pub cluster: ClusterConfig,

@@ -38,6 +38,9 @@ pub enum MasterError {
     /// This master is too old for the cluster.
     #[error(transparent)]
     FeatureLevel(#[from] xebec_raft::FeatureLevelError),
+    /// The data folder cannot get the configured encryption.
+    #[error(transparent)]
+    Encryption(#[from] xebec_raft::EncryptionError),
     /// A certificate or a key.
     #[error("certificates: {0}")]
     Certificate(String),

@@ -11,6 +11,8 @@
 mod access_setup;
 mod address_publisher;
 mod certificate_renewal;
+mod encryption_setup;
+mod replica;
 mod store_adapter;
 
 use std::sync::Arc;
@@ -23,7 +25,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
-use xebec_raft::{FeatureLevel, RaftNode};
+use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode};
 
 use crate::admin;
 use crate::agents::dialer::TunnelDialer;
@@ -36,6 +38,7 @@ use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::leader;
 use crate::master::certificate_renewal::{renew_port_certificate, renew_port_certificates_daily};
+use crate::master::replica::{RunningReplica, start_replica};
 use crate::master::store_adapter::RaftStore;
 use crate::pki::{ClusterKeys, ServingCertificate};
 use crate::ports::listen;
@@ -141,30 +144,20 @@ async fn start(
     let clients = listen::bind("client_address", &config.client_address).await?;
     let peers = listen::bind("peer_address", &config.peer_address).await?;
     let now = SystemClock.now();
-    let membership = bootstrap::prepare_membership(&config, now).await?;
+    let encryption =
+        EncryptionPlan::new(&config.data_dir, config.encryption_provider_config.as_deref()).await?;
+    let membership = bootstrap::prepare_membership(&config, &encryption, now).await?;
+    let membership =
+        encryption_setup::prepare_folder(&config, membership, &encryption, &peers, &stop).await?;
     let sealing_key = membership.files.read("sealing.key")?;
-    let damaged = |error| bootstrap::damaged_file_error(&config, "ca.crt", error);
-    let ca = membership.files.read_text("ca.crt").map_err(damaged)?;
-    let ca_der = crate::pki::certificate_der(&ca).map_err(damaged)?;
-    let certificate = load_port_certificate(&config, &membership, "peer", &ca)?;
-    let peer_tls = listen::peer_connector(certificate.clone(), &ca_der)?;
-    let node = Arc::new(bootstrap::start_node(&config, &membership, peer_tls).await?);
     let mut tasks = JoinSet::new();
-
-    // Serve Raft at once: a joining master receives the cluster's keys through it.
-    let peer_port = ("peer", certificate.clone());
-    let tls = listen::server_config(certificate, &ca_der, false, listen::HTTP2)?;
-    let (peer_incoming, accepting) = listen::accept(peers, tls, stop.clone());
-    tasks.spawn(accepting);
-    let (raft, peer) = node.services();
-    let (context_sender, context_receiver) = tokio::sync::oneshot::channel::<Arc<MasterContext>>();
-    tasks.spawn(serve::serve_peers(peer_incoming, raft, peer, context_receiver, stop.clone()));
-
-    let keys = obtain_cluster_keys(&config, &membership, &node).await?;
+    let RunningReplica { node, keys, ca, ca_der, peer_port, context_sender } =
+        start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks).await?;
+    if encryption.is_encrypted() {
+        // A new folder is encrypted from its first byte. It gets no vote and no clients without the level.
+        encryption_setup::require_feature_level(&node).await?;
+    }
     let own_id = membership.identity.raft_id;
-    // The other masters accept this one at a new address only with a certificate for that address.
-    renew_port_certificate(&config, &keys, &membership.files, &peer_port)?;
-    tasks.spawn(until_stopped(&stop, node.clone().announce_addresses(config.join_hosts())));
     let settings = complete_membership(&config, &membership, &node).await?;
     FeatureLevel::from_state(&node.state()).admit(&config.name, FeatureLevel::SUPPORTED)?;
     let configured = std::mem::replace(&mut config.cluster, settings);

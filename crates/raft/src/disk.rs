@@ -3,4 +3,7 @@
 pub(crate) mod data_dir_error;
 pub(crate) mod database;
 pub(crate) mod fdatasync;
+pub(crate) mod generation;
 pub mod identity;
+pub(crate) mod private_file;
+pub(crate) mod record_cipher;

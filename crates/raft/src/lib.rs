@@ -10,6 +10,7 @@
 //! The types of openraft stay inside this crate. The formats on disk and on the wire are Xebec's own.
 
 mod disk;
+mod encryption;
 mod log;
 mod node;
 mod state;
@@ -20,6 +21,9 @@ pub use disk::data_dir_error::{DataDirError, describe_io_error};
 pub use disk::database::DatabaseError;
 pub use disk::fdatasync::sync_file_range;
 pub use disk::identity;
+pub use disk::record_cipher::RecordCipher;
+pub use encryption::data_key::DATA_KEY_FILE;
+pub use encryption::{EncryptionError, EncryptionPlan};
 pub use node::feature_level::{FeatureLevel, FeatureLevelError};
 pub use node::leadership::Leadership;
 pub use node::options::{RaftNodeOptions, RaftTimings};

@@ -11,6 +11,7 @@ mod read_barrier;
 pub(crate) mod removal;
 pub(crate) mod seed;
 pub(crate) mod start_error;
+pub(crate) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,17 +28,16 @@ use tonic::transport::Channel;
 use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
 
-use crate::disk::data_dir_error::{DataDirError, check_files_accessible};
-use crate::disk::database::catch_sled_panic;
-use crate::log::store::LogStore;
+use crate::disk::data_dir_error::DataDirError;
+use crate::disk::generation;
 use crate::node::leadership::Leadership;
 use crate::node::membership::MembershipChange;
 use crate::node::options::{RaftNodeOptions, raft_config};
 use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, RaftInstance, from_status};
 use crate::node::read_barrier::ReadBarrier;
 use crate::node::start_error::StartError;
+use crate::node::stores::OpenStores;
 use crate::state::machine::{PublishedState, StateMachine};
-use crate::state::store::{LoadedState, StateStore};
 use crate::transport::channels::TrafficClass;
 use crate::transport::network::PeerNetwork;
 use crate::transport::service::{self, PeerService, RaftService};
@@ -76,21 +76,13 @@ impl RaftNode {
     /// [`StartError`].
     pub async fn start(options: RaftNodeOptions) -> Result<Self, StartError> {
         let (dir, name) = (&options.dir, &options.member.name);
-        let damaged = |damage| StartError::from_database_error(dir, name, damage);
         let raft_error = |error: String| match DataDirError::find(dir) {
             Some(fault) => StartError::DataDir(fault),
             None => StartError::Raft(error),
         };
-        let (log_dir, state_dir) = (options.dir.join("log"), options.dir.join("state"));
-        check_files_accessible(&log_dir)?;
-        check_files_accessible(&state_dir)?;
-        let (log, log_closed) = catch_sled_panic(&log_dir, || LogStore::open(&log_dir)).map_err(damaged)?;
-        if options.expect_log && log.is_empty() {
-            return Err(StartError::LostLog { dir: dir.clone(), name: name.clone() });
-        }
-        let state = catch_sled_panic(&state_dir, || StateStore::open(&state_dir, log.durable_position()));
-        let (store, LoadedState { applied, durable_position }) = state.map_err(damaged)?;
-        log.summary().check_against_state(applied.last, durable_position).map_err(damaged)?;
+        let OpenStores { log, log_closed, store, applied } =
+            OpenStores::open(dir, name, &options.cipher, options.expect_log)?;
+        generation::remove_others(dir, &options.cipher)?;
         let published = PublishedState::new(&applied);
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);

@@ -26,7 +26,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("metrics", &[]),
     ("netlink", &["api"]),
     ("backup", &["state"]),
-    ("raft", &["rpc", "state"]),
+    ("raft", &["api", "rpc", "state"]),
     ("runtime", &["api", "netlink", "rpc"]),
     ("apiserver", &["admission", "api", "apply", "crd", "kinds", "metrics", "rpc", "schema", "state"]),
     ("master", &["api", "apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),

@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use jiff::Timestamp;
 use xebec_backup::{Archive, staging};
+use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
 use xebec_state::{Key, State};
 
@@ -25,6 +26,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Turns a staged backup into the data of a cluster's only master. Does nothing without one.
 pub(super) async fn found_cluster(
     config: &MasterConfig,
+    encryption: &EncryptionPlan,
     files: &PkiFiles,
     now: Timestamp,
 ) -> Result<(), MasterError> {
@@ -32,13 +34,14 @@ pub(super) async fn found_cluster(
     if Identity::load(dir, &config.name)?.is_none()
         && let Some(archive) = staging::load(dir).map_err(|error| restore_error(config, error))?
     {
-        install_archive(config, files, archive, now).await?;
+        install_archive(config, encryption, files, archive, now).await?;
     }
     staging::remove(dir).map_err(|error| restore_error(config, error))
 }
 
 async fn install_archive(
     config: &MasterConfig,
+    encryption: &EncryptionPlan,
     files: &PkiFiles,
     archive: Archive,
     now: Timestamp,
@@ -48,11 +51,19 @@ async fn install_archive(
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
     check_no_other_master(config, &state, &keys.authority.hash()).await?;
 
-    let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
+    let mut identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     set_cluster_id(&mut state, &identity.cluster_id);
     state = state.renumbered_after(revision_bound(state.revision(), taken_at_us, now.as_microsecond()));
     let (dir, revision) = (&config.data_dir, state.revision());
-    let seeded = xebec_raft::seed_databases(dir, identity.raft_id, member_from_config(config), state).await;
+    encryption.apply(&config.name, &mut identity)?;
+    let seeded = xebec_raft::seed_databases(
+        dir,
+        encryption.cipher(),
+        identity.raft_id,
+        member_from_config(config),
+        state,
+    )
+    .await;
     seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;
     write_founder_files(config, files, &keys.authority, &sealing_key, now)?;
     admin::issue_kubeconfig(config, std::slice::from_ref(&config.client_address), &keys.authority, now)?;

@@ -1,5 +1,6 @@
 //! The certificates that a running master issues: for a node, for its own ports, and for the admin.
 
+mod encryption;
 mod node_joins;
 mod signed_requests;
 
@@ -70,6 +71,7 @@ fn config(dir: &TempDir) -> MasterConfig {
         oidc: None,
         token_webhook: None,
         audit: None,
+        encryption_provider_config: None,
         cluster: ClusterConfig::default(),
     }
 }

@@ -12,6 +12,7 @@ use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
 use crate::disk::database::{DatabaseError, is_locked};
+use crate::disk::generation;
 
 /// The free space that a start needs, in bytes: one segment for each database, plus the first
 /// writes.
@@ -89,7 +90,7 @@ impl DataDirError {
 
     /// Checks whether the databases of a data folder can be read and written.
     pub(crate) fn find(folder: &Path) -> Option<Self> {
-        let databases = ["log", "state"].map(|name| check_files_accessible(&folder.join(name)));
+        let databases = generation::DATABASES.map(|name| check_files_accessible(&folder.join(name)));
         databases.into_iter().find_map(Result::err).or_else(|| full_disk_error(folder))
     }
 }
@@ -124,6 +125,9 @@ pub(crate) fn check_files_accessible(folder: &Path) -> Result<(), DataDirError> 
     let mut buffer = vec![0; READ_BUFFER_BYTES];
     for entry in entries {
         let path = entry.map_err(fault(folder))?.path();
+        if generation::is_encrypted(&path) {
+            check_files_accessible(&path)?;
+        }
         // sled stores everything in regular files of this folder. Skip others, such as
         // `lost+found`.
         if !path.is_file() {

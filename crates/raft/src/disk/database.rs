@@ -2,15 +2,19 @@
 //!
 //! A record is `[magic, version, crc32 of the body, body]`. Values are split into chunks of at most
 //! [`CHUNK_BYTES`]: sled moves a page that is larger than a quarter of a segment into a file that it
-//! never syncs, and it splits leaves by count (16), not by size.
+//! never syncs, and it splits leaves by count (16), not by size. In an encrypted folder, the payload of
+//! each chunk is encrypted and bound to its key.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use sled::IVec;
 
-/// The largest value, in bytes. 16 of them are smaller than a quarter of a segment.
+use crate::disk::record_cipher::RecordCipher;
+
+/// The largest value, in bytes; encryption adds 40. 16 of them are smaller than a quarter of a segment.
 pub(crate) const CHUNK_BYTES: usize = 24 << 10;
 /// The payload of a chunk, in bytes.
 const CHUNK_PAYLOAD_BYTES: usize = CHUNK_BYTES - 16;
@@ -168,18 +172,22 @@ pub(crate) fn chunk_count(length: usize) -> u32 {
 
 /// Splits a value into sealed chunks, stored under `key` followed by the chunk number. Every chunk
 /// begins with the number of chunks.
-pub(crate) fn seal_chunks(key: &[u8], value: &[u8]) -> Vec<(Vec<u8>, IVec)> {
+pub(crate) fn seal_chunks(cipher: &RecordCipher, key: &[u8], value: &[u8]) -> Vec<(Vec<u8>, IVec)> {
     let count = chunk_count(value.len());
     (0..count)
         .map(|number| {
             let from = number as usize * CHUNK_PAYLOAD_BYTES;
             let part = &value[from..value.len().min(from + CHUNK_PAYLOAD_BYTES)];
-            let mut body = Vec::with_capacity(part.len() + 4);
-            body.extend(count.to_be_bytes());
-            body.extend(part);
-            (chunk_key(key, number), seal(&body))
+            let key = chunk_key(key, number);
+            let chunk = seal_chunk(cipher, &key, count, part);
+            (key, chunk)
         })
         .collect()
+}
+
+/// Seals one of the `count` chunks of a value.
+pub(crate) fn seal_chunk(cipher: &RecordCipher, key: &[u8], count: u32, part: &[u8]) -> IVec {
+    seal(&[count.to_be_bytes().as_slice(), &cipher.encrypt(key, part)].concat())
 }
 
 pub(crate) fn chunk_key(key: &[u8], number: u32) -> Vec<u8> {
@@ -188,17 +196,21 @@ pub(crate) fn chunk_key(key: &[u8], number: u32) -> Vec<u8> {
 
 /// Returns the number of chunks of the value, and this chunk's payload.
 pub(crate) fn unseal_chunk<'a>(
+    cipher: &RecordCipher,
+    key: &[u8],
     record: &'a [u8],
     what: &dyn Fn() -> String,
-) -> Result<(u32, &'a [u8]), DatabaseError> {
+) -> Result<(u32, Cow<'a, [u8]>), DatabaseError> {
     let body = unseal(record, what)?;
     let (count, part) = body.split_at_checked(4).ok_or_else(|| DatabaseError::Checksum { what: what() })?;
+    let part = cipher.decrypt(key, part).ok_or_else(|| DatabaseError::Checksum { what: what() })?;
     Ok((u32::from_be_bytes(count.try_into().expect("slice has four bytes")), part))
 }
 
 /// Reassembles the values of a range from their chunks. Each comes with the key of its last chunk.
 /// `what` describes a value by its key.
 pub(crate) fn join_chunks(
+    cipher: &RecordCipher,
     mut chunks: sled::Iter,
     what: impl Fn(&[u8]) -> String,
 ) -> impl Iterator<Item = Result<(IVec, Vec<u8>), DatabaseError>> {
@@ -207,8 +219,8 @@ pub(crate) fn join_chunks(
         for pair in chunks.by_ref() {
             let (key, record) =
                 pair.map_err(|source| DatabaseError::Sled { what: "read the state".into(), source })?;
-            let (count, part) = unseal_chunk(&record, &|| what(&key))?;
-            value.extend_from_slice(part);
+            let (count, part) = unseal_chunk(cipher, &key, &record, &|| what(&key))?;
+            value.extend_from_slice(&part);
             chunks_read += 1;
             if chunks_read == count {
                 return Ok(Some((key, value)));
@@ -231,13 +243,13 @@ mod tests {
     fn chunks_round_trip() {
         for length in [0, 1, CHUNK_BYTES, 3 * CHUNK_BYTES + 7] {
             let value: Vec<u8> = (0..length).map(|i| (i % 251) as u8).collect();
-            let chunks = seal_chunks(b"key", &value);
+            let chunks = seal_chunks(&RecordCipher::default(), b"key", &value);
             assert!(chunks.iter().all(|(_, chunk)| chunk.len() <= CHUNK_BYTES));
             let mut joined: Vec<u8> = Vec::new();
-            for (_, chunk) in &chunks {
-                let (count, part) = unseal_chunk(chunk, &what).expect("valid");
+            for (key, chunk) in &chunks {
+                let (count, part) = unseal_chunk(&RecordCipher::default(), key, chunk, &what).expect("valid");
                 assert_eq!(count as usize, chunks.len());
-                joined.extend(part);
+                joined.extend(&*part);
             }
             assert_eq!(joined, value);
         }

@@ -4,18 +4,21 @@
 //! An id belongs to one log forever. Reusing it with another log could form two quorums (openraft
 //! issue 2002).
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::disk::data_dir_error::describe_io_error;
+use crate::disk::private_file;
 
 const FILE: &str = "meta.json";
-const FORMAT: u32 = 1;
+pub(crate) const PLAIN_FORMAT: u32 = 1;
+/// It adds no field to this file: release 0.1.0 would report that as damage.
+pub(crate) const ENCRYPTED_FORMAT: u32 = 2;
+/// The newest format that this binary reads.
+const FORMAT: u32 = ENCRYPTED_FORMAT;
 /// The fields that this version writes.
 const FIELDS: [&str; 4] = ["raft_id", "cluster_id", "format", "removed"];
 
@@ -77,7 +80,16 @@ impl Identity {
     /// The identity of a new member.
     #[must_use]
     pub fn new(raft_id: u64, cluster_id: &str) -> Self {
-        Self { raft_id, cluster_id: cluster_id.to_owned(), format: FORMAT, removed: false }
+        Self { raft_id, cluster_id: cluster_id.to_owned(), format: PLAIN_FORMAT, removed: false }
+    }
+
+    /// Whether a data folder belongs to a cluster. A folder that cannot be read does not count as new.
+    pub(crate) fn exists(dir: &Path) -> Result<bool, IdentityError> {
+        let path = dir.join(FILE);
+        match path.try_exists() {
+            Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(false),
+            found => found.map_err(|source| IdentityError::Io { path, source }),
+        }
     }
 
     /// Reads the identity of a data folder. `None` if it has none yet.
@@ -110,17 +122,13 @@ impl Identity {
     /// # Errors
     /// [`IdentityError::Io`].
     pub fn store(&self, dir: &Path) -> Result<(), IdentityError> {
-        let path = dir.join(FILE);
-        let write = || -> io::Result<()> {
-            let temporary = dir.join("meta.json.part");
-            let mut file =
-                OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-            file.write_all(&serde_json::to_vec_pretty(self)?)?;
-            file.sync_all()?;
-            fs::rename(&temporary, &path)?;
-            File::open(dir)?.sync_all()
-        };
-        write().map_err(|source| IdentityError::Io { path: path.clone(), source })
+        private_file::write_json(dir, FILE, self)
+            .map_err(|source| IdentityError::Io { path: dir.join(FILE), source })
+    }
+
+    /// Stores the identity with this format, unless it has it already.
+    pub(crate) fn store_format(&mut self, dir: &Path, format: u32) -> Result<(), IdentityError> {
+        if std::mem::replace(&mut self.format, format) == format { Ok(()) } else { self.store(dir) }
     }
 }
 
@@ -170,8 +178,8 @@ mod tests {
             let refused = Identity::load(dir.path(), "m1").expect_err("refused").to_string();
             refused.replace(&dir.path().display().to_string(), "DIR")
         };
-        let newer = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 2, "shard": 7}"#);
-        assert_eq!(newer, "DIR/meta.json: format 2 is newer than this binary's 1: upgrade this master");
+        let newer = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 3, "shard": 7}"#);
+        assert_eq!(newer, "DIR/meta.json: format 3 is newer than this binary's 2: upgrade this master");
         let unknown = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 1, "shard": 7}"#);
         assert_eq!(unknown, "DIR/meta.json: field \"shard\" is from a newer Xebec: upgrade this master");
     }

@@ -6,6 +6,7 @@
 use sled::{IVec, Tree};
 
 use crate::disk::database::{self, DatabaseError};
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::DurablePosition;
 use crate::log::layout::{entry_key, entry_range_end, index_from_key, read_entries, sled_error};
 use crate::types::{LogId, Vote};
@@ -68,7 +69,11 @@ impl LogSummary {
 
 /// Deletes purged entries, and an incomplete last entry. A power loss leaves both, and neither was
 /// acknowledged.
-pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> Result<(), DatabaseError> {
+pub(crate) fn remove_interrupted_writes(
+    tree: &Tree,
+    cipher: &RecordCipher,
+    purged: Option<LogId>,
+) -> Result<(), DatabaseError> {
     let purged_end = purged.map_or(0, |purged| purged.index + 1);
     let mut stale: Vec<IVec> = Vec::new();
     for key in tree.range(entry_key(0)..entry_key(purged_end)).keys() {
@@ -79,7 +84,7 @@ pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> R
     {
         let index = index_from_key(&key);
         let what = || format!("entry {index} of the log");
-        let (count, _) = database::unseal_chunk(&record, &what)?;
+        let (count, _) = database::unseal_chunk(cipher, &key, &record, &what)?;
         if key[..] != database::chunk_key(&entry_key(index), count.saturating_sub(1)) {
             for key in tree.range(entry_key(index)..entry_range_end(u64::MAX)).keys() {
                 stale.push(key.map_err(sled_error)?);
@@ -94,11 +99,15 @@ pub(crate) fn remove_interrupted_writes(tree: &Tree, purged: Option<LogId>) -> R
 
 /// Reads the whole log. Checks every checksum, and that no entry is missing after the purged ones.
 /// Returns the id of the last entry.
-pub(crate) fn verify(tree: &Tree, purged: Option<LogId>) -> Result<Option<LogId>, DatabaseError> {
+pub(crate) fn verify(
+    tree: &Tree,
+    cipher: &RecordCipher,
+    purged: Option<LogId>,
+) -> Result<Option<LogId>, DatabaseError> {
     let mut last = purged;
     loop {
         let next = last.map_or(0, |last| last.index + 1);
-        let entries = read_entries(tree, next, u64::MAX)?;
+        let entries = read_entries(tree, cipher, next, u64::MAX)?;
         if entries.is_empty() {
             return Ok(last);
         }

@@ -10,6 +10,7 @@ use sled::{IVec, Tree};
 use xebec_rpc::raft::v1;
 
 use crate::disk::database::{self, DatabaseError};
+use crate::disk::record_cipher::RecordCipher;
 use crate::types::{self, Entry};
 
 pub(crate) const VOTE: &[u8] = b"mvote";
@@ -41,20 +42,25 @@ pub(crate) fn index_from_key(key: &IVec) -> u64 {
 
 /// Reads entries from disk until the size limit is reached. Returns at least one entry if there is
 /// one.
-pub(crate) fn read_entries(tree: &Tree, from: u64, to: u64) -> Result<Vec<Entry>, DatabaseError> {
+pub(crate) fn read_entries(
+    tree: &Tree,
+    cipher: &RecordCipher,
+    from: u64,
+    to: u64,
+) -> Result<Vec<Entry>, DatabaseError> {
     let mut entries = Vec::new();
     let (mut encoded, mut chunk, mut total_bytes) = (Vec::new(), 0, 0);
     for pair in tree.range(entry_key(from)..entry_range_end(to)) {
         let (key, record) = pair.map_err(sled_error)?;
         let index = index_from_key(&key);
         let what = || format!("entry {index} of the log");
-        let (count, part) = database::unseal_chunk(&record, &what)?;
+        let (count, part) = database::unseal_chunk(cipher, &key, &record, &what)?;
         if key[..] != database::chunk_key(&entry_key(index), chunk) {
             return Err(DatabaseError::Missing {
                 what: format!("chunk {chunk} of an entry of the log is lost"),
             });
         }
-        encoded.extend_from_slice(part);
+        encoded.extend_from_slice(&part);
         chunk += 1;
         if chunk < count {
             continue;

@@ -24,6 +24,7 @@ use tokio::sync::oneshot;
 use xebec_rpc::raft::v1;
 
 use crate::disk::database::{self, DatabaseError};
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::cache::LogCache;
 use crate::log::durable_position::{DurableProgress, SharedDurablePosition};
 use crate::log::integrity::{self, LogSummary};
@@ -44,6 +45,7 @@ struct SharedLog {
     // Dropped first: its thread flushes the queued writes.
     writer: LogWriter,
     tree: Tree,
+    cipher: RecordCipher,
     cache: Mutex<LogCache>,
     // sled closes the database only after every tree is dropped.
     _db: sled::Db,
@@ -57,7 +59,10 @@ impl LogStore {
     ///
     /// # Errors
     /// [`DatabaseError`] if the database cannot be used.
-    pub(crate) fn open(path: &Path) -> Result<(Self, oneshot::Receiver<()>), DatabaseError> {
+    pub(crate) fn open(
+        path: &Path,
+        cipher: RecordCipher,
+    ) -> Result<(Self, oneshot::Receiver<()>), DatabaseError> {
         let db = database::open(path)?;
         let sled_error = |what: &str| {
             let what = format!("{what} {}", path.display());
@@ -71,18 +76,18 @@ impl LogStore {
             truncations: read::<v1::LogId>(&tree, TRUNCATIONS)?.map_or(0, |count| count.index),
             ..LogCache::default()
         };
-        integrity::remove_interrupted_writes(&tree, cache.purged)?;
-        cache.last = integrity::verify(&tree, cache.purged)?;
+        integrity::remove_interrupted_writes(&tree, &cipher, cache.purged)?;
+        cache.last = integrity::verify(&tree, &cipher, cache.purged)?;
         cache.last_evicted = cache.last;
         // Data that an earlier process wrote but did not sync counts as durable from now on.
         database::sync(&db, path)?;
         let durable_position = SharedDurablePosition::default();
         durable_position.set(cache.summary().durable_position());
-        let writer = LogWriter::start(tree.clone(), durable_position).map_err(|error| {
+        let writer = LogWriter::start(tree.clone(), cipher.clone(), durable_position).map_err(|error| {
             DatabaseError::Sled { what: "start the log writer".into(), source: error.into() }
         })?;
         let (closed, when_closed) = oneshot::channel();
-        let shared = SharedLog { writer, tree, cache: Mutex::new(cache), _db: db, _closed: closed };
+        let shared = SharedLog { writer, tree, cipher, cache: Mutex::new(cache), _db: db, _closed: closed };
         Ok((Self(Arc::new(shared)), when_closed))
     }
 
@@ -143,7 +148,7 @@ impl LogStore {
             };
             // Read from disk only up to the entries in memory. Later ones may be partly written,
             // and come from memory with the next read.
-            let read = read_entries(&self.0.tree, from, on_disk);
+            let read = read_entries(&self.0.tree, &self.0.cipher, from, on_disk);
             // A concurrent purge may have deleted the entries being read.
             if self.cache().purged != purged {
                 continue;

@@ -13,6 +13,7 @@ use sled::{IVec, Tree};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::disk::database;
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::{DurableProgress, SharedDurablePosition};
 use crate::log::layout::entry_key;
 use crate::types::{self, Entry, TypeConfig};
@@ -60,12 +61,16 @@ pub(crate) struct LogWriter {
 
 impl LogWriter {
     /// Starts the thread. `durable_position` describes the existing log.
-    pub(crate) fn start(tree: Tree, durable_position: SharedDurablePosition) -> io::Result<Self> {
+    pub(crate) fn start(
+        tree: Tree,
+        cipher: RecordCipher,
+        durable_position: SharedDurablePosition,
+    ) -> io::Result<Self> {
         let (queue, requests) = mpsc::channel(MAX_QUEUED_WRITES);
         let shared = durable_position.clone();
         let thread = std::thread::Builder::new()
             .name("xebec-log".to_owned())
-            .spawn(move || run(&tree, requests, &shared))?;
+            .spawn(move || run(&tree, &cipher, requests, &shared))?;
         Ok(Self { queue: Some(queue), thread: Some(thread), durable_position })
     }
 
@@ -111,13 +116,18 @@ impl Drop for LogWriter {
     }
 }
 
-fn run(tree: &Tree, mut requests: mpsc::Receiver<LogWrite>, durable_position: &SharedDurablePosition) {
+fn run(
+    tree: &Tree,
+    cipher: &RecordCipher,
+    mut requests: mpsc::Receiver<LogWrite>,
+    durable_position: &SharedDurablePosition,
+) {
     let (mut batch, mut purged_end) = (Vec::new(), 0);
     // Progress that is written but not yet flushed.
     let mut written = Vec::new();
     while requests.blocking_recv_many(&mut batch, MAX_QUEUED_WRITES) > 0 {
         purged_end = batch.iter().filter_map(|write| write.progress.purged_end).fold(purged_end, u64::max);
-        let outcome = commit(tree, &batch, purged_end);
+        let outcome = commit(tree, cipher, &batch, purged_end);
         written.extend(
             batch
                 .iter()
@@ -141,13 +151,13 @@ fn run(tree: &Tree, mut requests: mpsc::Receiver<LogWrite>, durable_position: &S
 /// Applies the writes in order, then flushes once. Returns whether it flushed: without a listener
 /// it does not. A sled batch would be atomic, but costs three writes and three syncs. A power loss
 /// leaves a prefix of the writes, and the log's layout makes every prefix valid.
-fn commit(tree: &Tree, writes: &[LogWrite], purged_end: u64) -> io::Result<bool> {
+fn commit(tree: &Tree, cipher: &RecordCipher, writes: &[LogWrite], purged_end: u64) -> io::Result<bool> {
     let mut records = 0;
     for write in writes {
         match &write.changes {
             LogChanges::Append(entries) => {
                 for entry in entries {
-                    records += append(tree, entry)?;
+                    records += append(tree, cipher, entry)?;
                 }
             }
             LogChanges::Records(changed) => {
@@ -172,9 +182,9 @@ fn commit(tree: &Tree, writes: &[LogWrite], purged_end: u64) -> io::Result<bool>
 }
 
 /// Writes one entry, and returns the number of its records.
-fn append(tree: &Tree, entry: &Entry) -> sled::Result<usize> {
+fn append(tree: &Tree, cipher: &RecordCipher, entry: &Entry) -> sled::Result<usize> {
     let bytes = types::entry_to_wire(entry).encode_to_vec();
-    let chunks = database::seal_chunks(&entry_key(entry.log_id.index), &bytes);
+    let chunks = database::seal_chunks(cipher, &entry_key(entry.log_id.index), &bytes);
     let records = chunks.len();
     for (key, chunk) in chunks {
         tree.insert(key, chunk)?;

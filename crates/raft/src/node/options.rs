@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use openraft::{Config, SnapshotPolicy};
 use xebec_rpc::tls::Connector;
 
+use crate::disk::record_cipher::RecordCipher;
 use crate::types::Member;
 
 /// Raft's timeouts, in milliseconds.
@@ -29,6 +30,8 @@ impl Default for RaftTimings {
 pub struct RaftNodeOptions {
     /// The folder that contains the databases `log/` and `state/`.
     pub dir: PathBuf,
+    /// The cipher of that folder, from [`crate::EncryptionPlan::cipher`].
+    pub cipher: RecordCipher,
     /// The cluster's id, sent with every message between masters.
     pub cluster_id: String,
     /// This master's random Raft id.

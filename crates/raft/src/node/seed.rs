@@ -10,6 +10,8 @@ use std::{fs, io};
 use openraft::storage::RaftLogStorage as _;
 use xebec_state::State;
 
+use crate::disk::generation;
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::store::LogStore;
 use crate::state::store::{AppliedState, StateStore};
 use crate::types::{self, Member, Membership, StoredMembership, Vote};
@@ -21,19 +23,24 @@ const FIRST_TERM: u64 = 1;
 ///
 /// # Errors
 /// If a database cannot be written.
-pub async fn seed_databases(dir: &Path, raft_id: u64, member: Member, state: State) -> io::Result<()> {
-    let (log_dir, state_dir) = (dir.join("log"), dir.join("state"));
-    clear_folder(&log_dir)?;
-    clear_folder(&state_dir)?;
+pub async fn seed_databases(
+    dir: &Path,
+    cipher: RecordCipher,
+    raft_id: u64,
+    member: Member,
+    state: State,
+) -> io::Result<()> {
+    generation::DATABASES.iter().try_for_each(|name| clear_folder(&dir.join(name)))?;
+    let [log_dir, state_dir] = generation::folders(dir, &cipher);
     let last = types::log_id(FIRST_TERM, 1);
-    let (mut log, _) = LogStore::open(&log_dir)?;
+    let (mut log, _) = LogStore::open(&log_dir, cipher.clone())?;
     log.purge(last).await?;
     // Waits for the disk, and so for the purge as well.
     log.save_vote(&Vote::new(FIRST_TERM, raft_id)).await?;
     let membership = Membership::new(vec![BTreeSet::from([raft_id])], BTreeMap::from([(raft_id, member)]));
     let membership = StoredMembership::new(Some(last), membership.expect("the voter is a member"));
     let write_state = move || {
-        let (store, _) = StateStore::open(&state_dir, log.durable_position())?;
+        let (store, _) = StateStore::open(&state_dir, cipher, log.durable_position())?;
         store.replace(AppliedState { state, last: Some(last), membership });
         store.wait_written()
     };

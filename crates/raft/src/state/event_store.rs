@@ -19,6 +19,7 @@ use sled::{Batch, Tree};
 use xebec_state::{RingExtent, State, StoredRing};
 
 use crate::disk::database::{self, DatabaseError, join_chunks};
+use crate::disk::record_cipher::RecordCipher;
 
 /// The events that are on disk.
 #[derive(Debug, Default)]
@@ -37,12 +38,13 @@ impl EventStore {
     /// and watches must list again.
     pub(crate) fn load(
         tree: &Tree,
+        cipher: &RecordCipher,
         state: State,
         floor: Option<u64>,
     ) -> Result<(Self, State), DatabaseError> {
         let without_events = |state| Ok((Self { has_stale_events: true, ..Self::default() }, state));
         let Some(floor) = floor else { return without_events(state) };
-        let with_events = match read_rings(tree) {
+        let with_events = match read_rings(tree, cipher) {
             Ok(rings) => state.clone().with_events(floor, rings).map_err(|error| error.to_string()),
             Err(error @ DatabaseError::Sled { .. }) => return Err(error),
             Err(error) => Err(error.to_string()),
@@ -67,6 +69,7 @@ impl EventStore {
     pub(crate) fn add_changes(
         &mut self,
         tree: &Tree,
+        cipher: &RecordCipher,
         batch: &mut Batch,
         state: &State,
         replace_all: bool,
@@ -91,7 +94,8 @@ impl EventStore {
                 }
             }
             for (revision, record) in state.event_records(resource, stored.last) {
-                for (chunk, record) in database::seal_chunks(&event_key(resource, revision), &record) {
+                for (chunk, record) in database::seal_chunks(cipher, &event_key(resource, revision), &record)
+                {
                     batch.insert(chunk, record);
                 }
             }
@@ -102,7 +106,7 @@ impl EventStore {
     }
 }
 
-fn read_rings(tree: &Tree) -> Result<Vec<StoredRing>, DatabaseError> {
+fn read_rings(tree: &Tree, cipher: &RecordCipher) -> Result<Vec<StoredRing>, DatabaseError> {
     let error = |source| DatabaseError::Sled { what: "read the events".into(), source };
     let mut rings = Vec::new();
     for pair in tree.scan_prefix(b"r") {
@@ -112,7 +116,8 @@ fn read_rings(tree: &Tree) -> Result<Vec<StoredRing>, DatabaseError> {
         let extent = RingExtent::decode(database::unseal(&record, &what)?);
         let extent = extent.map_err(|_| DatabaseError::Checksum { what: what() })?;
         let events = tree.range(event_key(&resource, extent.floor + 1)..event_key(&resource, u64::MAX));
-        let records = join_chunks(events, |_| what()).map(|value| value.map(|(_, value)| Bytes::from(value)));
+        let records =
+            join_chunks(cipher, events, |_| what()).map(|value| value.map(|(_, value)| Bytes::from(value)));
         let records = records.collect::<Result<_, _>>()?;
         rings.push(StoredRing { resource: resource.as_str().into(), extent, records });
     }

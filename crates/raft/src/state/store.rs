@@ -25,6 +25,7 @@ use xebec_rpc::raft::v1;
 use xebec_state::{Key, State, StateBuilder, encode_object};
 
 use crate::disk::database::{self, DatabaseError};
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::event_store::EventStore;
 use crate::types::{self, LogId, StoredMembership};
@@ -103,12 +104,13 @@ impl StateStore {
     /// [`DatabaseError`] if the database cannot be used.
     pub(crate) fn open(
         path: &Path,
+        cipher: RecordCipher,
         durable_position: SharedDurablePosition,
     ) -> Result<(Self, LoadedState), DatabaseError> {
         let db = database::open(path)?;
         let error = |source| DatabaseError::Sled { what: format!("read {}", path.display()), source };
         let tree = db.open_tree("state").map_err(error)?;
-        let (loaded, mut events) = load(&tree)?;
+        let (loaded, mut events) = load(&tree, &cipher)?;
         // The log may be purged up to this state, so it must be durable.
         database::sync(&db, path)?;
         let applied = &loaded.applied;
@@ -119,7 +121,7 @@ impl StateStore {
         let thread = thread
             .spawn(move || {
                 run(&for_thread, |applied, dirty, replace_all| {
-                    write(&tree, &mut events, applied, durable_position.get(), dirty, replace_all)
+                    write(&tree, &cipher, &mut events, applied, durable_position.get(), dirty, replace_all)
                 });
                 drop((tree, db));
             })
@@ -238,6 +240,7 @@ fn run(
 
 fn write(
     tree: &Tree,
+    cipher: &RecordCipher,
     events: &mut EventStore,
     applied: &AppliedState,
     durable_position: DurablePosition,
@@ -250,25 +253,25 @@ fn write(
             batch.remove(key?);
         }
         for (key, _) in applied.state.objects() {
-            put_object(&mut batch, &applied.state, &key);
+            put_object(&mut batch, cipher, &applied.state, &key);
         }
     } else {
         for key in dirty {
             for old in tree.scan_prefix(object_key(key)).keys() {
                 batch.remove(old?);
             }
-            put_object(&mut batch, &applied.state, key);
+            put_object(&mut batch, cipher, &applied.state, key);
         }
     }
-    events.add_changes(tree, &mut batch, &applied.state, replace_all)?;
+    events.add_changes(tree, cipher, &mut batch, &applied.state, replace_all)?;
     batch.insert(STATE_RECORD_KEY, database::seal(&state_record(applied, durable_position).encode_to_vec()));
     tree.apply_batch(batch)?;
     tree.flush().map(drop)
 }
 
-fn put_object(batch: &mut Batch, state: &State, key: &Key) {
+fn put_object(batch: &mut Batch, cipher: &RecordCipher, state: &State, key: &Key) {
     let Some(entry) = state.get(key) else { return };
-    for (chunk, record) in database::seal_chunks(&object_key(key), &encode_object(key, entry)) {
+    for (chunk, record) in database::seal_chunks(cipher, &object_key(key), &encode_object(key, entry)) {
         batch.insert(chunk, record);
     }
 }
@@ -290,7 +293,7 @@ fn state_record(applied: &AppliedState, durable_position: DurablePosition) -> St
     }
 }
 
-fn load(tree: &Tree) -> Result<(LoadedState, EventStore), DatabaseError> {
+fn load(tree: &Tree, cipher: &RecordCipher) -> Result<(LoadedState, EventStore), DatabaseError> {
     let what = || "the state record".to_owned();
     let sled_error = |source| DatabaseError::Sled { what: "read the state".into(), source };
     let Some(record) = tree.get(STATE_RECORD_KEY).map_err(sled_error)? else {
@@ -300,14 +303,14 @@ fn load(tree: &Tree) -> Result<(LoadedState, EventStore), DatabaseError> {
     let meta = StateRecord::decode(database::unseal(&record, &what)?).map_err(|_| damaged())?;
     let mut builder = StateBuilder::default();
     let object = |key: &[u8]| format!("the object {}", String::from_utf8_lossy(key).replace('\0', " "));
-    for value in database::join_chunks(tree.range(b"o".as_slice()..b"p".as_slice()), object) {
+    for value in database::join_chunks(cipher, tree.range(b"o".as_slice()..b"p".as_slice()), object) {
         let (key, record) = value?;
         builder.add(record.into()).map_err(|_| DatabaseError::Checksum { what: object(&key) })?;
     }
     let state = builder.finish(meta.revision, meta.hash);
     let state = state
         .map_err(|error| DatabaseError::Missing { what: format!("the state in this folder: {error}") })?;
-    let (events, state) = EventStore::load(tree, state, meta.events_floor)?;
+    let (events, state) = EventStore::load(tree, cipher, state, meta.events_floor)?;
     let membership =
         types::membership_from_wire(meta.membership.unwrap_or_default()).map_err(|_| damaged())?;
     let membership_log_id = meta.membership_log_id.as_ref().map(types::log_id_from_wire);

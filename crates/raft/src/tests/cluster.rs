@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use xebec_state::{Key, Operation, Precondition, RefusalReason, Transaction, TransactionReply};
 
-use crate::{Member, RaftNode, RaftNodeOptions, RaftTimings, StartError};
+use crate::{Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher, StartError};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -35,6 +35,7 @@ impl TestMember {
         let member = Member { name: format!("m{id}"), client_address: String::new(), peer_address: address };
         let options = RaftNodeOptions {
             dir: dir.join(format!("m{id}")),
+            cipher: RecordCipher::default(),
             cluster_id: cluster_id(dir),
             raft_id: id,
             member: member.clone(),

@@ -12,6 +12,7 @@ use xebec_rpc::raft::v1;
 use xebec_state::{Key, Operation, Transaction};
 
 use crate::disk::database::{self, DatabaseError};
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::DurablePosition;
 use crate::log::integrity::LogSummary;
 use crate::log::layout::{PURGED, VOTE, entry_key};
@@ -40,13 +41,14 @@ fn entry(index: u64) -> Entry {
 
 /// Creates a data folder in which all entries are written and applied.
 async fn populate(dir: &Path) {
-    let (mut log, _) = LogStore::open(&dir.join("log")).expect("a fresh log opens");
+    let (mut log, _) = LogStore::open(&dir.join("log"), RecordCipher::default()).expect("a fresh log opens");
     log.save_vote(&vote(1)).await.expect("saved");
     for index in 0..ENTRIES {
         log.blocking_append([entry(index)]).await.expect("appended");
     }
     let (store, loaded) =
-        StateStore::open(&dir.join("state"), log.durable_position()).expect("a fresh state opens");
+        StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position())
+            .expect("a fresh state opens");
     let published = PublishedState::new(&loaded.applied);
     let mut machine = StateMachine::new(loaded.applied, store, published);
     let entries = (0..ENTRIES).map(|index| Ok((entry(index), None)));
@@ -55,8 +57,8 @@ async fn populate(dir: &Path) {
 
 /// Opens and checks a data folder as a starting master does.
 fn open(dir: &Path) -> Result<(LogStore, LoadedState), DatabaseError> {
-    let (log, _) = LogStore::open(&dir.join("log"))?;
-    let (_, loaded) = StateStore::open(&dir.join("state"), log.durable_position())?;
+    let (log, _) = LogStore::open(&dir.join("log"), RecordCipher::default())?;
+    let (_, loaded) = StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position())?;
     log.summary().check_against_state(loaded.applied.last, loaded.durable_position)?;
     Ok((log, loaded))
 }
@@ -134,7 +136,8 @@ async fn missing_database_is_detected() {
 async fn interrupted_log_changes_are_completed() {
     let dir = tempfile::tempdir().expect("temporary folder");
     {
-        let (mut log, _) = LogStore::open(&dir.path().join("log")).expect("a fresh log opens");
+        let (mut log, _) =
+            LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("a fresh log opens");
         log.save_vote(&vote(1)).await.expect("saved");
         for index in 0..=59 {
             log.blocking_append([entry(index)]).await.expect("appended");
@@ -148,7 +151,7 @@ async fn interrupted_log_changes_are_completed() {
         tree.insert(PURGED, record).expect("inserted");
         tree.remove(database::chunk_key(&entry_key(0), 0)).expect("removed").expect("exists");
     });
-    let (mut log, _) = LogStore::open(&dir.path().join("log")).expect("opens");
+    let (mut log, _) = LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("opens");
     let summary = log.summary();
     assert_eq!((summary.purged, summary.last), (Some(log_id(1, 9)), Some(log_id(1, 58))));
     let entries = log.try_get_log_entries(0..100).await.expect("reads");
@@ -238,9 +241,10 @@ async fn entry_that_stops_a_replica_stops_it_again_after_restart() {
     let newer = Command(vec![0x08, 99].into());
     let entries = [entry(0), Entry::new(log_id(1, 1), EntryPayload::Normal(newer)), entry(2)];
     for _ in 0..2 {
-        let (log, _) = LogStore::open(&dir.path().join("log")).expect("opens");
+        let (log, _) = LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("opens");
         let (store, loaded) =
-            StateStore::open(&dir.path().join("state"), log.durable_position()).expect("opens");
+            StateStore::open(&dir.path().join("state"), RecordCipher::default(), log.durable_position())
+                .expect("opens");
         let published = PublishedState::new(&loaded.applied);
         let mut machine = StateMachine::new(loaded.applied, store, published);
         let (applied, _) = machine.applied_state().await.expect("state is readable");

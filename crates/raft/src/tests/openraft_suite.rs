@@ -3,6 +3,7 @@
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
 
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::store::LogStore;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::StateStore;
@@ -13,9 +14,11 @@ struct TempStoreBuilder;
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for TempStoreBuilder {
     async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), openraft::StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().expect("temporary folder");
-        let (log, _) = LogStore::open(&dir.path().join("log")).expect("a fresh log opens");
+        let (log, _) =
+            LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("a fresh log opens");
         let (store, loaded) =
-            StateStore::open(&dir.path().join("state"), log.durable_position()).expect("a fresh state opens");
+            StateStore::open(&dir.path().join("state"), RecordCipher::default(), log.durable_position())
+                .expect("a fresh state opens");
         let applied = loaded.applied;
         let published = PublishedState::new(&applied);
         Ok((dir, log, StateMachine::new(applied, store, published)))

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftTimings};
+use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher};
 use xebec_state::{Key, Operation, Transaction};
 
 /// Starts the only member of a cluster, and waits until it leads.
@@ -11,6 +11,7 @@ pub(crate) async fn start(dir: &Path, new: bool) -> RaftNode {
     let member = Member { name: "m1".to_owned(), ..Member::default() };
     let options = RaftNodeOptions {
         dir: dir.to_owned(),
+        cipher: RecordCipher::default(),
         cluster_id: "test".to_owned(),
         raft_id: 1,
         member: member.clone(),

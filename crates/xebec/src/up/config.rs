@@ -25,6 +25,7 @@ pub(crate) struct UpConfig {
     pub(crate) oidc: Option<OidcConfig>,
     pub(crate) token_webhook: Option<TokenWebhookConfig>,
     pub(crate) audit: Option<AuditConfig>,
+    pub(crate) encryption_provider_config: Option<PathBuf>,
     pub(crate) cluster: ClusterConfig,
     /// Any keys of a node's configuration, except those that tie it to the master.
     pub(crate) node: toml::Table,
@@ -47,6 +48,7 @@ impl Default for UpConfig {
             oidc: None,
             token_webhook: None,
             audit: None,
+            encryption_provider_config: None,
             cluster: ClusterConfig::default(),
             node: toml::Table::new(),
             images_dir: None,
@@ -85,6 +87,7 @@ impl UpConfig {
             oidc: self.oidc.clone(),
             token_webhook: self.token_webhook.clone(),
             audit: self.audit.clone(),
+            encryption_provider_config: self.encryption_provider_config.clone(),
             cluster: self.cluster.clone(),
         }
     }

@@ -16,11 +16,11 @@ fn entry(index: u64, bytes: usize) -> Entry {
 
 /// A log with entries on disk and an empty cache.
 async fn reopened_log(dir: &Path, entries: u64) -> LogStore {
-    let (mut log, closed) = LogStore::open(dir).expect("opens");
+    let (mut log, closed) = LogStore::open(dir, RecordCipher::default()).expect("opens");
     log.blocking_append((0..entries).map(|index| entry(index, 10))).await.expect("appended");
     drop(log);
     closed.await.expect_err("the sender is dropped");
-    LogStore::open(dir).expect("opens again").0
+    LogStore::open(dir, RecordCipher::default()).expect("opens again").0
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,7 +31,7 @@ async fn entry_that_is_being_written_is_read_from_memory() {
     let large = entry(3, 3 * database::CHUNK_BYTES);
     log.cache().push(large.clone());
     let bytes = types::entry_to_wire(&large).encode_to_vec();
-    let (key, part) = database::seal_chunks(&entry_key(3), &bytes).swap_remove(0);
+    let (key, part) = database::seal_chunks(&RecordCipher::default(), &entry_key(3), &bytes).swap_remove(0);
     log.0.tree.insert(key, part).expect("inserted");
 
     let before: Vec<Entry> = (0..3).map(|index| entry(index, 10)).collect();

@@ -30,7 +30,7 @@ fn assert_same_objects(loaded: &State, state: &State) {
 fn open_state(dir: &Path, durable_position: DurablePosition) -> (StateStore, LoadedState) {
     let shared = SharedDurablePosition::default();
     shared.set(durable_position);
-    StateStore::open(dir, shared).expect("opens")
+    StateStore::open(dir, RecordCipher::default(), shared).expect("opens")
 }
 
 #[test]

@@ -6,6 +6,7 @@ use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::DurablePosition;
 use crate::log::store::LogStore;
 use crate::types::{Command, Entry, Vote, log_id, vote_from_wire};
@@ -20,7 +21,7 @@ fn vote(term: u64) -> Vote {
 }
 
 fn open(dir: &Path) -> LogStore {
-    LogStore::open(dir).expect("opens").0
+    LogStore::open(dir, RecordCipher::default()).expect("opens").0
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -8,12 +8,14 @@ use prost::Message;
 use xebec_state::{Compacted, Key, Operation, State, Transaction};
 
 use crate::disk::database;
+use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::SharedDurablePosition;
 use crate::state::store::{AppliedState, STATE_RECORD_KEY, StateRecord, StateStore};
 use crate::types::log_id;
 
 fn open(dir: &Path) -> (StateStore, AppliedState) {
-    let (store, loaded) = StateStore::open(dir, SharedDurablePosition::default()).expect("opens");
+    let (store, loaded) =
+        StateStore::open(dir, RecordCipher::default(), SharedDurablePosition::default()).expect("opens");
     (store, loaded.applied)
 }
 
@@ -77,7 +79,8 @@ fn dropped_events_are_deleted_from_disk() {
     {
         let db = database::open(dir.path()).expect("opens");
         let tree = db.open_tree("state").expect("exists");
-        let events = database::join_chunks(tree.scan_prefix(b"e"), |_| String::new());
+        let cipher = RecordCipher::default();
+        let events = database::join_chunks(&cipher, tree.scan_prefix(b"e"), |_| String::new());
         assert_eq!(events.count() as u64, ring.events);
     }
     let (_, reloaded) = open(dir.path());

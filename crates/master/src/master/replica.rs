@@ -1,0 +1,59 @@
+//! Starts the part of a master that the other masters talk to: Raft and the peer port.
+
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use xebec_raft::{RaftNode, RecordCipher};
+
+use super::certificate_renewal::renew_port_certificate;
+use super::{MasterContext, load_port_certificate, obtain_cluster_keys, until_stopped};
+use crate::bootstrap::{self, BootstrappedMaster};
+use crate::config::MasterConfig;
+use crate::error::MasterError;
+use crate::pki::{ClusterKeys, ServingCertificate};
+use crate::ports::{listen, serve};
+
+/// A master that replicates and has the cluster's keys, but serves no clients yet.
+pub(super) struct RunningReplica {
+    pub(super) node: Arc<RaftNode>,
+    pub(super) keys: ClusterKeys,
+    pub(super) ca: String,
+    pub(super) ca_der: Vec<u8>,
+    pub(super) peer_port: (&'static str, Arc<ServingCertificate>),
+    /// Opens the peer services that need the API server.
+    pub(super) context_sender: oneshot::Sender<Arc<MasterContext>>,
+}
+
+pub(super) async fn start_replica(
+    config: &MasterConfig,
+    membership: &BootstrappedMaster,
+    cipher: RecordCipher,
+    peers: TcpListener,
+    stop: &CancellationToken,
+    tasks: &mut JoinSet<()>,
+) -> Result<RunningReplica, MasterError> {
+    let damaged = |error| bootstrap::damaged_file_error(config, "ca.crt", error);
+    let ca = membership.files.read_text("ca.crt").map_err(damaged)?;
+    let ca_der = crate::pki::certificate_der(&ca).map_err(damaged)?;
+    let certificate = load_port_certificate(config, membership, "peer", &ca)?;
+    let peer_tls = listen::peer_connector(certificate.clone(), &ca_der)?;
+    let node = Arc::new(bootstrap::start_node(config, membership, cipher, peer_tls).await?);
+
+    // Serve Raft at once: a joining master receives the cluster's keys through it.
+    let peer_port = ("peer", certificate.clone());
+    let tls = listen::server_config(certificate, &ca_der, false, listen::HTTP2)?;
+    let (peer_incoming, accepting) = listen::accept(peers, tls, stop.clone());
+    tasks.spawn(accepting);
+    let (raft, peer) = node.services();
+    let (context_sender, context_receiver) = oneshot::channel();
+    tasks.spawn(serve::serve_peers(peer_incoming, raft, peer, context_receiver, stop.clone()));
+
+    let keys = obtain_cluster_keys(config, membership, &node).await?;
+    // The other masters accept this one at a new address only with a certificate for that address.
+    renew_port_certificate(config, &keys, &membership.files, &peer_port)?;
+    tasks.spawn(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())));
+    Ok(RunningReplica { node, keys, ca, ca_der, peer_port, context_sender })
+}
