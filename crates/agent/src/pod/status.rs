@@ -98,8 +98,11 @@ fn phase(
     if init.iter().any(failed) {
         return "Failed";
     }
+    // A deleted pod starts nothing more, so it cannot succeed with containers that never ran.
+    let has_stopped = is_terminating && !init.iter().chain(containers).any(ContainerSummary::is_running);
+    let unstarted = if has_stopped { "Failed" } else { "Pending" };
     if init.iter().any(|status| !status.is_init_done) {
-        return "Pending";
+        return unstarted;
     }
     let codes: Vec<Option<i32>> = containers.iter().map(ContainerSummary::exit_code).collect();
     let all_finished = containers.iter().all(is_finished);
@@ -107,5 +110,24 @@ fn phase(
     if all_finished && !sidecar_runs {
         return if codes.iter().all(|code| *code == Some(0)) { "Succeeded" } else { "Failed" };
     }
-    if containers.iter().any(ContainerSummary::has_never_run) { "Pending" } else { "Running" }
+    if containers.iter().any(ContainerSummary::has_never_run) { unstarted } else { "Running" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deleted_pod_that_never_ran_has_failed() {
+        for init in [json!([]), json!([{"name": "init"}])] {
+            for (deleted_at, expected) in [(None, "Pending"), (Some("2026-01-01T00:00:30Z"), "Failed")] {
+                let spec = json!({"initContainers": init, "containers": [{"name": "web"}]});
+                let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
+                let pod = &serde_json::from_value(pod).expect("a pod");
+                let (history, readiness) = (&Default::default(), &Default::default());
+                let input = StatusInput { pod, sandbox: None, history, readiness, host_ip: String::new() };
+                assert_eq!(pod_status(&input)["phase"], expected);
+            }
+        }
+    }
 }
