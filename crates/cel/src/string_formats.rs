@@ -68,7 +68,8 @@ pub fn parse_duration(text: &str) -> Option<i64> {
 }
 
 /// A duration such as `-1h2.5s`, in nanoseconds.
-pub(crate) fn parse_go_duration(text: &str) -> Option<i64> {
+#[must_use]
+pub fn parse_go_duration(text: &str) -> Option<i64> {
     let (sign, mut rest) = split_sign(text);
     if rest == "0" {
         return Some(0);

@@ -16,6 +16,7 @@ mod account_secrets;
 mod conditions;
 mod controller;
 mod controller_revisions;
+mod cron_job;
 mod daemon_set;
 mod definition_cleanup;
 mod definition_names;
@@ -31,6 +32,7 @@ mod garbage_collector;
 mod hash;
 mod host_ports;
 mod ingress;
+mod job;
 mod load_balancer;
 mod namespace;
 mod node_health;
@@ -83,6 +85,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(load_balancer::LoadBalancer),
         Box::new(host_ports::HostPorts),
         Box::new(disruption_budget::DisruptionBudget),
+        Box::new(job::Job),
+        Box::new(cron_job::CronJob),
         Box::new(resource_quota::ResourceQuota),
         Box::new(garbage_collector::GarbageCollector),
         Box::new(namespace::Namespace),

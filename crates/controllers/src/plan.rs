@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
@@ -239,6 +240,11 @@ impl Plan {
             kind,
             component,
         }));
+    }
+
+    /// Like [`Plan::requeue`], for a point in time.
+    pub(crate) fn requeue_at(&mut self, time: Timestamp, now: Timestamp) {
+        self.requeue(Duration::try_from(time.duration_since(now)).unwrap_or_default());
     }
 
     /// Requeues the key after `delay`, or earlier if that was requested before.

@@ -3,6 +3,7 @@
 //! `node.kubernetes.io/out-of-service`.
 //!
 //! Terminated pods are kept for their logs, up to a limit. Beyond it, the oldest are deleted.
+//! Pods that no Job will count lose their tracking finalizer.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, pod};
+use crate::job::tracking;
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -32,33 +34,30 @@ impl Controller for PodGc {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let mut keys = tracking::abandoned_keys(view, resource, object);
         let node = match resource {
             NODES => object.name(),
-            PODS if pods::is_terminal(object) && has_too_many_terminated(view) => {
-                return vec![terminated_pods_key()];
-            }
             PODS => pod::NODE_NAME.get(object),
             _ => "",
         };
-        let is_unavailable = !node.is_empty() && node_presence(view, node) != NodePresence::Present;
-        if is_unavailable { vec![ObjectKey::new(NODES, "", node)] } else { Vec::new() }
+        if resource == PODS && pods::is_terminal(object) && has_too_many_terminated(view) {
+            keys.push(terminated_pods_key());
+        } else if !node.is_empty() && node_presence(view, node) != NodePresence::Present {
+            keys.push(ObjectKey::new(NODES, "", node));
+        }
+        keys
     }
 
-    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         if *key == terminated_pods_key() {
             delete_oldest_terminated(view, &mut plan);
-            return plan;
-        }
-        let presence = node_presence(view, &key.name);
-        for pod in view.pods_on(&key.name) {
-            if presence == NodePresence::Deleted
-                || (presence == NodePresence::OutOfService && pod.is_terminating())
-            {
-                plan.delete_with_grace(PODS, &pod, Some(0));
-                let message = format!("PodGC: node {} is gone", key.name);
-                plan.record(COMPONENT, &pod, "DeletingPod", message);
-            }
+        } else if key.resource == NODES {
+            delete_pods_of_gone_node(view, &key.name, now, &mut plan);
+        } else if let Some(pod) = view.get(PODS, &key.namespace, &key.name)
+            && tracking::is_abandoned(view, &pod)
+        {
+            tracking::release(&pod, &mut plan);
         }
         plan
     }
@@ -70,7 +69,22 @@ impl Controller for PodGc {
             .into_iter()
             .filter(|node| !node.is_empty() && node_presence(view, node) != NodePresence::Present);
         let gone = gone.map(|node| ObjectKey::new(NODES, "", node));
-        gone.chain(has_too_many_terminated(view).then(terminated_pods_key)).collect()
+        let abandoned = pods.iter().flat_map(|pod| tracking::abandoned_keys(view, PODS, pod));
+        gone.chain(abandoned).chain(has_too_many_terminated(view).then(terminated_pods_key)).collect()
+    }
+}
+
+fn delete_pods_of_gone_node(view: &dyn ClusterView, node: &str, now: Timestamp, plan: &mut Plan) {
+    let presence = node_presence(view, node);
+    for pod in view.pods_on(node).iter().filter(|pod| !pods::is_force_deleted(pod)) {
+        if presence == NodePresence::Deleted
+            || (presence == NodePresence::OutOfService && pod.is_terminating())
+        {
+            let message = format!("PodGC: node {node} is gone");
+            pods::mark_disrupted(pod, "DeletionByPodGC", &message, now, plan);
+            plan.delete_with_grace(PODS, pod, Some(0));
+            plan.record(COMPONENT, pod, "DeletingPod", message);
+        }
     }
 }
 

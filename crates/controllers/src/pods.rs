@@ -7,11 +7,13 @@ use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
 pub(crate) use xebec_api::pod::{is_active, is_ready, is_terminal, restart_count};
+use xebec_kinds::admission::disruption;
 
 use crate::conditions;
-use crate::fields::{object, pod_template, workload};
+use crate::fields::{object, pod, pod_template, workload};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
+use crate::plan::Plan;
 
 /// The minimum age at which a failed pod is replaced.
 const FAILED_POD_DELAY: Duration = Duration::from_secs(10);
@@ -44,15 +46,41 @@ pub(crate) fn time_until_available(pod: &Object, min_ready: Duration, now: Times
     Some(min_ready.saturating_sub(ready))
 }
 
+/// Whether a pod is deleted and no longer waits for its node, so that only finalizers hold it.
+pub(crate) fn is_force_deleted(pod: &Object) -> bool {
+    object::DELETION_GRACE_SECONDS.find(pod) == Some(0)
+}
+
+/// The statuses of a pod's containers, then those of its init containers.
+pub(crate) fn container_statuses(pod: &Object) -> impl Iterator<Item = &Value> {
+    pod::CONTAINER_STATUSES.get(pod).iter().chain(pod::INIT_CONTAINER_STATUSES.get(pod))
+}
+
+/// Records why a pod is about to be deleted. Only a pod with a finalizer is worth this write: its
+/// owner waits to read how it ended.
+pub(crate) fn mark_disrupted(pod: &Object, reason: &str, message: &str, now: Timestamp, plan: &mut Plan) {
+    let is_marked = conditions::status(pod, "DisruptionTarget") == Some("True");
+    if !is_marked && !is_terminal(pod) && object::FINALIZERS.first(pod).is_some() {
+        let mut new = pod.clone();
+        disruption::mark_target(&mut new, reason, message, now);
+        plan.update_status(pod, new);
+    }
+}
+
 /// Creates a pod from the owner's template with the name `OWNER-xxxxx`. Pods of the same reconcile
 /// need different values of `salt`.
 pub(crate) fn from_template(owner: &Object, now: Timestamp, salt: usize) -> Object {
+    from_template_with_infix(owner, "", now, salt)
+}
+
+/// Like [`from_template`], with a short text after the owner's name that is never cut off.
+pub(crate) fn from_template_with_infix(owner: &Object, infix: &str, now: Timestamp, salt: usize) -> Object {
     let mut pod = template_object(owner);
     let mut hash = Fnv::default();
     hash.write(owner.uid().as_bytes());
     hash.write(&now.as_nanosecond().to_be_bytes());
     hash.write(&salt.to_be_bytes());
-    let stem: String = owner.name().chars().take(57).collect();
+    let stem: String = owner.name().chars().take(57 - infix.len()).chain(infix.chars()).collect();
     let name = format!("{stem}-{}", suffix(hash.finish(), 5));
     set_dependent_metadata(&mut pod, "v1", "Pod", &name, owner);
     object::GENERATE_NAME.set(&mut pod, format!("{stem}-"));

@@ -3,6 +3,7 @@
 pub(crate) const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
 pub(crate) const CONFIG_MAPS: &str = "configmaps";
 pub(crate) const CONTROLLER_REVISIONS: &str = "apps/controllerrevisions";
+pub(crate) const CRON_JOBS: &str = "batch/cronjobs";
 pub(crate) const DAEMON_SETS: &str = "apps/daemonsets";
 pub(crate) const DEPLOYMENTS: &str = "apps/deployments";
 pub(crate) const ENDPOINTS: &str = "endpoints";
@@ -10,6 +11,7 @@ pub(crate) const ENDPOINT_SLICES: &str = "discovery.k8s.io/endpointslices";
 pub(crate) const EVENTS: &str = "events";
 pub(crate) const INGRESSES: &str = "networking.k8s.io/ingresses";
 pub(crate) const INGRESS_CLASSES: &str = "networking.k8s.io/ingressclasses";
+pub(crate) const JOBS: &str = "batch/jobs";
 pub(crate) const NAMESPACES: &str = "namespaces";
 pub(crate) const NODES: &str = "nodes";
 pub(crate) const PODS: &str = "pods";

@@ -119,9 +119,11 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
             EvictionTime::Never => {}
             EvictionTime::Undecided => plan.requeue(Duration::from_secs(1)),
             EvictionTime::At(time) if time > now => {
-                plan.requeue(Duration::try_from(time.duration_since(now)).unwrap_or_default());
+                plan.requeue_at(time, now);
             }
             EvictionTime::At(_) => {
+                let cause = "Taint manager: deleting due to NoExecute taint";
+                pods::mark_disrupted(pod, "DeletionByTaintManager", cause, now, plan);
                 plan.delete(PODS, pod);
                 let message = format!("Marking for deletion Pod {}/{}", pod.namespace(), pod.name());
                 plan.record(COMPONENT, pod, "TaintManagerEviction", message);

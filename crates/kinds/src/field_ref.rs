@@ -174,6 +174,15 @@ impl<'a> FieldRef<'a> {
         }
     }
 
+    /// Rejects a list with more than `max` items.
+    pub(crate) fn validate_max_items(&self, max: usize, errors: &mut Vec<FieldError>) {
+        let count = self.value.as_array().map_or(0, Vec::len);
+        if count > max {
+            let message = format!("Too many: {count}: must have at most {max} items");
+            errors.push(FieldError::new("FieldValueTooMany", self.path.clone(), message));
+        }
+    }
+
     /// Rejects a number that is not a valid port.
     pub(crate) fn validate_port(&self, errors: &mut Vec<FieldError>) {
         if let Some(number) = self.int() {

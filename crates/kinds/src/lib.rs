@@ -8,6 +8,7 @@
 
 mod address;
 pub mod admission;
+pub mod batch;
 pub mod category;
 pub mod custom;
 pub mod decoding;

@@ -2,6 +2,7 @@
 
 pub(crate) mod api_service;
 pub(crate) mod config_map;
+pub(crate) mod cron_job;
 pub(crate) mod definition;
 pub(crate) mod disruption_budget;
 pub(crate) mod generic;

@@ -5,6 +5,7 @@
 mod api_extensions;
 mod config_maps;
 mod image_pulls;
+mod jobs;
 mod pods;
 mod scheduling;
 mod services;

@@ -2,6 +2,7 @@
 //! ServiceAccounts.
 
 mod configuration;
+mod jobs;
 mod lifecycle;
 mod preemption;
 mod rollouts;
@@ -34,6 +35,8 @@ fn main() -> ExitCode {
             lifecycle::failed_pods_can_be_deleted,
             lifecycle::sidecar_starts_first_and_keeps_running,
             preemption::urgent_pod_takes_an_extended_resource,
+            jobs::indexed_job_completes_and_expires,
+            jobs::scheduled_job_sees_the_exit_code_of_its_deleted_pod,
             rollouts::deployment_rolls_out_and_back,
             rollouts::stalled_rollout_exceeds_its_deadline_and_stays_available,
             rollouts::paused_deployment_scales_but_does_not_roll_out,

@@ -14,7 +14,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("apply", &["api", "schema"]),
     ("crd", &["api", "cel", "schema"]),
     ("admission", &["api", "cel", "schema"]),
-    ("kinds", &["api", "schema"]),
+    ("kinds", &["api", "cel", "schema"]),
     ("state", &[]),
     ("scheduler", &["api"]),
     ("dataplane", &["api"]),

@@ -7,7 +7,7 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_api::pod::{is_ready, is_terminal, phase};
+use xebec_api::pod::{is_active, is_ready, is_terminal, phase};
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_state::{Key, Precondition, State};
 
@@ -34,8 +34,16 @@ impl ApiServer {
         self.commit(ctx, |state| async move {
             let state = &state;
             let admission = write.on(state);
-            let old = read(state, pod)?;
+            let mut old = read(state, pod)?;
             let updated_budget = update_budget(state, &old)?;
+            if is_active(&old) {
+                disruption::mark_target(
+                    &mut old,
+                    "EvictionByEvictionAPI",
+                    "Eviction API: evicting",
+                    admission.now,
+                );
+            }
             let mut decision = delete::decide(&admission, &old, options).await?;
             if let Some((key, budget)) = updated_budget {
                 let transaction = &mut decision.transaction;

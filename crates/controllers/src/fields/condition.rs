@@ -8,6 +8,7 @@ fields! {
         "core.v1.ReplicationController",
         "apps.v1.Deployment",
         "apps.v1.ReplicaSet",
+        "batch.v1.Job",
         "policy.v1.PodDisruptionBudget",
     ] {
         LIST: List = status.conditions;
@@ -20,6 +21,7 @@ fields! {
         "core.v1.ReplicationControllerCondition",
         "apps.v1.DeploymentCondition",
         "apps.v1.ReplicaSetCondition",
+        "batch.v1.JobCondition",
         "meta.v1.Condition",
     ] {
         TYPE: Text = type;

@@ -8,6 +8,7 @@ fields! {
         GENERATE_NAME: Text = metadata.generateName;
         NAMESPACE: Text = metadata.namespace;
         CREATION_TIMESTAMP: Time = metadata.creationTimestamp;
+        DELETION_GRACE_SECONDS: Integer = metadata.deletionGracePeriodSeconds;
         LABELS: TextMap = metadata.labels;
         ANNOTATIONS: TextMap = metadata.annotations;
         FINALIZERS: TextList = metadata.finalizers;

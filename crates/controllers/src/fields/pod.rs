@@ -12,6 +12,8 @@ fields! {
         REQUIRED_NODE_AFFINITY: Struct =
             spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution;
         PHASE: Text = status.phase;
+        CONTAINER_STATUSES: List = status.containerStatuses;
+        INIT_CONTAINER_STATUSES: List = status.initContainerStatuses;
         PRIMARY_IP: Text = status.podIP;
         IPS: List = status.podIPs;
     }

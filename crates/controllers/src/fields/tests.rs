@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 use xebec_schema::schema_table::{self, Scalar, Shape};
 
-use super::typed::{Boolean, IntOrText, List, Struct, Text, TextList, TextMap, Time};
+use super::typed::{Boolean, IntOrText, IntegerList, List, Struct, Text, TextList, TextMap, Time};
 use super::*;
 
 /// Relates the type of a field to the shapes in the schema.
@@ -53,6 +53,12 @@ impl FieldType for Struct {
 impl FieldType for List {
     fn matches(shape: &Shape) -> bool {
         matches!(shape, Shape::List(item) if Struct::matches(item))
+    }
+}
+
+impl FieldType for IntegerList {
+    fn matches(shape: &Shape) -> bool {
+        matches!(shape, Shape::List(item) if Integer::matches(item))
     }
 }
 

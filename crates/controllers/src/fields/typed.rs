@@ -133,6 +133,15 @@ impl<P: FieldParent> Field<P, List> {
     }
 }
 
+/// A list of integers.
+pub(crate) enum IntegerList {}
+
+impl<P: FieldParent> Field<P, IntegerList> {
+    pub(crate) fn contains(&self, parent: &P, number: i64) -> bool {
+        self.value(parent).and_then(Value::as_array).is_some_and(|items| items.contains(&number.into()))
+    }
+}
+
 /// A list of strings.
 pub(crate) enum TextList {}
 

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::{Object, list};
 use xebec_api::pod::is_ready;
 use xebec_api::selector::LabelSelector;
+use xebec_api::time::rfc3339;
 
 /// The kinds with `spec.replicas`, and their storage names.
 const SCALABLE_KINDS: [(&str, &str); 4] = [
@@ -17,6 +19,15 @@ const SCALABLE_KINDS: [(&str, &str); 4] = [
     ("ReplicationController", "replicationcontrollers"),
     ("StatefulSet", "apps/statefulsets"),
 ];
+
+/// Sets the condition by which a Job tells a disruption from a failure of the pod itself.
+pub fn mark_target(pod: &mut Object, reason: &str, message: &str, now: Timestamp) {
+    let others = list(pod, &["status", "conditions"]).filter(|entry| entry["type"] != "DisruptionTarget");
+    let target = json!({"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message,
+        "lastProbeTime": null, "lastTransitionTime": rfc3339(now)});
+    let conditions: Vec<Value> = others.cloned().chain([target]).collect();
+    pod.set(&["status", "conditions"], conditions);
+}
 
 /// The status of a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

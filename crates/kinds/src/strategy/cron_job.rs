@@ -6,17 +6,25 @@ use xebec_api::object::{Object, list};
 use xebec_api::time;
 
 use super::cell_format::or_none;
-use super::defaults::{ensure_map, map_mut, set_default, spec};
-use super::job;
-use super::pod_spec::PodOwner;
+use super::defaults::{ensure_map, map_mut, set_default, set_empty_status, spec};
+use super::job::{self, job_spec};
 use super::pod_template;
+use crate::batch::{CronSchedule, find_time_zone};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
+
+/// Leaves room for the time in the name of a Job, which must fit into a label.
+const MAX_NAME_BYTES: usize = 52;
 
 /// The strategy of CronJobs.
 pub(crate) struct CronJob;
 
 impl Strategy for CronJob {
+    /// The controller relies on the status: a CronJob without one is from a release that ran none.
+    fn prepare_create(&self, object: &mut Object) {
+        set_empty_status(object);
+    }
+
     fn default_fields(&self, object: &mut Object) {
         let Some(spec) = spec(object) else { return };
         set_default(spec, "concurrencyPolicy", "Allow");
@@ -31,19 +39,27 @@ impl Strategy for CronJob {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        let schedule = spec.key("schedule");
-        if schedule.is_empty() {
-            errors.push(schedule.required(""));
-        } else if !schedule.text().starts_with('@') && schedule.text().split_whitespace().count() != 5 {
-            errors.push(schedule.invalid("expected exactly 5 fields: minute hour day month weekday"));
-        }
+        spec.key("schedule").require(CronSchedule::check_syntax, &mut errors);
+        spec.key("timeZone").validate(|name| find_time_zone(name).map(drop), &mut errors);
         spec.key("concurrencyPolicy").require_one_of(&["Allow", "Forbid", "Replace"], &mut errors);
         for field in ["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"] {
             spec.key(field).validate_not_negative(&mut errors);
         }
-        let template = spec.key("jobTemplate").key("spec").key("template");
-        errors.extend(pod_template::validate(&template, PodOwner::Job));
+        let job = spec.key("jobTemplate").key("spec");
+        errors.extend(job_spec::validate(&job));
+        let selection = [job.key("selector"), job.key("manualSelector")];
+        for field in selection.iter().filter(|field| field.map().is_some() || field.is_true()) {
+            errors.push(field.invalid("`selector` will be auto-generated; remove this field"));
+        }
         errors
+    }
+
+    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
+        let name = FieldRef::field(object, "metadata").key("name");
+        if name.text().len() <= MAX_NAME_BYTES {
+            return Vec::new();
+        }
+        vec![name.invalid(&format!("must be no more than {MAX_NAME_BYTES} characters"))]
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -54,6 +70,9 @@ impl Strategy for CronJob {
                 Column::new("SUSPEND"),
                 Column::new("ACTIVE"),
                 Column::new("LAST SCHEDULE"),
+                Column::wide("CONTAINERS"),
+                Column::wide("IMAGES"),
+                Column::wide("SELECTOR"),
             ]
         }
     }
@@ -62,12 +81,15 @@ impl Strategy for CronJob {
         let zone = object.text(&["spec", "timeZone"]);
         let suspended = object.get(&["spec", "suspend"]) == Some(&Value::Bool(true));
         let last = object.text(&["status", "lastScheduleTime"]);
-        vec![
+        let job =
+            object.get(&["spec", "jobTemplate"]).and_then(Value::as_object).cloned().unwrap_or_default();
+        let cells = [
             object.text(&["spec", "schedule"]).to_owned(),
             or_none(zone),
             if suspended { "True" } else { "False" }.to_owned(),
             list(object, &["status", "active"]).count().to_string(),
             if last.is_empty() { "<none>".to_owned() } else { time::age(last, now) },
-        ]
+        ];
+        cells.into_iter().chain(pod_template::wide_cells(&Object::from_map(job))).collect()
     }
 }

@@ -24,7 +24,7 @@ impl Strategy for IngressClass {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        validate_controller(&controller(object), &mut errors);
+        validate_controller(&controller(object), MAX_BYTES, &mut errors);
         errors
     }
 
@@ -53,13 +53,13 @@ fn controller(object: &Object) -> FieldRef<'_> {
 }
 
 /// Validates a domain with a path, such as `acme.io/foo`.
-fn validate_controller(controller: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_controller(controller: &FieldRef<'_>, max_bytes: usize, errors: &mut Vec<FieldError>) {
     let text = controller.text();
     if text.is_empty() {
         return errors.push(controller.required(""));
     }
-    if text.len() > MAX_BYTES {
-        errors.push(controller.too_long(MAX_BYTES));
+    if text.len() > max_bytes {
+        errors.push(controller.too_long(max_bytes));
     }
     let Some((domain, path)) = text.split_once('/').filter(|(a, b)| !a.is_empty() && !b.is_empty()) else {
         let why = "must be a domain-prefixed path (such as \"acme.io/foo\")";

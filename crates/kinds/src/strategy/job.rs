@@ -1,15 +1,19 @@
 //! Jobs.
 
+pub(super) mod job_spec;
+mod job_status;
+mod outcome_policies;
 mod template_update;
 
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
-use xebec_api::time;
+use xebec_api::selector::LabelSelector;
+use xebec_api::{name, time};
 
 use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
-use super::pod_spec::PodOwner;
 use super::pod_template::{self, number, wide_cells};
+use crate::batch::has_condition;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -36,19 +40,36 @@ impl Strategy for Job {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
-        let mut errors = Vec::new();
-        for field in
-            ["parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished"]
-        {
-            spec.key(field).validate_not_negative(&mut errors);
+        let (mut errors, selector) = (job_spec::validate(&spec), spec.key("selector"));
+        if selector.is_set() {
+            pod_template::validate_label_selector(&selector, &mut errors);
+            pod_template::validate_selector_matches(&spec, &mut errors);
+        } else if spec.key("manualSelector").is_true() {
+            errors.push(selector.required("when manualSelector is true"));
         }
-        spec.key("completionMode").validate_one_of(&["NonIndexed", "Indexed"], &mut errors);
-        if spec.text_of("completionMode") == "Indexed" && !spec.key("completions").is_set() {
-            errors.push(spec.key("completions").required("when completion mode is Indexed"));
-        }
-        pod_template::validate_label_selector(&spec.key("selector"), &mut errors);
-        errors.extend(pod_template::validate(&spec.key("template"), PodOwner::Job));
+        errors.extend(validate_hostnames(object));
         errors
+    }
+
+    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
+        let spec = FieldRef::field(object, "spec");
+        let (selector, generated) = (spec.key("selector"), generated_labels(object.uid(), object.name()));
+        if spec.key("manualSelector").is_true() || !selector.is_set() {
+            return Vec::new();
+        }
+        let labels = spec.key("template").key("metadata").key("labels");
+        let wrong = generated.iter().filter(|(key, value)| labels.text_of(key) != *value);
+        let mut errors: Vec<_> = wrong
+            .map(|(key, value)| labels.key(key).invalid(&format!("must be '{value}'; remove this label")))
+            .collect();
+        if !LabelSelector::from_object(selector.value).matches_labels(generated.into_iter()) {
+            errors.push(selector.invalid("`selector` not auto-generated; remove it, or set manualSelector"));
+        }
+        errors
+    }
+
+    fn validate_status(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        job_status::validate(new, old)
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -59,8 +80,11 @@ impl Strategy for Job {
             new.key(field).validate_immutable(&old.key(field), &mut errors);
         }
         template_update::validate(&new.key("template"), &old.key("template"), is_changeable, &mut errors);
+        let completions = new.key("completions");
         if new.text_of("completionMode") != "Indexed" {
-            new.key("completions").validate_immutable(&old.key("completions"), &mut errors);
+            completions.validate_immutable(&old.key("completions"), &mut errors);
+        } else if ![old.key("completions").int(), new.key("parallelism").int()].contains(&completions.int()) {
+            errors.push(completions.invalid("can only be modified in tandem with spec.parallelism"));
         }
         errors
     }
@@ -130,21 +154,31 @@ fn generate_selector(spec: &mut Map<String, Value>, uid: &str, name: &str) {
     }
     let template = ensure_map(spec, "template").and_then(|template| ensure_map(template, "metadata"));
     let Some(labels) = template.and_then(|metadata| ensure_map(metadata, "labels")) else { return };
-    for (key, value) in [(UID_LABEL, uid), (NAME_LABEL, name), ("controller-uid", uid), ("job-name", name)] {
+    for (key, value) in generated_labels(uid, name) {
         set_default(labels, key, value);
     }
 }
 
-fn status(job: &Object) -> String {
-    let is_true = |kind: &str| {
-        xebec_api::pod::condition(job, kind).is_some_and(|c| c.get("status") == Some(&"True".into()))
-    };
-    for condition in ["Complete", "Failed", "Suspended", "FailureTarget", "SuccessCriteriaMet"] {
-        if is_true(condition) {
-            return condition.to_owned();
-        }
+fn generated_labels<'a>(uid: &'a str, name: &'a str) -> [(&'a str, &'a str); 4] {
+    [(UID_LABEL, uid), (NAME_LABEL, name), ("controller-uid", uid), ("job-name", name)]
+}
+
+/// The pods of an indexed Job have the host names `NAME-INDEX`.
+fn validate_hostnames(job: &Object) -> Option<FieldError> {
+    let completions = number(job, &["spec", "completions"]);
+    if job.text(&["spec", "completionMode"]) != "Indexed" || completions <= 0 {
+        return None;
     }
-    if job.is_terminating() { "Terminating" } else { "Running" }.to_owned()
+    let longest = format!("{}-{}", job.name(), completions - 1);
+    let why = format!("the pod host name {longest} would be invalid: {}", name::dns_label(&longest).err()?);
+    Some(FieldRef::field(job, "metadata").key("name").invalid(&why))
+}
+
+fn status(job: &Object) -> String {
+    let states = ["Complete", "Failed", "Terminating", "Suspended", "FailureTarget", "SuccessCriteriaMet"];
+    let applies =
+        |state: &&str| if *state == "Terminating" { job.is_terminating() } else { has_condition(job, state) };
+    states.into_iter().find(applies).unwrap_or("Running").to_owned()
 }
 
 fn duration(job: &Object, now: i64) -> String {

@@ -55,12 +55,7 @@ pub(super) fn validate_workload(spec: &FieldRef<'_>) -> Vec<FieldError> {
     let mut errors = Vec::new();
     validate_selector(&spec.key("selector"), &mut errors);
     if errors.is_empty() {
-        let parsed = LabelSelector::from_object(spec.key("selector").value);
-        let labels = spec.key("template").key("metadata").key("labels");
-        let pairs = labels.map().into_iter().flatten().filter_map(|(k, v)| Some((k.as_str(), v.as_str()?)));
-        if !parsed.matches_labels(pairs) {
-            errors.push(labels.invalid("`selector` does not match template `labels`"));
-        }
+        validate_selector_matches(spec, &mut errors);
     }
     errors.extend(validate(&spec.key("template"), PodOwner::LongRunning));
     let deadline = spec.key("template").key("spec").key("activeDeadlineSeconds");
@@ -68,6 +63,16 @@ pub(super) fn validate_workload(spec: &FieldRef<'_>) -> Vec<FieldError> {
         errors.push(deadline.forbidden("activeDeadlineSeconds is not allowed here"));
     }
     errors
+}
+
+/// Checks that the `selector` of a spec matches the labels of its `template`.
+pub(super) fn validate_selector_matches(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let parsed = LabelSelector::from_object(spec.key("selector").value);
+    let labels = spec.key("template").key("metadata").key("labels");
+    let pairs = labels.map().into_iter().flatten().filter_map(|(k, v)| Some((k.as_str(), v.as_str()?)));
+    if !parsed.matches_labels(pairs) {
+        errors.push(labels.invalid("`selector` does not match template `labels`"));
+    }
 }
 
 /// Validates a required selector that must not be empty.

@@ -45,6 +45,25 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "template",
         ignored: &[],
     },
+    TypeSupport { types: "batch.v1.CronJob batch.v1.Job", supported: "", partial: "spec", ignored: &[] },
+    TypeSupport { types: "batch.v1.JobTemplateSpec", supported: "metadata", partial: "spec", ignored: &[] },
+    TypeSupport {
+        types: "batch.v1.CronJobSpec",
+        supported: "\
+            concurrencyPolicy failedJobsHistoryLimit schedule startingDeadlineSeconds \
+            successfulJobsHistoryLimit suspend timeZone",
+        partial: "jobTemplate",
+        ignored: &[],
+    },
+    TypeSupport {
+        types: "batch.v1.JobSpec",
+        supported: "\
+            activeDeadlineSeconds backoffLimit backoffLimitPerIndex completionMode completions managedBy \
+            manualSelector maxFailedIndexes parallelism podFailurePolicy podReplacementPolicy selector \
+            successPolicy suspend ttlSecondsAfterFinished",
+        partial: "template",
+        ignored: &[ignored("scheduling", NonZero, "each pod is scheduled on its own")],
+    },
     // As in Kubernetes, `loadBalancerIP` is for load balancers that can choose their address.
     TypeSupport {
         types: "core.v1.ServiceSpec",

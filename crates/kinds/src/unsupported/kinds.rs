@@ -20,8 +20,6 @@ pub(super) const PLAIN_DATA: &str = "ControllerRevision Event Lease";
 /// Kinds without effect, and the reason.
 pub(super) const IGNORED: &[(&str, &str)] = &[
     ("NetworkPolicy", "it is not enforced, so all traffic is allowed"),
-    ("Job", "no pods are created from it"),
-    ("CronJob", "no Jobs are created from it"),
     ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
     ("PersistentVolumeClaim", "it gets no volume, and pods that mount it wait"),
     ("PersistentVolume", "no claim is bound to it"),

@@ -38,11 +38,6 @@ pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
     let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
     let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
     Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
-        "Job" => {
-            "Create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to \
-             completion."
-        }
-        "CronJob" => "Create a Pod from its template whenever a run is due.",
         "PersistentVolumeClaim" | "PersistentVolume" | "StorageClass" => {
             "Use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must \
              outlive the pod."

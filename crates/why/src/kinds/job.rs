@@ -1,92 +1,86 @@
-//! Explains Jobs and CronJobs: whether they have run, which pod prevents completion, and whether a
-//! controller handles them.
+//! Explains Jobs: how they ended, what they wait for, and which pod prevents completion.
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
+use xebec_api::pod::{condition, is_terminal, phase};
+use xebec_kinds::batch::{external_controller, has_condition};
 
+use super::pod;
 use super::workload::{RETRY_SHORTLY, worst_pod};
-use super::{generic, pod};
 use crate::causes::admission;
 use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::event_time::last_observed_at;
 use crate::evidence::json_fields::text;
 use crate::explanation::Explanation;
 use crate::wording::{count, inline_message, kind_and_name, since};
 
 /// Explains the state of a Job.
-pub(crate) fn explain_job(facts: &ClusterFacts, job: &Object) -> Explanation {
-    let true_condition = |kind: &str| condition(job, kind).filter(|it| text(it, "/status") == "True");
+pub(crate) fn explain(facts: &ClusterFacts, job: &Object) -> Explanation {
+    let subject = kind_and_name(job);
+    let true_condition = |kind: &str| condition(job, kind).filter(|_| has_condition(job, kind));
     if let Some(complete) = true_condition("Complete") {
         let since = since(text(complete, "/lastTransitionTime"), facts.now);
-        return Explanation::healthy(
-            job,
-            format!("{} is healthy: it has been complete{since}.", kind_and_name(job)),
-        );
+        return Explanation::healthy(job, format!("{subject} is healthy: it has been complete{since}."));
     }
-    let pods = facts.owned("Pod", job);
-    let worst = worst_pod(&pods).map(|worst| pod::explain(facts, worst));
-    if let Some(failed) = true_condition("Failed") {
-        let message = inline_message(text(failed, "/message"));
-        let cause = if message.is_empty() { text(failed, "/reason") } else { &message };
-        let summary = format!("{} has failed: {cause}.", kind_and_name(job));
-        return match worst {
-            Some(worst) => Explanation::unhealthy(job, summary).caused_by(worst),
-            None => Explanation::unhealthy(job, summary).fix(match text(failed, "/reason") {
-                "DeadlineExceeded" => "Raise its activeDeadlineSeconds, or make its pods finish sooner.",
-                _ => "Correct its template and recreate it, because a failed Job is not retried.",
-            }),
-        };
-    }
-    if let Some(ignored) = generic::explain_unsupported(job).filter(|_| pods.is_empty()) {
-        return ignored;
+    if let Some(failed) = true_condition("Failed").or_else(|| true_condition("FailureTarget")) {
+        return explain_failure(facts, job, failed);
     }
     if job.get(&["spec", "suspend"]) == Some(&Value::Bool(true)) {
-        let summary = format!("{} is suspended, so it starts no pods.", kind_and_name(job));
+        let summary = format!("{subject} is suspended, so it starts no pods.");
         return Explanation::unhealthy(job, summary).fix("Set its spec.suspend to false to let it run.");
     }
+    let mut pods = facts.owned("Pod", job);
+    pods.retain(|pod| !is_terminal(pod));
     if pods.is_empty() {
-        return explain_not_started(facts, job, "pod");
+        return explain_idle(facts, job);
     }
-    match worst {
-        Some(worst) => {
-            Explanation::unhealthy(job, format!("{} has not completed.", kind_and_name(job))).caused_by(worst)
-        }
-        None => {
-            let pods = count(pods.len(), "pod");
-            Explanation::healthy(
-                job,
-                format!("{} is running: it has {pods}, and none is failing.", kind_and_name(job)),
-            )
-        }
+    if let Some(worst) = worst_pod(&pods) {
+        return Explanation::unhealthy(job, format!("{subject} has not completed."))
+            .caused_by(pod::explain(facts, worst));
+    }
+    let pods = count(pods.len(), "pod");
+    Explanation::healthy(job, format!("{subject} is running: it has {pods}, and none is failing."))
+}
+
+fn explain_failure(facts: &ClusterFacts, job: &Object, failed: &Value) -> Explanation {
+    let (reason, message) = (text(failed, "/reason"), inline_message(text(failed, "/message")));
+    let cause = if message.is_empty() { reason } else { &message };
+    let failure = Explanation::unhealthy(job, format!("{} has failed: {cause}.", kind_and_name(job)));
+    if reason == "DeadlineExceeded" {
+        return failure
+            .fix("Recreate it with a higher activeDeadlineSeconds, or make its pods finish sooner.");
+    }
+    match newest_failed_pod(facts, job) {
+        Some(pod) => failure.caused_by(pod::explain(facts, pod)),
+        None => failure.fix("Correct its template and recreate it, because a failed Job is not retried."),
     }
 }
 
-/// Explains the state of a CronJob.
-pub(crate) fn explain_cron_job(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
-    let newest = facts.owned("Job", cron_job);
-    let newest = newest.into_iter().max_by_key(|job| job.text(&["metadata", "creationTimestamp"]));
-    if let Some(ignored) = generic::explain_unsupported(cron_job).filter(|_| newest.is_none()) {
-        return ignored;
+/// Explains an unfinished Job that runs no pod.
+fn explain_idle(facts: &ClusterFacts, job: &Object) -> Explanation {
+    let idle = |state: &str| Explanation::unhealthy(job, format!("{} {state}.", kind_and_name(job)));
+    if let Some(controller) = external_controller(job) {
+        idle(&format!("is managed by {controller}, which runs no pod for it"))
+            .fix("Check that controller, or recreate the Job without spec.managedBy.")
+    } else if job.get(&["spec", "parallelism"]) == Some(&Value::from(0)) {
+        idle("has a parallelism of 0, so it starts no pods").fix("Raise its spec.parallelism.")
+    } else if let Some(message) = creation_error(facts, job) {
+        admission::explain(facts, job, message)
+    } else if let Some(pod) = newest_failed_pod(facts, job) {
+        idle("backs off before it starts another pod").caused_by(pod::explain(facts, pod))
+    } else {
+        idle("runs no pod yet").fix(RETRY_SHORTLY)
     }
-    if cron_job.get(&["spec", "suspend"]) == Some(&Value::Bool(true)) {
-        let summary = format!("{} is suspended, so it starts no Jobs.", kind_and_name(cron_job));
-        return Explanation::unhealthy(cron_job, summary).fix("Set its spec.suspend to false to resume it.");
-    }
-    let Some(newest) = newest else { return explain_not_started(facts, cron_job, "Job") };
-    let last = explain_job(facts, newest);
-    let summary = format!("{} most recently started {}.", kind_and_name(cron_job), kind_and_name(newest));
-    if last.healthy {
-        return Explanation::healthy(cron_job, summary).merge(last);
-    }
-    Explanation::unhealthy(cron_job, summary).caused_by(last)
 }
 
-fn explain_not_started(facts: &ClusterFacts, object: &Object, child_kind: &str) -> Explanation {
-    let since = since(object.text(&["metadata", "creationTimestamp"]), facts.now);
-    let summary = format!("{} has existed{since} but has not started a {child_kind}.", kind_and_name(object));
-    if let Some(event) = facts.latest_warning(object) {
-        let rejected = admission::explain(facts, object, event.text(&["message"]));
-        return rejected.merge(Explanation::unhealthy(object, summary));
-    }
-    Explanation::unhealthy(object, summary).fix(RETRY_SHORTLY)
+/// Why the last create of a Job or CronJob was rejected, unless a later one succeeded.
+pub(super) fn creation_error<'a>(facts: &'a ClusterFacts, owner: &'a Object) -> Option<&'a str> {
+    let failure = facts.latest_event(owner, "FailedCreate")?;
+    let success = facts.latest_event(owner, "SuccessfulCreate");
+    (success.map(last_observed_at) < Some(last_observed_at(failure))).then(|| failure.text(&["message"]))
+}
+
+fn newest_failed_pod<'a>(facts: &'a ClusterFacts, job: &Object) -> Option<&'a Object> {
+    let failed = facts.owned("Pod", job).into_iter().filter(|pod| phase(pod) == "Failed");
+    failed.max_by_key(|pod| (!pod.is_terminating(), pod.text(&["metadata", "creationTimestamp"])))
 }

@@ -63,7 +63,7 @@ fn other_kinds() {
         .check("Job/sum", &expect!["Job sum has failed: BackoffLimitExceeded; correct its template and recreate it, because a failed Job is not retried."]);
     Situation::default().with(job(json!([]))).check(
         "Job/sum",
-        &expect!["Job sum has no effect in this version: no pods are created from it; create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to completion."],
+        &expect!["Job sum runs no pod yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."],
     );
 }
 

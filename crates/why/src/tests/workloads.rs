@@ -128,8 +128,8 @@ fn job(status: &Value) -> Value {
 }
 
 #[test]
-fn job_refers_to_its_pod_or_has_no_controller() {
-    Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup has no effect in this version: no pods are created from it; create a Pod from its template, with restartPolicy Never or OnFailure so that it runs to completion."]);
+fn job_refers_to_its_pod() {
+    Situation::default().with(job(&json!({}))).check("Job/backup", &expect!["Job backup runs no pod yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."]);
     let complete =
         json!({"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": CREATED_AT}]});
     Situation::default()
@@ -141,11 +141,13 @@ fn job_refers_to_its_pod_or_has_no_controller() {
         .check("Job/backup", &expect!["Pod backup-x cannot start its container web: the image example.com/web:1 is not on node n1, and that node's version does not pull from registries; correct the name if it is misspelled, or import the image on n1 with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`). As a result, Job backup has not completed."]);
     let cron_job = json!({"kind": "CronJob", "metadata": {"name": "nightly", "namespace": "default"},
         "spec": {"schedule": "0 3 * * *"}});
-    Situation::default().with(cron_job.clone()).check("CronJob/nightly", &expect!["CronJob nightly has no effect in this version: no Jobs are created from it; create a Pod from its template whenever a run is due."]);
+    Situation::default()
+        .with(cron_job.clone())
+        .check("CronJob/nightly", &expect!["(healthy) CronJob nightly is healthy: its next run is in 16h."]);
     Situation::default()
         .with(cron_job)
         .with(owned_by(job(&complete), "CronJob/nightly"))
-        .check("CronJob/nightly", &expect!["(healthy) CronJob nightly most recently started Job backup. Job backup is healthy: it has been complete for 10m."]);
+        .check("CronJob/nightly", &expect!["(healthy) CronJob nightly is healthy: its next run is in 16h. Job backup is healthy: it has been complete for 10m."]);
 }
 
 #[test]

@@ -75,9 +75,9 @@ impl TestCluster {
         let row = self.row(&object);
         row.strategy.prepare_create(&mut object);
         row.normalize(&mut object);
-        row.strategy.default_fields(&mut object);
         self.revision += 1;
         object.set(&["metadata", "uid"], format!("uid-{}", self.revision));
+        row.strategy.default_fields(&mut object);
         object.set(&["metadata", "generation"], 1);
         object.set(&["metadata", "creationTimestamp"], rfc3339(self.now));
         object.set(&["metadata", "resourceVersion"], self.revision.to_string());
@@ -108,6 +108,9 @@ impl TestCluster {
         let mut new = self.objects[&key].clone();
         let path: &[&str] = if subresource == "finalize" { &["spec", "finalizers"] } else { &["status"] };
         new.set(path, object.get(path).cloned().unwrap_or_default());
+        if new.kind() == "Job" {
+            assert_eq!(self.row(object).strategy.validate_status(&new, &self.objects[&key]), []);
+        }
         self.store(key, new);
     }
 
@@ -116,7 +119,8 @@ impl TestCluster {
         self.revision += 1;
         object.set(&["metadata", "resourceVersion"], self.revision.to_string());
         self.changes.push((key.0.clone(), object.clone()));
-        let pod_runs = object.kind() == "Pod" && !pods::is_terminal(&object);
+        let pod_runs =
+            object.kind() == "Pod" && !pods::is_terminal(&object) && !pods::is_force_deleted(&object);
         if object.is_terminating() && !has_finalizers(&object) && !pod_runs {
             self.objects.remove(&key);
         } else {
@@ -147,6 +151,13 @@ impl TestCluster {
         if !waits {
             self.changes.push((key.0.clone(), object));
             self.objects.remove(&key);
+        } else if object.kind() == "Pod"
+            && (!is_bound || grace == Some(0))
+            && !pods::is_force_deleted(&object)
+        {
+            object.set(&["metadata", "deletionTimestamp"], rfc3339(self.now));
+            object.set(&["metadata", "deletionGracePeriodSeconds"], 0);
+            self.store(key, object);
         } else if !object.is_terminating() {
             object.set(&["metadata", "deletionTimestamp"], rfc3339(self.now));
             self.store(key, object);

@@ -46,7 +46,7 @@ impl TestCluster {
         }
         if pod.is_terminating() {
             self.delete(PODS, pod.namespace(), pod.name(), Some(0));
-            return true;
+            return !pods::is_force_deleted(pod);
         }
         let broken = pod.get(&["spec", "containers"]).is_some_and(|c| c.to_string().contains("broken"));
         if broken || pods::is_ready(pod) || pods::is_terminal(pod) {

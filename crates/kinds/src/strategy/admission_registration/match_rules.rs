@@ -76,18 +76,10 @@ fn validate_overlaps(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 pub(super) fn validate_match_conditions(parent: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_max_items(&parent.key("matchConditions"), MAX_MATCH_CONDITIONS, errors);
+    parent.key("matchConditions").validate_max_items(MAX_MATCH_CONDITIONS, errors);
     let conditions = parent.items("matchConditions");
     conditions.iter().for_each(|condition| condition.key("name").require(name::qualified, errors));
     validate_unique(conditions.iter().map(|condition| condition.key("name")), errors);
-}
-
-pub(super) fn validate_max_items(list: &FieldRef<'_>, max: usize, errors: &mut Vec<FieldError>) {
-    let count = list.value.as_array().map_or(0, Vec::len);
-    if count > max {
-        let message = format!("Too many: {count}: must have at most {max} items");
-        errors.push(FieldError::new("FieldValueTooMany", list.path.clone(), message));
-    }
 }
 
 pub(super) fn validate_unique<'a>(

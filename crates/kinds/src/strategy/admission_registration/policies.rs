@@ -5,8 +5,7 @@ use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 
 use super::match_rules::{
-    ALL_OPERATIONS, MUTATING_OPERATIONS, validate_match_conditions, validate_match_resources,
-    validate_max_items, validate_unique,
+    ALL_OPERATIONS, MUTATING_OPERATIONS, validate_match_conditions, validate_match_resources, validate_unique,
 };
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES};
 use crate::field_ref::FieldRef;
@@ -64,7 +63,7 @@ fn validate_shared_fields(spec: &FieldRef<'_>, operations: &[&str]) -> Vec<Field
 }
 
 fn validate_audit_annotations(policy: &str, list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_max_items(list, MAX_AUDIT_ANNOTATIONS, errors);
+    list.validate_max_items(MAX_AUDIT_ANNOTATIONS, errors);
     let annotations = list.elements();
     for annotation in &annotations {
         let (key, value) = (annotation.key("key"), annotation.key("valueExpression"));

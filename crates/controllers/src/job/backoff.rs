@@ -1,0 +1,41 @@
+//! The delay before a failed pod is replaced. It is computed from the pods, so a new leader keeps it.
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+
+use super::indexed_pods::IndexFailures;
+use super::job_pod::{JobPod, PodOutcome};
+use super::{add_seconds, count};
+use crate::fields::{container, object};
+use crate::{conditions, pods};
+
+/// The delay after one failure. It doubles with each further one.
+const MIN_DELAY_SECONDS: i64 = 10;
+const MAX_DELAY_SECONDS: i64 = 600;
+
+/// When the Job may create pods again. A success ends a series of failures.
+pub(super) fn job_retry_time(pods: &[JobPod<'_>]) -> Option<Timestamp> {
+    let successes = pods.iter().filter(|pod| pod.outcome == PodOutcome::Succeeded);
+    let last_success = successes.filter_map(|pod| end_time(pod.object)).max();
+    let failures = pods.iter().filter(|pod| pod.has_failed() && !pod.object.is_terminating());
+    let series = failures.filter_map(|pod| end_time(pod.object)).filter(|end| Some(*end) >= last_success);
+    add_seconds(series.clone().max(), delay_seconds(count(series)))
+}
+
+/// When an index may get the successor of this pod.
+pub(super) fn index_retry_time(latest: &JobPod<'_>) -> Option<Timestamp> {
+    add_seconds(end_time(latest.object), delay_seconds(IndexFailures::from_pod(latest).total()))
+}
+
+fn delay_seconds(failures: i64) -> Option<i64> {
+    let factor = 2_i64.saturating_pow(u32::try_from(failures - 1).ok()?);
+    Some(MIN_DELAY_SECONDS.saturating_mul(factor).min(MAX_DELAY_SECONDS))
+}
+
+fn end_time(pod: &Object) -> Option<Timestamp> {
+    let last_exit =
+        pods::container_statuses(pod).filter_map(|status| container::FINISHED_AT.get(status)).max();
+    last_exit
+        .or_else(|| conditions::transition_time(pod, "Ready"))
+        .or_else(|| object::CREATION_TIMESTAMP.get(pod))
+}

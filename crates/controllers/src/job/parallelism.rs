@@ -1,0 +1,70 @@
+//! Which pods a Job has too many, and which it lacks.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+
+use super::indexed_pods::{self, IndexFailures, is_indexed};
+use super::job_pod::{JobPod, PodOutcome};
+use super::progress::JobProgress;
+use super::{MAX_PODS_PER_PLAN, backoff, count};
+use crate::fields::{job, object, pod};
+use crate::plan::Plan;
+use crate::pods;
+
+fn desired_active(progress: &JobProgress<'_>) -> usize {
+    let parallelism = job::PARALLELISM.find(progress.job).unwrap_or(1);
+    let desired = match job::COMPLETIONS.find(progress.job) {
+        _ if job::SUSPEND.get(progress.job) => 0,
+        Some(completions) => parallelism.min(completions - progress.succeeded),
+        // The first success says that the work queue is empty. The other pods finish their items.
+        None if progress.succeeded > 0 => count(progress.active()),
+        None => parallelism,
+    };
+    usize::try_from(desired).unwrap_or_default()
+}
+
+/// The active pods to keep, and those to delete. The pods that have come furthest stay.
+pub(super) fn split_active<'a>(progress: &JobProgress<'a>) -> (Vec<&'a JobPod<'a>>, Vec<&'a JobPod<'a>>) {
+    let mut active: Vec<_> = progress.active().collect();
+    active.sort_by_cached_key(|&&JobPod { object: pod, .. }| {
+        let stage =
+            (!pod::NODE_NAME.get(pod).is_empty(), pod::PHASE.get(pod) == "Running", pods::is_ready(pod));
+        (Reverse(stage), object::CREATION_TIMESTAMP.get(pod))
+    });
+    let mut taken = BTreeSet::new();
+    let (mut kept, mut surplus): (Vec<_>, Vec<_>) = active.into_iter().partition(|pod| {
+        !is_indexed(progress.job)
+            || pod.index.is_some_and(|index| progress.is_open(index) && taken.insert(index))
+    });
+    surplus.extend(kept.split_off(desired_active(progress).min(kept.len())));
+    (kept, surplus)
+}
+
+/// The pods to create now. Requeues the Job for those that back off.
+pub(super) fn missing_pods(progress: &JobProgress<'_>, now: Timestamp, plan: &mut Plan) -> Vec<Object> {
+    let job = progress.job;
+    let present = progress.pods.iter().filter(|pod| pod.outcome == PodOutcome::Open);
+    let missing = desired_active(progress).saturating_sub(present.clone().count()).min(MAX_PODS_PER_PLAN);
+    let mut must_wait = |retry_time: Option<Timestamp>| {
+        retry_time.filter(|time| *time > now).inspect(|time| plan.requeue_at(*time, now)).is_some()
+    };
+    let backs_off_by_index = is_indexed(job) && job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some();
+    if missing == 0 || (!backs_off_by_index && must_wait(backoff::job_retry_time(progress.pods))) {
+        return Vec::new();
+    }
+    if !is_indexed(job) {
+        return (0..missing).map(|salt| pods::from_template(job, now, salt)).collect();
+    }
+    let finished = progress.completed_indexes.union(&progress.failed_indexes);
+    let taken = finished.union(&present.filter_map(|pod| pod.index).collect());
+    let build_if_due = |index| {
+        let latest = progress.latest_attempts.get(&index).copied();
+        let failures = latest.map(IndexFailures::from_pod).unwrap_or_default();
+        (!must_wait(latest.and_then(backoff::index_retry_time)))
+            .then(|| indexed_pods::build(job, index, failures, now))
+    };
+    taken.missing(job::COMPLETIONS.get(job)).take(missing).filter_map(build_if_due).collect()
+}

@@ -1,0 +1,46 @@
+//! What validation, the controllers and `xctl why` all need to know of Jobs and CronJobs.
+
+mod index_set;
+mod schedule;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_api::pod::condition;
+use xebec_api::time;
+
+pub use index_set::IndexSet;
+pub use schedule::CronSchedule;
+pub(crate) use schedule::find_time_zone;
+
+/// An annotation of CronJobs that a release without their controller stored: when the schedule took effect.
+pub const SCHEDULED_SINCE: &str = "xebec.io/scheduled-since";
+
+/// The time up to which a CronJob owes no run. `None` if it needs [`SCHEDULED_SINCE`] first: only the
+/// CronJobs of such a release have no status.
+#[must_use]
+pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
+    time::parse(cron_job.text(&["status", "lastScheduleTime"])).or_else(|| {
+        let created =
+            cron_job.get(&["status"]).and(time::parse(cron_job.text(&["metadata", "creationTimestamp"])));
+        created.max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
+    })
+}
+
+/// Whether a condition of a Job is true.
+#[must_use]
+pub fn has_condition(job: &Object, kind: &str) -> bool {
+    condition(job, kind).is_some_and(|condition| condition["status"] == "True")
+}
+
+/// `Complete` or `Failed`, if the Job has finished.
+#[must_use]
+pub fn final_condition(job: &Object) -> Option<&'static str> {
+    ["Complete", "Failed"].into_iter().find(|kind| has_condition(job, kind))
+}
+
+/// The controller that runs a Job, unless it is the built-in one.
+#[must_use]
+pub fn external_controller(job: &Object) -> Option<&str> {
+    Some(job.text(&["spec", "managedBy"]))
+        .filter(|name| !matches!(*name, "" | "kubernetes.io/job-controller"))
+}

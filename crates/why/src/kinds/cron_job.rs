@@ -1,0 +1,72 @@
+//! Explains CronJobs: why they start no Job, how the last one went, and when the next one is due.
+
+use jiff::Timestamp;
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::time;
+use xebec_kinds::batch::{CronSchedule, final_condition, handled_until};
+
+use super::job;
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::explanation::Explanation;
+use crate::wording::{inline_message, kind_and_name};
+
+/// Explains the state of a CronJob.
+pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
+    let problem =
+        |state: &str| Explanation::unhealthy(cron_job, format!("{} {state}.", kind_and_name(cron_job)));
+    if cron_job.get(&["spec", "suspend"]) == Some(&Value::Bool(true)) {
+        return problem("is suspended, so it starts no Jobs")
+            .fix("Set its spec.suspend to false to resume it.");
+    }
+    let schedule = match CronSchedule::from_cron_job(cron_job) {
+        Ok(schedule) => schedule,
+        Err(error) => {
+            return problem(&format!("starts no Jobs because of its {error}")).fix("Correct this field.");
+        }
+    };
+    let now = Timestamp::from_second(facts.now).unwrap_or_default();
+    let previous = handled_until(cron_job).unwrap_or(now);
+    let Some(next) = schedule.next_run(previous, now) else {
+        return problem("never runs, because the day in its schedule does not exist")
+            .fix("Correct its spec.schedule.");
+    };
+    let jobs = facts.owned("Job", cron_job);
+    let due = schedule.latest_run(previous, now);
+    if let Some((state, fix)) = due.and_then(|due| find_obstacle(facts, cron_job, &jobs, due)) {
+        return problem(&state).fix(fix);
+    }
+    let wait = time::human_duration(next.as_second() - facts.now);
+    let summary = format!("{} is healthy: its next run is in {wait}.", kind_and_name(cron_job));
+    let healthy = Explanation::healthy(cron_job, summary);
+    let newest = jobs.iter().max_by_key(|job| job.text(&["metadata", "creationTimestamp"]));
+    match newest.map(|newest| job::explain(facts, newest)) {
+        None => healthy,
+        Some(last) if last.healthy => healthy.merge(last),
+        Some(last) => {
+            problem(&format!("has not completed its last run; the next is in {wait}")).caused_by(last)
+        }
+    }
+}
+
+/// Why a run that is due has not started, and the fix.
+fn find_obstacle(
+    facts: &ClusterFacts,
+    cron_job: &Object,
+    jobs: &[&Object],
+    due: Timestamp,
+) -> Option<(String, &'static str)> {
+    if let Some(error) = job::creation_error(facts, cron_job) {
+        let cause = inline_message(error.trim_start_matches("Error creating job: "));
+        let fix = "Correct its jobTemplate, or change the quota or policy that rejects it.";
+        return Some((format!("cannot create its Job: {cause}"), fix));
+    }
+    let forbids_overlap = cron_job.text(&["spec", "concurrencyPolicy"]) == "Forbid";
+    if let Some(running) = jobs.iter().find(|job| forbids_overlap && final_condition(job).is_none()) {
+        let state = format!("waits for {}, because its concurrencyPolicy is Forbid", kind_and_name(running));
+        return Some((state, "Let that Job finish, or delete it."));
+    }
+    let deadline = cron_job.get(&["spec", "startingDeadlineSeconds"])?.as_i64()?;
+    let state = format!("missed its run of {}", time::rfc3339(due));
+    (facts.now - due.as_second() > deadline).then_some((state, "Raise its startingDeadlineSeconds."))
+}

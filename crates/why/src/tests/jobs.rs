@@ -1,0 +1,57 @@
+//! Tests for Jobs that run no pod, and CronJobs that start no Job.
+
+use expect_test::expect;
+use serde_json::{Value, json};
+
+use super::{Situation, event, node, owned_by, pod_with_state, ready};
+
+fn with_spec(kind: &str, spec: Value) -> Value {
+    json!({"kind": kind, "metadata": {"name": "sum", "namespace": "default"}, "spec": spec, "status": {}})
+}
+
+fn situation(kind: &str, spec: Value) -> Situation {
+    Situation::default().with(node("n1", "2", "4Gi")).with(with_spec(kind, spec))
+}
+
+#[test]
+fn idle_jobs() {
+    let job = |spec| situation("Job", spec);
+    job(json!({"suspend": true})).check(
+        "Job/sum",
+        &expect!["Job sum is suspended, so it starts no pods; set its spec.suspend to false to let it run."],
+    );
+    job(json!({"parallelism": 0})).check(
+        "Job/sum",
+        &expect!["Job sum has a parallelism of 0, so it starts no pods; raise its spec.parallelism."],
+    );
+    job(json!({"managedBy": "example.com/queue"})).check("Job/sum", &expect!["Job sum is managed by example.com/queue, which runs no pod for it; check that controller, or recreate the Job without spec.managedBy."]);
+}
+
+#[test]
+fn failed_pod_matters_until_it_is_replaced() {
+    let mut pod =
+        pod_with_state("sum-a", &json!({"terminated": {"exitCode": 2, "reason": "Error"}}), &json!({}));
+    pod["status"]["phase"] = "Failed".into();
+    let waiting = situation("Job", json!({})).with(owned_by(pod, "Job/sum")).log(&["usage: sum FILE"]);
+    waiting.check("Job/sum", &expect!["Pod sum-a has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-a -c web` shows the full log). As a result, Job sum backs off before it starts another pod."]);
+    waiting
+        .with(owned_by(ready("sum-b"), "Job/sum"))
+        .check("Job/sum", &expect!["(healthy) Job sum is running: it has 1 pod, and none is failing."]);
+}
+
+#[test]
+fn idle_cron_jobs() {
+    let cron_job = |spec| situation("CronJob", spec);
+    cron_job(json!({"schedule": "@never"})).check("CronJob/sum", &expect!["CronJob sum starts no Jobs because of its spec.schedule: unrecognized descriptor: @never; correct this field."]);
+    cron_job(json!({"schedule": "0 0 30 2 *"})).check("CronJob/sum", &expect!["CronJob sum never runs, because the day in its schedule does not exist; correct its spec.schedule."]);
+    cron_job(json!({"schedule": "5 * * * *", "startingDeadlineSeconds": 9})).check(
+        "CronJob/sum",
+        &expect!["CronJob sum missed its run of 2026-11-24T10:05:00Z; raise its startingDeadlineSeconds."],
+    );
+    cron_job(json!({"schedule": "5 * * * *", "concurrencyPolicy": "Forbid"}))
+        .with(owned_by(with_spec("Job", json!({})), "CronJob/sum"))
+        .check("CronJob/sum", &expect!["CronJob sum waits for Job sum, because its concurrencyPolicy is Forbid; let that Job finish, or delete it."]);
+    cron_job(json!({"schedule": "5 * * * *"}))
+        .with(event("CronJob/sum", "FailedCreate", "Error creating job: exceeded quota: q", 1))
+        .check("CronJob/sum", &expect!["CronJob sum cannot create its Job: exceeded quota: q; correct its jobTemplate, or change the quota or policy that rejects it."]);
+}
