@@ -5,6 +5,7 @@ mod container;
 mod events;
 mod generic;
 mod ingress;
+mod job;
 mod namespace;
 mod node;
 mod page;
@@ -128,6 +129,8 @@ async fn describe_object(
         ("", "PersistentVolumeClaim") => {
             claim::describe(object, &claim::list_pods_using(session, object).await?, &mut page)
         }
+        ("batch", "Job") => job::describe_job(object, &mut page),
+        ("batch", "CronJob") => job::describe_cron_job(object, &mut page),
         ("apps", _) => {
             workload::describe(object, &workload::list_replica_sets(session, object).await?, &mut page)
         }

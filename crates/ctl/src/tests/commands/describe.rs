@@ -123,3 +123,20 @@ spec:
         assert!(lines.iter().any(|line| line == expected), "{expected} is not in\n{page}");
     }
 }
+
+#[tokio::test]
+async fn describes_cron_jobs_and_jobs() {
+    let client = start_api_server().await;
+    let xctl = async |words: &str| {
+        run_xctl(client.clone(), words).await.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    xctl("create cronjob nightly --image backup:1 --schedule @daily").await;
+    xctl("create job now --from cronjob/nightly").await;
+    for (words, expected) in [
+        ("describe cronjob nightly", "Schedule: @daily Concurrency Policy: Allow"),
+        ("describe job now", "Pods: 0 active (0 ready), 0 succeeded, 0 failed Parallelism: 1"),
+    ] {
+        let output = xctl(words).await;
+        assert!(output.contains(expected) && output.contains("Image: backup:1"), "{output}");
+    }
+}
