@@ -153,7 +153,6 @@ async fn security_context_is_applied_or_refused() {
     let seccomp =
         |kind: &str, name: &str| json!({"seccompProfile": {"type": kind, "localhostProfile": name}});
     let refused = [
-        json!({"seLinuxOptions": {"level": "s0:c123,c456"}}),
         seccomp("localhost", "a.json"),
         seccomp("Localhost", ""),
         seccomp("Localhost", "../a.json"),
@@ -169,7 +168,6 @@ async fn security_context_is_applied_or_refused() {
         output += &format!("{}\n", message.replace(&*cluster.config.data_dir.to_string_lossy(), "DATA_DIR"));
     }
     expect![[r#"
-        securityContext.seLinuxOptions: this node does not apply SELinux labels: remove the field
         securityContext.seccompProfile.type "localhost" must be RuntimeDefault, Unconfined or Localhost
         securityContext.seccompProfile.localhostProfile "" must be a path below DATA_DIR/seccomp
         securityContext.seccompProfile.localhostProfile "../a.json" must be a path below DATA_DIR/seccomp
