@@ -18,6 +18,10 @@ const MAX_MESSAGE_BYTES: usize = 1024;
 pub(crate) struct Event;
 
 impl Strategy for Event {
+    fn counts_for_generation(&self, _field: &str) -> bool {
+        false
+    }
+
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let involved = FieldRef::field(object, "involvedObject").key("namespace");
         let event_namespace = object.namespace();

@@ -43,6 +43,10 @@ pub(crate) const STORED: StoredForm = StoredForm { group: "", plural: "events", 
 pub(crate) struct EventV1;
 
 impl Strategy for EventV1 {
+    fn counts_for_generation(&self, _field: &str) -> bool {
+        false
+    }
+
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let time = FieldRef::field(object, "eventTime");
