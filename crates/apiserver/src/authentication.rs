@@ -23,7 +23,7 @@ use xebec_state::{Key, State};
 
 use crate::authentication::secret_token::SecretTokenClaims;
 use crate::authentication::service_account::{TokenClaims, TokenKeys};
-use crate::store::codec;
+use crate::store::stored_json;
 use crate::{AUTHENTICATED_GROUP, User};
 
 /// The prefix of ServiceAccount user names.
@@ -180,7 +180,7 @@ pub(crate) fn is_token_revoked(user: &User, state: &State) -> bool {
 /// Whether the object with this uid exists.
 fn exists(state: &State, resource: &str, namespace: &str, name: &str, uid: &str) -> bool {
     let entry = state.get(&Key::new(resource, namespace, name));
-    entry.and_then(|entry| codec::decode(entry).ok()).is_some_and(|object| object.uid() == uid)
+    entry.and_then(|entry| stored_json::plain_text(&entry.value, ["metadata", "uid"])) == Some(uid)
 }
 
 /// The namespace and name in a ServiceAccount's user name.

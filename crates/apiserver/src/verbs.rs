@@ -28,7 +28,7 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction};
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::allocation::{self, Allocation};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
-use crate::store::codec;
+use crate::store::{codec, stored_json};
 use crate::{ApiServer, Target};
 
 pub(crate) use patch::operations as json_patch_operations;
@@ -111,8 +111,7 @@ fn require_active_namespace(state: &Arc<State>, target: &Target) -> Result<Optio
     }
     let key = Key::new("namespaces", "", &target.namespace);
     let entry = state.get(&key).ok_or_else(|| ApiError::not_found("", "namespaces", &target.namespace))?;
-    let namespace = codec::decode(entry)?;
-    if namespace.is_terminating() {
+    if stored_json::plain_text(&entry.value, ["metadata", "deletionTimestamp"]).is_some() {
         let message = format!(
             "{} {:?} is forbidden: unable to create new content in namespace {} because it is being terminated",
             target.qualified(),
