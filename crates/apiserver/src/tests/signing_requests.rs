@@ -13,6 +13,10 @@ use crate::Patch;
 pub(super) fn encoded_request(group: &str) -> String {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::OrganizationName, group);
+    encode(&params)
+}
+
+fn encode(params: &CertificateParams) -> String {
     let request = params.serialize_request(&KeyPair::generate().expect("a key")).expect("a request");
     STANDARD.encode(request.pem().expect("PEM"))
 }
@@ -55,5 +59,31 @@ async fn verdicts_need_their_verb_and_are_final() {
         let outcome = api.0.patch(&user(who, &[]), &target, &patch).await;
         let message = outcome.map_or_else(|error| error.message, |_| "accepted".to_owned());
         assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn node_asks_only_for_its_own_identity() {
+    let (api, node) = (api().await, user("system:node:n1", &["system:nodes"]));
+    let refused = "can only create a node CSR with CN=system:node:n1";
+    for (signer, usage, name, second_group, expected) in [
+        ("kube-apiserver-client", "client auth", "jane", None, refused),
+        ("kube-apiserver-client", "client auth", "system:node:n1", Some("ops"), refused),
+        ("kube-apiserver-client-kubelet", "client auth", "system:node:n2", None, refused),
+        ("kubelet-serving", "server auth", "system:node:n2", None, refused),
+        ("kubelet-serving", "server auth", "system:node:n1", None, "accepted"),
+    ] {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.distinguished_name.push(DnType::OrganizationName, "system:nodes");
+        if let Some(group) = second_group {
+            params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 10]), group);
+        }
+        let signer = format!("kubernetes.io/{signer}");
+        let spec = json!({"request": encode(&params), "usages": [usage], "signerName": signer});
+        let request = object(json!({"metadata": {"name": "a"}, "spec": spec}));
+        let outcome = api.0.create(&node, &target("csr", ""), request).await;
+        let message = outcome.map_or_else(|error| error.message, |_| "accepted".to_owned());
+        assert!(message.contains(expected), "{signer} for {name}: {message}");
     }
 }

@@ -19,7 +19,8 @@ fn is_signing_request(admission: &AdmissionContext<'_>) -> bool {
     (admission.target.row.group(), admission.target.row.kind()) == (GROUP, KIND)
 }
 
-/// Refuses a request that is unreadable, or that asks the masters for a reserved group.
+/// Refuses a request that is unreadable, or that asks the masters for a reserved group. A node may ask
+/// only for its own identity.
 pub(crate) fn check(
     admission: &AdmissionContext<'_>,
     new: &Object,
@@ -31,10 +32,19 @@ pub(crate) fn check(
     let request = CertificateRequest::from_object(new)
         .map_err(|why| invalid(new, FieldError::invalid("spec.request", format!("Invalid value: {why}"))))?;
     let signer = new.text(&["spec", "signerName"]);
-    let Some(group) = request.reserved_group().filter(|_| SIGNERS.contains(&signer)) else {
+    if !SIGNERS.contains(&signer) {
+        return Ok(());
+    }
+    let detail = if let Some(group) = request.reserved_group() {
+        format!("use of {signer} signer with {group} group is not allowed")
+    } else if let Some(node) = admission.ctx.user.node()
+        && (request.subject.node() != Some(node) || request.subject.groups.len() != 1)
+    {
+        // Administrators approve the requests of nodes routinely, and a list does not show the subject.
+        format!("spec.request: can only create a node CSR with CN=system:node:{node} and O=system:nodes")
+    } else {
         return Ok(());
     };
-    let detail = format!("use of {signer} signer with {group} group is not allowed");
     Err(forbidden(&admission.target.row, new.name(), &detail))
 }
 
