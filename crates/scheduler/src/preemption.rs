@@ -3,10 +3,13 @@
 //! Those of them that are terminating count as gone. A later pass, also that of another leader, therefore
 //! finds the same room without further victims, and needs no memory of this one.
 
+mod system_rollout;
+
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use self::system_rollout::{is_system_pod, spares_user_pods};
 use crate::disruption_budgets::DisruptionBudgets;
 use crate::filter::PodFilters;
 use crate::filter_failure::summarize;
@@ -26,7 +29,9 @@ pub(crate) fn preempt(
     if !pod.may_preempt {
         return (None, "not eligible due to preemptionPolicy=Never.".to_owned());
     }
-    let search = VictimSearch { pod, filters: PodFilters::new(pod, nodes, namespaces), budgets };
+    let spares_users = spares_user_pods(pod, nodes);
+    let search =
+        VictimSearch { pod, spares_users, filters: PodFilters::new(pod, nodes, namespaces), budgets };
     let (index, victims): (usize, Vec<PodReference>) = match search.pick_node(nodes) {
         Ok((index, victims)) => (index, victims.pods.into_iter().map(reference).collect()),
         Err(reasons) => return (None, summarize(nodes.len(), reasons)),
@@ -92,6 +97,8 @@ impl<'a> VictimSet<'a> {
 /// The search for one pod. Trying a node leaves the filters and the budgets as they were.
 struct VictimSearch<'a, 'b> {
     pod: &'a PodInfo,
+    /// Whether only system pods may be victims.
+    spares_users: bool,
     filters: PodFilters<'a>,
     budgets: &'a mut DisruptionBudgets<'b>,
 }
@@ -118,16 +125,17 @@ impl<'a> VictimSearch<'a, '_> {
     }
 
     fn try_node(&mut self, node: &'a NodeInfo) -> Result<VictimSet<'a>, Vec<String>> {
-        let pod = self.pod;
+        let (pod, spares_users) = (self.pod, self.spares_users);
+        let yields = |other: &PodInfo| yields_to(other, pod) && (!spares_users || is_system_pod(other));
         if !self.filters.check(node).iter().all(FilterFailure::is_caused_by_pods) {
             return Err(vec!["Preemption is not helpful for scheduling".to_owned()]);
         }
-        let removable = node.pods.iter().filter(|other| yields_to(other, pod));
+        let removable = node.pods.iter().filter(|other| yields(other));
         if removable.clone().next().is_none() {
             return Err(vec!["No preemption victims found for incoming pod".to_owned()]);
         }
         removable.clone().for_each(|other| self.filters.recount(other, node, -1));
-        let emptied = node.without_pods(|other| yields_to(other, pod));
+        let emptied = node.without_pods(yields);
         let failures = self.filters.check(&emptied);
         if !failures.is_empty() {
             removable.for_each(|other| self.filters.recount(other, node, 1));

@@ -115,6 +115,23 @@ fn a_replacement_waits_for_its_predecessor() {
 }
 
 #[test]
+fn a_rollout_of_system_pods_costs_no_pod_of_a_user() {
+    let system =
+        |name: &str, priority: i64| with(pod(name, priority, 2), &["metadata", "namespace"], "kube-system");
+    let dns = |name: &str, hash: &str| {
+        let labels = json!({"k8s-app": "kube-dns", "pod-template-hash": hash});
+        with(system(name, 2_000_000_000), &["metadata", "labels"], labels)
+    };
+    let before = [dns("old", "1"), pod("a", 0, 8)];
+    assert_eq!(plan(&[&before], &[dns("new", "2")]), "new waits");
+    assert_eq!(plan(&[&before], &[dns("twin", "1")]), "twin for n0 -a");
+    let young = with(dns("new", "2"), &["metadata", "creationTimestamp"], "2026");
+    let during = [dns("old", "1"), young, pod("a", 0, 6)];
+    assert_eq!(plan(&[&during], &[system("proxy", 2_000_001_000)]), "proxy for n0 -new");
+    assert_eq!(plan(&[&during], &[pod("p", 9, 2)]), "p for n0 -a");
+}
+
+#[test]
 fn two_pods_share_the_room_of_one_victim() {
     let pending = [pod("p", 5, 5), pod("q", 5, 5)];
     assert_eq!(plan(&[&[pod("a", 1, 10)], &[pod("b", 1, 10)]], &pending), "p for n0 -a, q for n0");
