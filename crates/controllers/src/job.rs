@@ -69,7 +69,7 @@ impl Controller for Job {
                 Some(expiry) => plan.requeue_at(expiry, now),
                 None => {}
             }
-        } else if external_controller(&job).is_none() {
+        } else if external_controller(&job).is_none() && !is_namespace_terminating(view, job.namespace()) {
             sync(view, key, &job, now, &mut plan);
         }
         plan
@@ -110,7 +110,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, job: &Object, now: Timestamp, p
         tracking::release(pod.object, plan);
         delete_pod(job, pod, plan);
     }
-    if surplus.is_empty() && !is_namespace_terminating(view, job.namespace()) {
+    if surplus.is_empty() {
         let missing = parallelism::missing_pods(&progress, now, plan);
         create_pods(job, &missing, view.last_rejection(key), plan);
     }

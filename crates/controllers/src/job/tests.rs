@@ -8,7 +8,7 @@ use xebec_api::time::rfc3339;
 use super::*;
 use crate::garbage_collector::GarbageCollector;
 use crate::pod_gc::PodGc;
-use crate::resources::NODES;
+use crate::resources::{NAMESPACES, NODES};
 use crate::taint_eviction::TaintEviction;
 use crate::tests::{TestCluster, status_count};
 
@@ -276,6 +276,18 @@ fn deleted_job_leaves_no_finalizer() {
         assert_eq!((run.0.names(JOBS).len(), pods.len()), (0, left));
         assert!(!pods.iter().any(tracking::is_tracked));
     }
+}
+
+#[test]
+fn terminating_namespace_frees_the_pod_that_waits_for_a_successor() {
+    let mut run = JobRun::start_indexed(2, json!({"backoffLimitPerIndex": 1}));
+    run.0.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default"},
+        "spec": {"finalizers": ["kubernetes"]}}));
+    run.exit(&[1]);
+    run.0.delete(NAMESPACES, "", "default", None);
+    run.settle();
+    let tracked: Vec<bool> = run.0.list(PODS, None).iter().map(tracking::is_tracked).collect();
+    assert_eq!(tracked, [false, false]);
 }
 
 #[test]

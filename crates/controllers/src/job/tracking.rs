@@ -5,9 +5,10 @@ use xebec_kinds::batch::{external_controller, final_condition};
 
 use crate::controller::ObjectKey;
 use crate::fields::{object, owner_reference};
+use crate::namespace::is_namespace_terminating;
 use crate::owner::find_controller;
 use crate::plan::Plan;
-use crate::resources::{JOBS, PODS};
+use crate::resources::{JOBS, NAMESPACES, PODS};
 use crate::view::ClusterView;
 
 const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
@@ -57,13 +58,19 @@ pub(crate) fn abandoned_keys(view: &dyn ClusterView, resource: &str, object: &Ob
             let pods = view.candidate_dependents(PODS, object.namespace(), object.uid(), None);
             pods.iter().filter(|pod| is_tracked(pod)).map(|pod| ObjectKey::from_object(PODS, pod)).collect()
         }
+        NAMESPACES if object.is_terminating() => {
+            let pods = view.list(PODS, Some(object.name()));
+            pods.iter().flat_map(|pod| abandoned_keys(view, PODS, pod)).collect()
+        }
         _ => Vec::new(),
     }
 }
 
-/// Whether this Job exists, and a controller still counts its pods.
+/// Whether this Job exists, and a controller still counts its pods. A terminating namespace deletes its
+/// Jobs only after their pods, so no pod may wait there for a successor.
 fn counts_pods(view: &dyn ClusterView, namespace: &str, name: &str, uid: &str) -> bool {
     view.get(JOBS, namespace, name).filter(|job| job.uid() == uid).is_some_and(|job| {
-        external_controller(&job).is_some() || (!job.is_terminating() && final_condition(&job).is_none())
+        let is_ending = job.is_terminating() || is_namespace_terminating(view, namespace);
+        external_controller(&job).is_some() || (!is_ending && final_condition(&job).is_none())
     })
 }
