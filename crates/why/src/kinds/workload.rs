@@ -130,10 +130,11 @@ pub(super) fn explain_replicas(
     }
     if ready >= desired && (worst.is_none() || !is_rollout_incomplete(object)) {
         let since = available_since(object, facts.now);
+        let verb = if since.is_empty() { "are" } else { "have been" };
         return Explanation::healthy(
             object,
             format!(
-                "{} is healthy: {ready} of {desired} replicas have been {state}{since}.",
+                "{} is healthy: {ready} of {desired} replicas {verb} {state}{since}.",
                 kind_and_name(object)
             ),
         );

@@ -50,5 +50,5 @@ fn update_is_held_back_by_its_strategy() {
         |strategy| set(2, &strategy).with(member(ready("db-0"), "old")).with(member(ready("db-1"), "new"));
     half_updated(json!({})).check("StatefulSet/db", &expect!["StatefulSet db is rolling out: 1 of 2 replicas use the current template, and nothing blocks the rollout; watch its progress with `xctl rollout status statefulset/db`."]);
     half_updated(json!({"type": "OnDelete"})).check("StatefulSet/db", &expect!["StatefulSet db has the update strategy OnDelete, so db-0 keeps its old template; replace it with `xctl delete pod db-0`."]);
-    half_updated(json!({"rollingUpdate": {"partition": 1}})).check("StatefulSet/db", &expect!["(healthy) StatefulSet db is healthy: 2 of 2 replicas have been available. Its partition keeps the old template on the pods up to db-0. Lower spec.updateStrategy.rollingUpdate.partition to update them."]);
+    half_updated(json!({"rollingUpdate": {"partition": 1}})).check("StatefulSet/db", &expect!["(healthy) StatefulSet db is healthy: 2 of 2 replicas are available. Its partition keeps the old template on the pods up to db-0. Lower spec.updateStrategy.rollingUpdate.partition to update them."]);
 }
