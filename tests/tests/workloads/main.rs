@@ -8,6 +8,7 @@ mod preemption;
 mod rollouts;
 mod secrets;
 mod service_account;
+mod stateful_sets;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -41,6 +42,7 @@ fn main() -> ExitCode {
             rollouts::stalled_rollout_exceeds_its_deadline_and_stays_available,
             rollouts::paused_deployment_scales_but_does_not_roll_out,
             rollouts::daemon_set_keeps_its_revisions,
+            stateful_sets::pods_keep_their_dns_names_through_restart_undo_and_scaling,
             configuration::volumes_belong_to_the_fs_group_and_follow_the_api,
             configuration::immutable_config_map_cannot_be_changed,
             secrets::values_reach_pods_and_appear_nowhere_else,
