@@ -1,23 +1,39 @@
 //! Writes files that hold secrets.
 
-use std::fs::{self, File};
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
+use std::fs;
+use std::path::{self, Path};
 
 use anyhow::{Context as _, Result};
 
-/// Writes a file, and creates its folder. A new file is readable by its owner only.
+/// Replaces a file atomically by one that only its owner can read, and creates its folder.
 pub(crate) fn write_private(path: &Path, text: &str) -> Result<()> {
     let write = || {
+        // A configuration file that is a symbolic link stays one.
+        let path = fs::canonicalize(path).or_else(|_| path::absolute(path))?;
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        File::options()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(path)?
-            .write_all(text.as_bytes())
+        xebec_runtime::write_durably(&path, text.as_bytes())
     };
     write().with_context(|| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    use super::*;
+
+    #[test]
+    fn readers_of_the_old_file_never_see_the_secret() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let (file, link) = (dir.path().join("new/token"), dir.path().join("link"));
+        write_private(&file, "old").expect("written");
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).expect("changed");
+        symlink(&file, &link).expect("linked");
+        let reader = fs::File::open(&file).expect("opens");
+
+        write_private(&link, "secret").expect("written");
+        assert_eq!(std::io::read_to_string(reader).expect("reads"), "old");
+        assert_eq!(fs::read_to_string(&file).expect("reads"), "secret");
+        assert_eq!(fs::metadata(&file).expect("exists").permissions().mode() & 0o777, 0o600);
+    }
 }
