@@ -52,6 +52,9 @@ fn apply_until_failure(document: &mut Value, patch: &Value) -> Result<Option<Pat
         if nests_too_deep(document, operation) {
             return Err(depth::too_deep());
         }
+        if confirms_missing_field(document, operation) {
+            continue;
+        }
         create_replaced_field(document, operation);
         if let Err(mut failure) = json_patch::patch_unsafe(document, std::slice::from_ref(operation)) {
             failure.operation = number;
@@ -59,6 +62,15 @@ fn apply_until_failure(document: &mut Value, patch: &Value) -> Result<Option<Pat
         }
     }
     Ok(None)
+}
+
+/// Unlike the RFC, Kubernetes lets a missing field pass a `test` for null. kube-rs adds finalizers this way.
+fn confirms_missing_field(document: &Value, operation: &PatchOperation) -> bool {
+    let PatchOperation::Test(test) = operation else { return false };
+    let parent = test.path.split_back().and_then(|(parent, _)| document.pointer(parent.as_str()));
+    test.value.is_null()
+        && parent.is_some_and(Value::is_object)
+        && document.pointer(test.path.as_str()).is_none()
 }
 
 /// Unlike the RFC, Kubernetes lets `replace` set a missing field, and webhooks rely on that.
@@ -147,6 +159,23 @@ mod tests {
 
     fn patched(mut document: Value, patch: Value) -> Result<Value, String> {
         apply(&mut document, &patch).map(|()| document).map_err(|error| error.message)
+    }
+
+    #[test]
+    fn missing_field_passes_a_test_for_null() {
+        let original = json!({"metadata": {"name": "a"}, "list": []});
+        for (path, value, passes) in [
+            ("/metadata/finalizers", Value::Null, true),
+            ("/metadata/finalizers", json!([]), false),
+            ("/metadata/name", Value::Null, false),
+            ("/spec/replicas", Value::Null, false),
+            ("/list/0", Value::Null, false),
+        ] {
+            let mut document = original.clone();
+            let patch = json!([{"op": "test", "path": path, "value": value}]);
+            assert_eq!(apply(&mut document, &patch).is_ok(), passes, "{patch}");
+            assert_eq!(document, original);
+        }
     }
 
     #[test]
