@@ -1,55 +1,101 @@
 #!/usr/bin/env bash
-# Builds programs of the served Kubernetes release from its Go modules, once for each user, and
-# prints their folder.
+# Builds programs of the served Kubernetes release and its clients from their Go modules, once for
+# each user, and prints their folder.
 #
 #   kubernetes-programs.sh NAME…
 #
-# NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver or etcd.
+# NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver, etcd,
+# informer, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
 
-MINOR=37 PATCH=3
-VERSION=v1.$MINOR.$PATCH
+VERSION=v1.37.3
 PROGRAMS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/kubernetes-$VERSION
-export CGO_ENABLED=0 GOWORK=off GOFLAGS='-mod=mod -trimpath -buildvcs=false'
+INFORMER_SOURCE=$ROOT/tests/tests/clients/informer.go
+# Compiles faster. Packages compiled this way are not shared with optimized programs.
+UNOPTIMIZED='-N -l -dwarf=false'
+export CGO_ENABLED=0 GOGC=400 GOWORK=off GOFLAGS='-mod=mod -trimpath -buildvcs=false'
 
 # Kubernetes' go.mod points to folders that its module does not contain. A copy that points to
 # their published modules keeps every other dependency at the version of the release.
 write_module() {
-    local original
-    original=$(go list -m -f '{{.GoMod}}' "k8s.io/kubernetes@$VERSION")
-    sed -E -e "s,^module .*,module programs\nrequire k8s.io/kubernetes $VERSION," \
-        -e "s,=> \./staging/src/(.*),=> \1 v0.$MINOR.$PATCH," "$original" >go.mod
+    local file=$1 version=$2 original
+    original=$(go list -m -f '{{.GoMod}}' "k8s.io/kubernetes@$version")
+    sed -E -e "s,^module .*,module programs\nrequire k8s.io/kubernetes $version," \
+        -e "s,=> \./staging/src/(.*),=> \1 v0.${version#v1.}," "$original" >"$file"
+}
+
+module_versions() { go mod graph -modfile "$1" | cut -d' ' -f2 | sort -u; }
+
+# Writes a copy of go.mod that also has `module`, and excludes the versions that it would bring of
+# Kubernetes' dependencies. One newer logging library would have all of client-go compiled again.
+extend_module() {
+    local file=$1 module=$2 package=$3 added version edits=()
+    go mod edit -require "$module" -print >"$file"
+    cp go.sum "${file%.mod}.sum" 2>/dev/null || true
+    go list -modfile "$file" "$package" >/dev/null
+    added=$(comm -13 <(module_versions go.mod) <(module_versions "$file"))
+    for version in $added; do
+        if grep -qF $'\t'"${version%@*} v" go.mod; then edits+=(-exclude "$version"); fi
+    done
+    go mod edit -require "$module" "${edits[@]}" -print >"$file"
 }
 
 package_of() {
     case $1 in
     e2e.test) echo k8s.io/kubernetes/test/e2e ;;
     agnhost | nonewprivs) echo "k8s.io/kubernetes/test/images/$1" ;;
-    kubectl | kube-apiserver) echo "k8s.io/kubernetes/cmd/$1" ;;
+    kubectl | kubectl-v1.* | kube-apiserver) echo "k8s.io/kubernetes/cmd/${1%-v1.*}" ;;
     sample-apiserver) echo k8s.io/sample-apiserver ;;
     ginkgo) echo github.com/onsi/ginkgo/v2/ginkgo ;;
     etcd) echo go.etcd.io/etcd/server/v3 ;;
+    helm-v3.*) echo helm.sh/helm/v3/cmd/helm ;;
+    helm-v4.*) echo helm.sh/helm/v4/cmd/helm ;;
+    informer) echo informer.go ;;
     *) die "unknown program $1: run $0 without arguments for the names" ;;
     esac
 }
 
-build() {
-    local package verb=(build) stamp='-X k8s.io/component-base/version.git'
-    package=$(package_of "$1")
-    [ "$1" != e2e.test ] || verb=(test -c -vet=off)
-    echo "building $1 of Kubernetes $VERSION"
-    [ -s go.mod ] || write_module
-    go "${verb[@]}" -o "$1.part" \
-        -ldflags "-s -w ${stamp}Version=$VERSION ${stamp}Major=1 ${stamp}Minor=$MINOR" "$package"
-    mv "$1.part" "$1"
+version_stamp() {
+    local prefix='-X k8s.io/component-base/version.git' minor=${1#v1.}
+    echo "${prefix}Version=$1 ${prefix}Major=1 ${prefix}Minor=${minor%.*}"
 }
+
+build() {
+    local name=$1 version=${1#*-} package stamp command=(build)
+    package=$(package_of "$name")
+    stamp=$(version_stamp $VERSION)
+    echo "building $name"
+    [ -s go.mod ] || write_module go.mod $VERSION
+    case $name in
+    e2e.test) command=(test -c -vet=off) ;;
+    informer) rm -f informer && cp "$INFORMER_SOURCE" . ;;
+    kubectl-*)
+        write_module "$name.mod" "$version"
+        # Another release shares little more than the standard library.
+        command+=(-modfile "$name.mod" -gcflags "all=$UNOPTIMIZED" -gcflags std=)
+        stamp=$(version_stamp "$version")
+        ;;
+    helm-*)
+        extend_module "$name.mod" "${package%/cmd/*}@$version" "$package"
+        command+=(-modfile "$name.mod" -gcflags "helm.sh/...=$UNOPTIMIZED")
+        stamp="-X ${package%/cmd/*}/internal/version.version=$version"
+        ;;
+    esac
+    go "${command[@]}" -o "$name.part" -ldflags "-s -w $stamp" "$package"
+    mv "$name.part" "$name"
+}
+
+is_built() { [ -x "$1" ] && { [ "$1" != informer ] || cmp -s informer.go "$INFORMER_SOURCE"; }; }
 
 [ $# != 0 ] || { usage && exit 2; }
 mkdir -p "$PROGRAMS"
 cd "$PROGRAMS"
 exec 9>lock
-flock 9
-for name; do [ -x "$name" ] || build "$name" >&2; done
+for name; do
+    # A program that exists does not wait for the build of another.
+    is_built "$name" || flock 9
+    is_built "$name" || build "$name" >&2
+done
 echo "$PROGRAMS"
