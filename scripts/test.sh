@@ -13,8 +13,8 @@ if [ "$(id -u)" = 0 ]; then
 else
     echo "NOT ROOT: everything that needs namespaces, mounts or cgroups is SKIPPED" >&2
 fi
-# The tests build grpcurl and kubectl with it.
-command -v go >/dev/null || die "go is missing: install Go 1.24 or newer (https://go.dev/dl)"
+# The tests build grpcurl, kubectl and helm with it.
+command -v go >/dev/null || die "go is missing: install Go 1.26 or newer (https://go.dev/dl)"
 # The same targets and features as `cargo test`, so that nothing is compiled twice.
 cargo build --locked --workspace --all-targets
 # The test `binary` checks how the release binary is linked.

@@ -28,13 +28,23 @@ pub fn expect_failure(command: &mut Command) -> String {
     message
 }
 
+/// Runs a program that must succeed and returns its stdout.
+///
+/// # Panics
+/// With its stderr, if it fails.
+#[track_caller]
+pub fn expect_success(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
 /// Runs a command line whose words are separated by single spaces.
 ///
 /// # Panics
 /// If the command fails.
 pub fn run_command_line(line: &str) {
-    let output = parse_command(line).output().unwrap_or_else(|error| panic!("{line}: {error}"));
-    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    expect_success(&mut parse_command(line));
 }
 
 pub(crate) fn parse_command(line: &str) -> Command {

@@ -2,6 +2,20 @@
 
 use std::env;
 use std::path::PathBuf;
+use std::process::Command;
+
+use crate::child_process::expect_success;
+
+const BUILD_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kubernetes-programs.sh");
+
+/// Returns the path of a program that `scripts/kubernetes-programs.sh` names. The first call builds it.
+///
+/// # Panics
+/// If it cannot be built.
+#[must_use]
+pub fn kubernetes_program(name: &str) -> PathBuf {
+    PathBuf::from(expect_success(Command::new(BUILD_SCRIPT).arg(name)).trim_end()).join(name)
+}
 
 /// Returns the directory for Go programs: `$GOBIN`, or `~/go/bin` by default.
 ///

@@ -1,4 +1,4 @@
-//! Runs kubectl with a given kubeconfig. If kubectl is not on the `PATH`, it is built from source.
+//! Runs kubectl with a given kubeconfig. It is built from source, because its output differs by version.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -8,24 +8,6 @@ use serde_json::Value;
 
 use crate::go;
 
-/// The Go module that kubectl is built from.
-const MODULE: &str = "k8s.io/kubectl@v0.32.4";
-/// A main package for kubectl, whose module has none.
-const MAIN_GO: &str = r#"package main
-
-import (
-	"os"
-
-	"k8s.io/kubectl/pkg/cmd"
-)
-
-func main() {
-	if err := cmd.NewDefaultKubectlCommand().Execute(); err != nil {
-		os.Exit(1)
-	}
-}
-"#;
-
 /// kubectl with one kubeconfig.
 #[derive(Clone, Debug)]
 pub struct Kubectl {
@@ -34,13 +16,19 @@ pub struct Kubectl {
 }
 
 impl Kubectl {
-    /// Creates a client that uses `kubeconfig`.
+    /// Creates a client of the served version that uses `kubeconfig`.
     ///
     /// # Panics
-    /// If there is no kubectl and none can be built.
+    /// If kubectl cannot be built.
     #[must_use]
     pub fn new(kubeconfig: &Path) -> Self {
-        Self { program: find_or_build(), kubeconfig: kubeconfig.to_owned() }
+        Self::with_program(go::kubernetes_program("kubectl"), kubeconfig)
+    }
+
+    /// Like [`Kubectl::new`], for another build of kubectl.
+    #[must_use]
+    pub fn with_program(program: PathBuf, kubeconfig: &Path) -> Self {
+        Self { program, kubeconfig: kubeconfig.to_owned() }
     }
 
     /// Runs kubectl and returns its stdout.
@@ -106,37 +94,4 @@ impl Kubectl {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
-}
-
-fn find_or_build() -> PathBuf {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found = std::env::split_paths(&path).map(|folder| folder.join("kubectl")).find(|file| file.exists());
-    found.unwrap_or_else(build)
-}
-
-/// Builds kubectl into [`go::bin_dir`], unless it is already there.
-fn build() -> PathBuf {
-    let folder = go::bin_dir();
-    let program = folder.join("kubectl");
-    if program.exists() {
-        return program;
-    }
-    std::fs::create_dir_all(&folder).expect("the directory is created");
-    let source = tempfile::tempdir().expect("the directory is created");
-    std::fs::write(source.path().join("main.go"), MAIN_GO).expect("the file is written");
-    // Build elsewhere and rename into place, because two tests may build concurrently.
-    let built = source.path().join("kubectl");
-    for args in [
-        &["mod", "init", "kubectl"][..],
-        &["get", MODULE],
-        &["build", "-ldflags", "-s -w", "-o", "kubectl", "."],
-    ] {
-        let status = Command::new("go").args(args).current_dir(source.path()).status();
-        assert!(status.expect("go starts").success(), "go {}", args.join(" "));
-    }
-    let partial = program.with_extension(std::process::id().to_string());
-    std::fs::copy(built, &partial)
-        .and_then(|_| std::fs::rename(&partial, &program))
-        .expect("kubectl is installed");
-    program
 }

@@ -147,7 +147,7 @@ fn watch_shows_every_change_and_the_deletion() {
             &["patch", "cm", "settings", "--type=json", "-p", r#"[{"op": "remove", "path": "/data/color"}]"#],
             "configmap/settings patched\n",
         ),
-        (&["delete", "cm", "settings"], "configmap \"settings\" deleted\n"),
+        (&["delete", "cm", "settings"], "configmap \"settings\" deleted from default namespace\n"),
     ] {
         assert_eq!(kubectl.run(args).expect("the command succeeds"), expected, "{args:?}");
     }

@@ -56,15 +56,15 @@ pub(crate) fn exec_explains_why_it_cannot_run(demo: &Demo) {
     );
     assert_eq!(
         exec_error("box", "none"),
-        "Error from server (BadRequest): container none is not valid for pod box"
+        "error: container none is not valid for pod box out of: server, echo"
     );
     assert_eq!(exec_error("none", "main"), "Error from server (NotFound): pods \"none\" not found");
     assert_eq!(
         exec_error("placeless", "main"),
-        "Error from server (BadRequest): pod \"placeless\" has no node yet: see `xctl describe pod placeless` for why"
+        "error: unable to upgrade connection: pod \"placeless\" has no node yet: see `xctl describe pod placeless` for why"
     );
     eventually("the reason why a container does not run", TIMEOUT, || {
-        let expected = "Error from server (BadRequest): container not found (\"main\"), which is waiting to start: \
+        let expected = "error: unable to upgrade connection: container not found (\"main\"), which is waiting to start: \
                       ErrImageNeverPull";
         let error = exec_error("nothing", "main");
         ensure!(error == expected, "{error}");

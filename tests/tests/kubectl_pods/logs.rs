@@ -72,7 +72,10 @@ pub(crate) fn missing_logs_are_explained(demo: &Demo) {
         Ok(())
     });
     let logs_error = |args: &[&str]| kubectl.expect_failure(&[&["logs"], args].concat());
-    assert_eq!(logs_error(&["talker", "-c", "none"]), "error: container none is not valid for pod talker");
+    assert_eq!(
+        logs_error(&["talker", "-c", "none"]),
+        "error: container none is not valid for pod talker out of: main, side"
+    );
     assert_eq!(
         logs_error(&["talker", "-c", "side", "--previous"]),
         "Error from server (BadRequest): previous terminated container \"side\" in pod \"talker\" not found"

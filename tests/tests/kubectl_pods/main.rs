@@ -200,7 +200,11 @@ fn drain_empties_a_node(demo: &Demo) {
 
 fn deleting_a_deployment_deletes_its_pods(demo: &Demo) {
     let kubectl = demo.kubectl();
-    assert_prints(&kubectl, &["delete", "deployment", "website"], "deployment.apps \"website\" deleted");
+    assert_prints(
+        &kubectl,
+        &["delete", "deployment", "website"],
+        "deployment.apps \"website\" deleted from default namespace",
+    );
     kubectl
         .run(&["wait", "--for=delete", "pod", "-l", "app=website", "--timeout=60s"])
         .expect("the command succeeds");

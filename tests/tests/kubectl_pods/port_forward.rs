@@ -65,8 +65,7 @@ pub(crate) fn closed_port_ends_kubectl_with_an_error(demo: &Demo) {
     // One failed port ends all forwarding: see `pf.streamConn.Close()` in client-go's portforward.go.
     let (stderr, succeeded) = forward.wait_for_exit().expect("the process exits");
     let expected = format!(
-        "an error occurred forwarding {closed_port} -> 9: error forwarding port 9 to pod box, uid {uid}: connecting to \
-         port 9 in the pod: Connection refused"
+        "error forwarding port 9 to pod box, uid {uid}: connecting to port 9 in the pod: Connection refused"
     );
     assert!(stderr.contains(&expected) && !succeeded, "{expected:?} is not in {stderr}");
     assert!(stderr.ends_with("error: lost connection to pod\n"), "{stderr}");
