@@ -60,5 +60,5 @@ fn assert_deployed(kubectl: &Kubectl, color: &str) {
     let ready = format!("-n helm get pods -l color={color} -o jsonpath={{..containerStatuses[*].ready}}");
     assert_eq!(run(kubectl, &ready), "true");
     assert_eq!(run(kubectl, "-n helm get paint/wall -o jsonpath={.spec.color}"), color);
-    assert_eq!(run(kubectl, "-n helm logs pod/hook"), format!("mixing {color}\n"));
+    assert_eq!(run(kubectl, "-n helm logs job/hook"), format!("mixing {color}\n"));
 }
