@@ -49,7 +49,8 @@ pub(super) async fn require_feature_level(node: &RaftNode) -> Result<(), MasterE
     let raised = node.raise_feature_level(FeatureLevel::ENCRYPTION, AGREEMENT_TIMEOUT).await;
     raised.map_err(|error| {
         MasterError::Refused(format!(
-            "encryption_provider_config: {error}; until then, start without this setting"
+            "encryption_provider_config: {error}; until then, start without this setting \
+             (if this master was joining, first run `xctl cluster remove-master` for it)"
         ))
     })
 }
