@@ -37,6 +37,9 @@ suite_image() {
 
 shell_root() { busybox_root "$1" /bin/busybox; }
 
+# A test compares an error message of busybox's own shell.
+plain_busybox_root() { shell_root "$1" && ln -sf busybox "$1/bin/sh"; }
+
 network_tools_root() {
     local program
     shell_root "$1"
@@ -79,7 +82,7 @@ etcd_root() { install -D "$PROGRAMS/etcd" "$1/usr/local/bin/etcd"; }
 
 mkdir -p "$ARCHIVES"
 suite_image pause pause_root --entrypoint /pause
-suite_image busybox shell_root --cmd sh
+suite_image busybox plain_busybox_root --cmd sh
 suite_image nonroot shell_root --user 1234 --cmd sh
 suite_image glibc-dns-testing network_tools_root --cmd sh
 suite_image e2e-test-images/agnhost agnhost_root --entrypoint /agnhost --cmd pause
