@@ -205,13 +205,15 @@ pub(super) fn is_refusal(error: &ApiError) -> bool {
     matches!(error.reason, Reason::Forbidden | Reason::Invalid | Reason::BadRequest | Reason::InternalError)
 }
 
-/// Logs a failed plan. Conflicts with other writers are normal, so they appear only at debug level.
+/// Logs a failed plan. Races with other writers or with the deletion of a namespace appear only at debug level.
 fn log_plan_error(controller: &str, key: &ObjectKey, error: &ApiError) {
     let (resource, namespace, name) = (&key.resource, &key.namespace, &key.name);
-    match error.reason {
-        Reason::Conflict | Reason::AlreadyExists | Reason::ServiceUnavailable => {
-            tracing::debug!(controller, resource, namespace, name, "plan failed; will retry: {error}");
-        }
-        _ => tracing::warn!(controller, resource, namespace, name, "plan failed; will retry: {error}"),
+    let is_normal =
+        matches!(error.reason, Reason::Conflict | Reason::AlreadyExists | Reason::ServiceUnavailable)
+            || error.causes.iter().any(|cause| cause.reason == "NamespaceTerminating");
+    if is_normal {
+        tracing::debug!(controller, resource, namespace, name, "plan failed; will retry: {error}");
+    } else {
+        tracing::warn!(controller, resource, namespace, name, "plan failed; will retry: {error}");
     }
 }
