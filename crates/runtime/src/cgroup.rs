@@ -6,7 +6,9 @@
 //! work after a crash.
 
 mod container_cgroup;
+mod limits;
 mod node_cgroup;
+mod resize;
 mod shim_cgroups;
 
 use std::collections::BTreeSet;
@@ -22,12 +24,12 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::statfs::{FsType, statfs};
 use nix::unistd::Pid;
 
+pub(crate) use limits::check_memory_limit;
 pub use node_cgroup::{NodeCgroup, NodeLimits};
 pub(crate) use shim_cgroups::{SHIMS, shim_cgroup};
 
 use crate::Resources;
 use crate::mount_api::FilesystemContext;
-use crate::shim::{cpu_quota_us, cpu_shares};
 
 const ROOT: &str = "/sys/fs/cgroup";
 const V1_MAGIC: FsType = FsType(0x0027_e0eb);
@@ -102,6 +104,11 @@ impl CgroupHierarchies {
         found.map(|it| it.root.join(path.trim_start_matches('/')))
     }
 
+    /// The cgroup's directory with the files of a controller.
+    fn controller_folder(&self, controller: &str, path: &str) -> Option<PathBuf> {
+        if self.unified() { self.folders(path).pop() } else { self.legacy_folder(controller, path) }
+    }
+
     /// On v1, the cgroup's directory in each hierarchy, by the hierarchy's name such as
     /// `cpu,cpuacct`. Empty on v2.
     pub(crate) fn legacy_folders(&self, path: &str) -> Vec<(String, PathBuf)> {
@@ -120,30 +127,19 @@ impl CgroupHierarchies {
             // would be the weight of a full core.
             resources.cpu_request_millis.get_or_insert(0);
         }
-        let mut warn_on_error = |setting: String, result: io::Result<()>| {
-            if let Err(error) = result {
-                warnings.push(format!("{setting}: {error}"));
-            }
-        };
-        match self {
-            CgroupHierarchies::Unified(it) => {
-                warn_on_error("cgroup controllers".into(), create_with_controllers(&it.root, path));
-                let folder = &self.folders(path)[0];
-                for (file, value) in unified_limits(&resources) {
-                    warn_on_error(format!("cgroup {file}"), fs::write(folder.join(file), value));
-                }
-            }
-            CgroupHierarchies::Legacy(..) => {
-                for (controller, file, value) in legacy_limits(&resources) {
-                    let written = match self.legacy_folder(controller, path) {
-                        Some(folder) => {
-                            fs::create_dir_all(&folder).and_then(|()| fs::write(folder.join(file), value))
-                        }
-                        None => Err(io::Error::other("the host has no such controller")),
-                    };
-                    warn_on_error(format!("cgroup {file}"), written);
-                }
-            }
+        if let CgroupHierarchies::Unified(it) = self
+            && let Err(error) = create_with_controllers(&it.root, path)
+        {
+            warnings.push(format!("cgroup controllers: {error}"));
+        }
+        for setting in limits::settings(&resources, self.unified()) {
+            let folder = self.controller_folder(setting.controller, path);
+            let folder = folder.ok_or_else(|| io::Error::other("the host has no such controller"));
+            let written = folder.and_then(|folder| {
+                fs::create_dir_all(&folder)?;
+                fs::write(folder.join(&setting.file), &setting.value)
+            });
+            warnings.extend(written.err().map(|error| format!("cgroup {}: {error}", setting.file)));
         }
         warnings
     }
@@ -293,43 +289,6 @@ fn enable_controllers(folder: &Path, available: &str) {
         // If this fails, the controller is missing below, and setting its limits reports a warning.
         let _ = fs::write(folder.join("cgroup.subtree_control"), format!("+{controller}"));
     }
-}
-
-fn unified_limits(resources: &Resources) -> Vec<(&'static str, String)> {
-    let mut limits = Vec::new();
-    if let Some(millis) = resources.cpu_request_millis {
-        // The conversion of runc and systemd, from 2..262144 to 1..10000.
-        let weight = 1 + (cpu_shares(millis) - 2) * 9999 / 262_142;
-        limits.push(("cpu.weight", weight.to_string()));
-    }
-    if let Some(millis) = resources.cpu_limit_millis {
-        limits.push(("cpu.max", format!("{} 100000", cpu_quota_us(millis))));
-    }
-    if let Some(bytes) = resources.memory_limit_bytes {
-        limits.push(("memory.max", bytes.to_string()));
-    }
-    if let Some(count) = resources.pids_limit {
-        limits.push(("pids.max", count.to_string()));
-    }
-    limits
-}
-
-fn legacy_limits(resources: &Resources) -> Vec<(&'static str, &'static str, String)> {
-    let mut limits = Vec::new();
-    if let Some(millis) = resources.cpu_request_millis {
-        limits.push(("cpu", "cpu.shares", cpu_shares(millis).to_string()));
-    }
-    if let Some(millis) = resources.cpu_limit_millis {
-        limits.push(("cpu", "cpu.cfs_period_us", "100000".into()));
-        limits.push(("cpu", "cpu.cfs_quota_us", cpu_quota_us(millis).to_string()));
-    }
-    if let Some(bytes) = resources.memory_limit_bytes {
-        limits.push(("memory", "memory.limit_in_bytes", bytes.to_string()));
-    }
-    if let Some(count) = resources.pids_limit {
-        limits.push(("pids", "pids.max", count.to_string()));
-    }
-    limits
 }
 
 /// A cgroup and its descendants, deepest first.

@@ -23,7 +23,7 @@ use self::state::FakeState;
 use crate::image::{Credentials, PullError};
 use crate::{
     ContainerPhase, ContainerSpec, ContainerUsage, ExecEvent, ExecHandle, ExecInput, ExecOptions, ImageInfo,
-    NodeNetwork, PodUsage, Runtime, RuntimeError, RuntimeEvent, Sandbox, SandboxSpec,
+    NodeNetwork, PodUsage, Resources, Runtime, RuntimeError, RuntimeEvent, Sandbox, SandboxSpec,
 };
 
 /// How the containers of an image behave.
@@ -122,13 +122,13 @@ impl FakeRuntime {
         self.lock().memory.insert((pod_uid.to_owned(), id.to_owned()), bytes);
     }
 
-    /// The spec that a container was started with.
+    /// The spec that a container was started with, with its current resources.
     pub fn container_spec(&self, pod_uid: &str, id: &str) -> Option<ContainerSpec> {
         let state = self.lock();
         state.sandboxes.get(pod_uid)?.specs.get(id).cloned()
     }
 
-    /// The spec that a sandbox was created with.
+    /// The spec that a sandbox was created with, with its current resources.
     pub fn sandbox_spec(&self, pod_uid: &str) -> Option<SandboxSpec> {
         self.lock().sandboxes.get(pod_uid).map(|entry| entry.spec.clone())
     }
@@ -236,6 +236,15 @@ impl Runtime for FakeRuntime {
         self.current_state().signal(pod_uid, id, signal, now)?;
         self.notify(pod_uid);
         Ok(())
+    }
+
+    async fn update_resources(
+        &self,
+        pod_uid: &str,
+        id: Option<&str>,
+        resources: Resources,
+    ) -> Result<(), RuntimeError> {
+        self.current_state().update_resources(pod_uid, id, resources)
     }
 
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError> {

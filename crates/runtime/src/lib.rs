@@ -16,6 +16,7 @@ mod node;
 mod resolv_conf;
 mod seccomp_profile;
 mod shim;
+mod signal;
 mod spec;
 mod status;
 mod usage;
@@ -38,6 +39,10 @@ pub use runtime::{
 };
 pub use seccomp_profile::read_seccomp_profile;
 pub use shim::{check_overlay_support, shim_main};
-pub use spec::{ContainerSecurity, ContainerSpec, HostAlias, Mount, MountSource, Resources, SandboxSpec};
+pub use signal::parse_signal;
+pub use spec::{
+    BlockDevice, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit, LogRotation, Mount, MountSource,
+    Resources, SandboxSpec,
+};
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
 pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, LayerUsage, PodUsage};

@@ -12,6 +12,7 @@ mod failure;
 mod launch;
 mod placement;
 mod purge;
+mod resize;
 mod sandboxes;
 mod teardown;
 
@@ -36,8 +37,8 @@ use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesCo
 use crate::network::PodNetwork;
 use crate::shim::protocol::{Request, Response};
 use crate::{
-    ContainerSpec, ExecHandle, ExecOptions, ImageInfo, NodeNetwork, Runtime, RuntimeError, RuntimeEvent,
-    Sandbox, SandboxSpec, disk_usage,
+    ContainerSpec, ExecHandle, ExecOptions, ImageInfo, NodeNetwork, Resources, Runtime, RuntimeError,
+    RuntimeEvent, Sandbox, SandboxSpec, disk_usage,
 };
 
 /// The settings of a node's runtime.
@@ -257,6 +258,18 @@ impl Runtime for NodeRuntime {
         self.require_sandbox(pod_uid)?;
         let result = self.call_shim(pod_uid, Request::Signal { id: id.to_owned(), signal }).await;
         result.map_err(|error| error.with_container(id))
+    }
+
+    async fn update_resources(
+        &self,
+        pod_uid: &str,
+        id: Option<&str>,
+        resources: Resources,
+    ) -> Result<(), RuntimeError> {
+        match id {
+            Some(id) => self.resize_container(pod_uid, id, resources).await,
+            None => self.resize_pod(pod_uid, resources).await,
+        }
     }
 
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError> {

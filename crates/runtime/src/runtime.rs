@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{broadcast, mpsc};
 
 use crate::image::{Credentials, PullError};
-use crate::{ContainerSpec, ImageInfo, RuntimeError, Sandbox, SandboxSpec};
+use crate::{ContainerSpec, ImageInfo, Resources, RuntimeError, Sandbox, SandboxSpec};
 
 /// The maximum output of [`Runtime::exec_sync`]. The rest is dropped.
 const EXEC_SYNC_OUTPUT_BYTES: usize = 64 * 1024;
@@ -35,9 +35,20 @@ pub trait Runtime: Send + Sync + 'static {
     /// run.
     async fn start_container(&self, pod_uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError>;
 
-    /// Sends a signal to a container's main process. SIGTERM is replaced by the image's stop
-    /// signal, if it has one. Succeeds if the container has already exited.
+    /// Sends a signal to a container's main process. SIGTERM is replaced by the stop signal of
+    /// its spec or its image. Succeeds if the container has already exited.
     async fn signal_container(&self, pod_uid: &str, id: &str, signal: i32) -> Result<(), RuntimeError>;
+
+    /// Replaces the limits of a container, or of the whole pod if `id` is `None`. An absent limit of CPU,
+    /// memory or processes is lifted; `oom_score_adj` and an absent `cpuset` stay as they are. Raise a pod's
+    /// limits before those of its containers, and lower them afterwards. A memory limit below the current
+    /// use is [`RuntimeError::Invalid`], and changes nothing.
+    async fn update_resources(
+        &self,
+        pod_uid: &str,
+        id: Option<&str>,
+        resources: Resources,
+    ) -> Result<(), RuntimeError>;
 
     /// Kills and removes a container with its mounts and cgroup. Its log is kept. Idempotent.
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError>;

@@ -26,6 +26,15 @@ pub struct SandboxSpec {
     pub host_pid: bool,
     /// Use the host's IPC namespace.
     pub host_ipc: bool,
+    /// Give all containers one PID namespace. Ignored with `host_pid`.
+    #[serde(skip_serializing_if = "is_false")]
+    pub share_pid_namespace: bool,
+    /// Run the containers in a user namespace, with a range of the host's ids that no other pod has.
+    #[serde(skip_serializing_if = "is_false")]
+    pub user_namespace: bool,
+    /// Use `fqdn` as the kernel's host name, if it is set.
+    #[serde(skip_serializing_if = "is_false")]
+    pub hostname_as_fqdn: bool,
     /// Additional entries for /etc/hosts.
     pub host_aliases: Vec<HostAlias>,
     /// The content of /etc/resolv.conf. Defaults to the host's (see [`crate::host_resolv_conf`]).
@@ -84,6 +93,55 @@ pub struct ContainerSpec {
     pub stdin: bool,
     /// Close stdin when the first attached client disconnects.
     pub stdin_once: bool,
+    /// Replaces the image's stop signal; see [`crate::parse_signal`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_signal: Option<i32>,
+    /// The id of a running container of the pod whose PID namespace this one joins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pid_namespace_of: Option<String>,
+    /// The block devices of the host that the container can use.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub devices: Vec<BlockDevice>,
+    /// Replaces the default rotation of the log. Shims of earlier versions keep the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log_rotation: Option<LogRotation>,
+}
+
+impl ContainerSpec {
+    /// The names of the images that the container mounts.
+    pub(crate) fn volume_images(&self) -> impl Iterator<Item = &str> {
+        self.mounts.iter().filter_map(|mount| match &mount.source {
+            MountSource::Image { image, .. } => Some(image.as_str()),
+            _ => None,
+        })
+    }
+}
+
+/// A block device of the host in a container.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlockDevice {
+    /// The device file on the host, or a link to it.
+    pub host_path: PathBuf,
+    /// The absolute path in the container.
+    pub container_path: PathBuf,
+    /// Deny writes.
+    pub read_only: bool,
+}
+
+/// When a container's log starts a new file. The older files are `<log>.1`, the newest, to
+/// `<log>.<max_files - 1>`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRotation {
+    /// The size above which a new file is started.
+    pub max_file_bytes: u64,
+    /// The number of files, including the current one. At least two are kept.
+    pub max_files: u32,
+}
+
+impl Default for LogRotation {
+    fn default() -> LogRotation {
+        LogRotation { max_file_bytes: 10 << 20, max_files: 2 }
+    }
 }
 
 /// One mount of a container.
@@ -97,6 +155,10 @@ pub struct Mount {
     pub read_only: bool,
     /// Propagate later mounts of the host below the source (`HostToContainer`).
     pub propagate: bool,
+    /// Also propagate the container's mounts to the host (`Bidirectional`). The source must be on a
+    /// shared mount.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub bidirectional: bool,
     /// Also make mounts below the source read-only.
     #[serde(default, skip_serializing_if = "is_false")]
     pub recursive_read_only: bool,
@@ -111,7 +173,15 @@ fn is_false(value: &bool) -> bool {
 impl Mount {
     /// Creates a mount without propagation and recursive read-only.
     pub fn from_source(source: MountSource, target: impl Into<PathBuf>, read_only: bool) -> Mount {
-        Mount { source, target: target.into(), read_only, propagate: false, recursive_read_only: false }
+        let target = target.into();
+        Mount {
+            source,
+            target,
+            read_only,
+            propagate: false,
+            bidirectional: false,
+            recursive_read_only: false,
+        }
     }
 
     /// Creates a bind mount of a file or directory of the host.
@@ -136,6 +206,13 @@ pub enum MountSource {
         /// The path for messages, as in the pod's manifest.
         written: String,
     },
+    /// The files of an image on this node, always read-only.
+    Image {
+        /// The image name as in the pod's manifest.
+        image: String,
+        /// An existing path within the image. Defaults to its root.
+        sub_path: Option<PathBuf>,
+    },
     /// A tmpfs for this container only.
     Tmpfs {
         /// The size limit in bytes.
@@ -157,6 +234,21 @@ pub struct Resources {
     pub pids_limit: Option<u64>,
     /// The OOM score adjustment. Ignored if the host does not permit the value.
     pub oom_score_adj: Option<i32>,
+    /// The CPUs that a container may run on, such as `0-2,5`. Ignored for a whole pod.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpuset: Option<String>,
+    /// The limits of huge pages, one for each page size.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub huge_pages: Vec<HugePageLimit>,
+}
+
+/// The limit of huge pages of one size.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HugePageLimit {
+    /// The size of a page.
+    pub page_size_bytes: u64,
+    /// The total size of the pages.
+    pub limit_bytes: u64,
 }
 
 /// The user and privileges of a container.

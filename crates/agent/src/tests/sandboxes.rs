@@ -38,6 +38,9 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
             host_network: false,
             host_pid: false,
             host_ipc: false,
+            share_pid_namespace: false,
+            user_namespace: false,
+            hostname_as_fqdn: false,
             host_aliases: [
                 HostAlias {
                     ip: "192.0.2.7",
@@ -64,6 +67,8 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
                     4096,
                 ),
                 oom_score_adj: None,
+                cpuset: None,
+                huge_pages: [],
             },
             log_dir: "",
             memory_dirs: [],

@@ -36,7 +36,7 @@ fn source(cluster: &TestCluster, uid: &str, target: &str) -> PathBuf {
     match mount.source {
         MountSource::Bind(source) => source,
         MountSource::Below { volume, path, .. } => volume.join(path),
-        MountSource::Tmpfs { .. } => panic!("a tmpfs has no path on the host"),
+        MountSource::Tmpfs { .. } | MountSource::Image { .. } => panic!("it has no path on the host"),
     }
 }
 

@@ -8,9 +8,10 @@ use jiff::Timestamp;
 
 use super::Behavior;
 use super::pulls::FakeRegistry;
+use crate::cgroup::check_memory_limit;
 use crate::{
     CgroupUsage, ContainerPhase, ContainerSpec, ContainerState, ContainerUsage, ImageInfo, NodeNetwork,
-    RuntimeError, Sandbox, SandboxSpec,
+    Resources, RuntimeError, Sandbox, SandboxSpec,
 };
 
 /// The digest of every image.
@@ -85,6 +86,9 @@ impl FakeState {
         self.calls.push(format!("start_container {pod_uid} {} {}", spec.id, spec.image));
         let behavior = self.images.get(&spec.image).cloned();
         let behavior = behavior.ok_or(RuntimeError::ImageNotFound { image: spec.image.clone() })?;
+        if let Some(image) = spec.volume_images().find(|image| !self.images.contains_key(*image)) {
+            return Err(RuntimeError::ImageNotFound { image: image.to_owned() });
+        }
         self.pids += 1;
         let pid = 1000 + self.pids;
         let missing = || RuntimeError::NoSandbox { pod_uid: pod_uid.into() };
@@ -133,6 +137,31 @@ impl FakeState {
         if signal == libc::SIGKILL || *behavior != Behavior::IgnoreSignals {
             self.end(pod_uid, id, 128 + signal, Some(signal), false, now);
         }
+        Ok(())
+    }
+
+    pub(super) fn update_resources(
+        &mut self,
+        pod_uid: &str,
+        id: Option<&str>,
+        resources: Resources,
+    ) -> Result<(), RuntimeError> {
+        self.calls.push(format!("update_resources {pod_uid} {}", id.unwrap_or("pod")));
+        let is_covered =
+            |(uid, container): &(String, String)| uid == pod_uid && id.is_none_or(|id| id == container);
+        let used_bytes = self.memory.iter().filter(|(key, _)| is_covered(key)).map(|(_, bytes)| bytes).sum();
+        check_memory_limit(&resources, used_bytes)?;
+        let missing = || RuntimeError::NoSandbox { pod_uid: pod_uid.into() };
+        let entry = self.sandboxes.get_mut(pod_uid).ok_or_else(missing)?;
+        let current = match id {
+            None => &mut entry.spec.resources,
+            Some(id) => {
+                let missing = || RuntimeError::NoContainer { pod_uid: pod_uid.into(), id: id.into() };
+                &mut entry.specs.get_mut(id).ok_or_else(missing)?.resources
+            }
+        };
+        let cpuset = resources.cpuset.or(current.cpuset.take());
+        *current = Resources { cpuset, oom_score_adj: current.oom_score_adj, ..resources };
         Ok(())
     }
 

@@ -93,6 +93,7 @@ impl NodeRuntime {
             Ok(()) => self.call_shim(uid, request).await.map_err(|error| error.with_container(&id)),
             too_old => too_old,
         };
+        self.restore_pod_limits(uid).await;
         // If the container exists or may still start, it keeps its lease and files.
         if !matches!(started, Ok(()) | Err(RuntimeError::Exists { .. } | RuntimeError::NoAnswer { .. })) {
             // Report the error of the start. Leftovers are removed with the sandbox.

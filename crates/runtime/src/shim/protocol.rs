@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::image::ProcessConfig;
-use crate::{ContainerSpec, ContainerState, MountSource, SandboxSpec, TerminalSize};
+use crate::{ContainerSpec, ContainerState, MountSource, Resources, SandboxSpec, TerminalSize};
 
 /// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], and 4
 /// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts.
@@ -23,6 +23,8 @@ pub(crate) const CONFIG: &str = "config.json";
 pub(crate) const IDENTITY: &str = "shim.json";
 /// The last [`Response::State`], written by the shim.
 pub(crate) const STATE: &str = "state.json";
+/// The [`Resources`] of a pod whose limits have changed, written by the agent.
+pub(crate) const RESIZED: &str = "resources.json";
 
 /// The configuration of a shim. It never changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +42,13 @@ pub(crate) struct ShimConfig {
 }
 
 impl ShimConfig {
+    /// The current limits of the pod.
+    pub(super) fn pod_resources(&self) -> Resources {
+        let resized = std::fs::read(self.run_dir.join(RESIZED)).ok();
+        let resized = resized.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        resized.unwrap_or_else(|| self.spec.resources.clone())
+    }
+
     /// The cgroup of a container, absolute within each hierarchy.
     pub(super) fn container_cgroup(&self, id: &str) -> String {
         format!("{}/{id}", self.cgroup)
@@ -130,6 +139,7 @@ impl Request {
         let below = |mount: &crate::Mount| matches!(mount.source, MountSource::Below { .. });
         match self {
             Request::Attach { .. } => 2,
+            Request::Start(start) if needs_version_5(&start.spec) => 5,
             Request::Start(start) if needs_version_4(&start.spec) => 4,
             Request::Start(start) if start.spec.mounts.iter().any(below) => 3,
             _ => 1,
@@ -141,6 +151,18 @@ impl Request {
 fn needs_version_4(spec: &ContainerSpec) -> bool {
     let is_protected = spec.mounts.iter().any(|mount| mount.recursive_read_only);
     spec.security.seccomp_profile.is_some() || spec.security.only_given_groups || is_protected
+}
+
+/// Whether a container has settings that shims before version 5 would silently ignore.
+fn needs_version_5(spec: &ContainerSpec) -> bool {
+    let needs = [
+        spec.stop_signal.is_some(),
+        spec.pid_namespace_of.is_some(),
+        !spec.devices.is_empty(),
+        spec.volume_images().next().is_some(),
+        spec.mounts.iter().any(|mount| mount.bidirectional),
+    ];
+    needs.contains(&true)
 }
 
 /// A container to start, with its resolved image.

@@ -66,6 +66,7 @@ impl ContainerSpecBuilder {
             stdin: container.stdin.unwrap_or(false),
             stdin_once: container.stdin_once.unwrap_or(false),
             env,
+            ..ContainerSpec::default()
         })
     }
 }

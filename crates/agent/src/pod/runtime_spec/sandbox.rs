@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::PodSpec;
+use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use xebec_client::Cache;
 use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
 use super::{dns, resources};
 use crate::data_dir::DataDir;
+use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::sysctls;
 use crate::pod::machine::spec_grace_seconds;
 use crate::pod::model::BoundPod;
@@ -25,6 +26,12 @@ pub(crate) struct SandboxSpecBuilder {
 }
 
 impl SandboxSpecBuilder {
+    /// Finds a requested feature that this node does not have.
+    #[allow(dead_code, clippy::unused_self, reason = "the worker calls it once it needs the node's settings")]
+    pub(crate) fn find_rejection(&self, pod: &Pod) -> Option<PodRejection> {
+        isolation::find_rejection(pod)
+    }
+
     pub(crate) fn build(&self, bound: &BoundPod) -> SandboxSpec {
         let (object, default) = (&bound.object, PodSpec::default());
         let spec = bound.pod.spec.as_ref().unwrap_or(&default);
@@ -47,6 +54,7 @@ impl SandboxSpecBuilder {
             sysctls: sysctls::requested_sysctls(spec),
             termination_grace_seconds: u64::try_from(spec_grace_seconds(&bound.pod)).unwrap_or_default(),
             log_dir: self.data_dir.pod_logs(object.uid()),
+            ..SandboxSpec::default()
         }
     }
 

@@ -37,7 +37,14 @@ pub(super) fn volume_mounts(
         let recursive_read_only =
             read_only && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"));
         let target = (&mount.mount_path).into();
-        mounts.push(Mount { source, target, read_only, propagate, recursive_read_only });
+        mounts.push(Mount {
+            source,
+            target,
+            read_only,
+            propagate,
+            bidirectional: false,
+            recursive_read_only,
+        });
     }
     Ok(mounts)
 }

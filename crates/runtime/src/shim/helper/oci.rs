@@ -234,7 +234,9 @@ fn user_mount(mount: &Mount) -> Value {
             }
             json!({ "destination": mount.target, "type": "bind", "source": source, "options": options })
         }
-        MountSource::Below { .. } => unreachable!("subpaths are replaced by staged mounts first"),
+        MountSource::Below { .. } | MountSource::Image { .. } => {
+            unreachable!("it is replaced by a staged mount first")
+        }
         MountSource::Tmpfs { size_bytes } => {
             let mut options = vec!["nosuid".to_owned(), "nodev".into(), "mode=1777".into(), access.into()];
             options.extend(size_bytes.map(|bytes| format!("size={bytes}")));

@@ -120,7 +120,7 @@ fn configure(
     }
     // On v1, a reload of systemd can remove the pod's cgroup while no container runs in it.
     let mut warnings =
-        if unified { Vec::new() } else { hierarchies.create(&config.cgroup, &config.spec.resources) };
+        if unified { Vec::new() } else { hierarchies.create(&config.cgroup, &config.pod_resources()) };
     let cgroup = config.container_cgroup(&request.spec.id);
     warnings.extend(hierarchies.set_memory_policy(&cgroup));
     let devices_restricted = security.privileged || restrict_devices(&hierarchies, &cgroup, &mut warnings);

@@ -162,6 +162,7 @@ pub(super) async fn mounts_and_limits() {
         memory_limit_bytes: Some(16 << 20),
         pids_limit: Some(50),
         oom_score_adj: Some(900),
+        ..Resources::default()
     };
     node.runtime.start_container("u1", spec.clone()).await.expect("starts");
     let log = eventually(async || Some(node.log("a-0")).filter(|log| log.lines().count() >= 2)).await;

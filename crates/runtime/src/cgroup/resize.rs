@@ -1,0 +1,34 @@
+//! Changes the limits of a cgroup that has processes.
+
+use std::fs;
+
+use super::{CgroupHierarchies, limits};
+use crate::{Resources, RuntimeError};
+
+impl CgroupHierarchies {
+    /// Replaces the limits of an existing cgroup. Skips the controllers that the host lacks, as the start of
+    /// a container does.
+    pub(crate) fn resize(&self, path: &str, resources: &Resources) -> Result<(), RuntimeError> {
+        let used_bytes = self.usage(path).map_or(0, |usage| usage.working_set_bytes);
+        limits::check_memory_limit(resources, used_bytes)?;
+        let mut settings = limits::settings(resources, self.unified());
+        settings.extend(limits::lifted_settings(resources, self.unified()));
+        for setting in settings {
+            self.write_existing(path, setting.controller, &setting.file, &setting.value)?;
+        }
+        let cpuset = resources.cpuset.as_deref();
+        cpuset.map_or(Ok(()), |cpus| self.write_existing(path, "cpuset", "cpuset.cpus", cpus))
+    }
+
+    fn write_existing(
+        &self,
+        path: &str,
+        controller: &str,
+        file: &str,
+        value: &str,
+    ) -> Result<(), RuntimeError> {
+        let found = self.controller_folder(controller, path).map(|folder| folder.join(file));
+        let Some(found) = found.filter(|found| found.exists()) else { return Ok(()) };
+        fs::write(found, value).map_err(|error| RuntimeError::io(format!("setting {file} to {value}"), error))
+    }
+}
