@@ -19,6 +19,7 @@ pub mod pod_tunnel;
 pub mod quantity;
 pub mod release;
 pub mod selector;
+pub mod storage;
 pub mod taint;
 pub mod text_file;
 pub mod time;

@@ -25,6 +25,9 @@ pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";
 /// nodes of every release have the image that the masters ask for.
 pub const SYSTEM_IMAGE_TAG: &str = "0.1.0";
 
+/// The annotation of a pod that mirrors a static pod of its node.
+pub const MIRROR_POD: &str = "kubernetes.io/config.mirror";
+
 /// The ConfigMap with the cluster's CA, in every namespace.
 pub const ROOT_CA_CONFIG_MAP: &str = "kube-root-ca.crt";
 /// How the name of a pod's token volume starts.

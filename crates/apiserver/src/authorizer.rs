@@ -13,6 +13,7 @@ mod rbac;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
@@ -37,6 +38,8 @@ pub struct AccessRequest<'a> {
     pub name: &'a str,
     /// The field selector of a list or watch.
     pub field_selector: &'a str,
+    /// The label selector of a list or watch.
+    pub label_selector: &'a str,
     /// A path that is not a resource, such as `/version`; `""` for resources.
     pub path: &'a str,
 }
@@ -65,6 +68,12 @@ impl<'a> AccessRequest<'a> {
     pub(crate) fn required_field(&self, field: &str) -> Option<String> {
         let selector = FieldSelector::parse(self.field_selector).ok()?;
         selector.required(field).map(str::to_owned)
+    }
+
+    /// Whether the label selector requires this value of a label.
+    pub(crate) fn requires_label(&self, key: &str, value: &str) -> bool {
+        let selector = LabelSelector::parse(self.label_selector);
+        selector.is_ok_and(|selector| selector.exact().any(|label| label == (key, value)))
     }
 
     /// The name of the requested object, or the name that the field selector requires.

@@ -28,6 +28,8 @@ mod field;
 mod typed;
 
 pub(crate) mod api_service;
+pub(crate) mod attachment;
+pub(crate) mod claim;
 pub(crate) mod cluster_role;
 pub(crate) mod condition;
 pub(crate) mod container;
@@ -55,6 +57,7 @@ pub(crate) mod replication_controller;
 pub(crate) mod secret;
 pub(crate) mod service;
 pub(crate) mod stateful_set;
+pub(crate) mod volume;
 pub(crate) mod workload;
 
 use serde_json::Value;

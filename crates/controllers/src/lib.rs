@@ -49,6 +49,7 @@ mod resources;
 mod role_aggregation;
 mod service_accounts;
 mod stateful_set;
+mod storage_link;
 mod system_components;
 mod taint_eviction;
 #[cfg(test)]
@@ -58,6 +59,7 @@ mod workloads;
 
 pub use controller::{Controller, ObjectKey};
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, Plan};
+pub use storage_link::StorageLink;
 pub use view::{ClusterSettings, ClusterView};
 
 /// All controllers of a cluster.

@@ -22,4 +22,6 @@ pub(crate) const SERVICE_CIDRS: &str = "networking.k8s.io/servicecidrs";
 pub(crate) const SECRETS: &str = "secrets";
 pub(crate) const SERVICE_ACCOUNTS: &str = "serviceaccounts";
 pub(crate) const STATEFUL_SETS: &str = "apps/statefulsets";
+pub(crate) const VOLUMES: &str = "persistentvolumes";
+pub(crate) const VOLUME_ATTACHMENTS: &str = "storage.k8s.io/volumeattachments";
 pub(crate) const VOLUME_CLAIMS: &str = "persistentvolumeclaims";

@@ -11,6 +11,7 @@ use xebec_kinds::remaining_content::RemainingContent;
 
 use crate::controller::ObjectKey;
 use crate::resources::PODS;
+use crate::storage_link::StorageLink;
 
 /// Read access to the cluster for controllers. `resource` is a storage name such as `pods` or
 /// `apps/deployments`. Returned objects have `metadata.resourceVersion` set.
@@ -68,6 +69,9 @@ pub trait ClusterView {
     fn candidate_pods(&self, namespace: &str, selector: &LabelSelector) -> Vec<Object> {
         self.candidate_dependents(PODS, namespace, "", Some(selector))
     }
+
+    /// All objects with this link, in key order.
+    fn linked(&self, link: &StorageLink) -> Vec<Object>;
 
     /// When this leader received the last heartbeat of a node. `None` if there was none.
     fn last_seen(&self, node: &str) -> Option<Timestamp>;

@@ -2,9 +2,12 @@
 //!
 //! An agent has access to its own Node and Lease, the pods bound to it and the objects they refer
 //! to, Services for environment variables, and the addresses of other nodes for its routes.
+//! Objects that name a node, such as VolumeAttachments and ResourceSlices, belong to that node.
+
+mod storage;
 
 use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 use xebec_state::{Key, State};
 
 use super::AccessRequest;
@@ -30,6 +33,8 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
         ("", "pods") => match request.verb {
             "list" | "watch" => request.required_field("spec.nodeName").as_deref() == Some(node),
             "get" | "delete" => is_bound_to_node(state, node, request.namespace, request.name),
+            // Admission accepts only mirror pods.
+            "create" => true,
             _ => false,
         },
         ("", "pods/eviction") => {
@@ -38,7 +43,13 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
         ("", "pods/status") => change && is_bound_to_node(state, node, request.namespace, request.name),
         ("", "secrets" | "configmaps") if read => {
             let name = request.object_name();
-            !name.is_empty() && is_used_by_pods(state, node, request.namespace, request.resource, &name)
+            let is_for_volume = || {
+                request.resource == "secrets" && storage::uses_secret(state, node, request.namespace, &name)
+            };
+            !name.is_empty()
+                && !request.namespace.is_empty()
+                && (is_used_by_pods(state, node, request.namespace, request.resource, &name)
+                    || is_for_volume())
         }
         ("", "serviceaccounts/token") => {
             request.verb == "create" && runs_as(state, node, request.namespace, request.name)
@@ -56,8 +67,57 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
             let own = request.verb == "create" || request.name == node && (change || request.verb == "get");
             own && request.namespace == "kube-node-lease"
         }
+        ("certificates.k8s.io", "clustertrustbundles") => read,
+        ("certificates.k8s.io", "podcertificaterequests") => {
+            request.verb == "create" || read && is_for_node(state, node, request)
+        }
+        _ => decide_storage(state, node, request) || decide_devices(state, node, request),
+    }
+}
+
+fn decide_storage(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
+    match (request.group, request.resource, request.verb) {
+        ("", "persistentvolumeclaims", "get") | ("", "persistentvolumeclaims/status", "update" | "patch") => {
+            storage::uses_claim(state, node, request.namespace, request.name)
+        }
+        ("", "persistentvolumes", _) => storage::allows_volume(state, node, request),
+        ("storage.k8s.io", "csidrivers", "get" | "list" | "watch")
+        | ("storage.k8s.io", "csinodes", "create") => true,
+        ("storage.k8s.io", "csinodes", "get" | "update" | "patch" | "delete") => request.name == node,
+        ("storage.k8s.io", "volumeattachments", "get") => is_for_node(state, node, request),
         _ => false,
     }
+}
+
+fn decide_devices(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
+    match (request.group, request.resource, request.verb) {
+        ("resource.k8s.io", "resourceclaims", "get") => {
+            pods(state, node, request.namespace).any(|pod| uses_resource_claim(&pod, request.name))
+        }
+        ("resource.k8s.io", "resourceslices", verb) => verb == "create" || is_for_node(state, node, request),
+        _ => false,
+    }
+}
+
+/// Whether all objects of a request have this `spec.nodeName`.
+fn is_for_node(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
+    if matches!(request.verb, "list" | "watch" | "deletecollection") {
+        return request.required_field("spec.nodeName").as_deref() == Some(node);
+    }
+    let object = stored(state, &format!("{}/{}", request.group, request.resource), request);
+    object.is_some_and(|object| object.text(&["spec", "nodeName"]) == node)
+}
+
+/// The object that a request names.
+fn stored(state: &State, storage_name: &str, request: &AccessRequest<'_>) -> Option<Object> {
+    codec::decode(state.get(&Key::new(storage_name, request.namespace, request.name))?).ok()
+}
+
+fn uses_resource_claim(pod: &Object, name: &str) -> bool {
+    let named = list(pod, &["spec", "resourceClaims"]);
+    let generated = list(pod, &["status", "resourceClaimStatuses"]);
+    let extended = pod.get(&["status", "extendedResourceClaimStatus"]);
+    named.chain(generated).chain(extended).any(|claim| claim["resourceClaimName"] == name)
 }
 
 /// Whether a pod is bound to a node. A deleted pod counts as bound, so that the agent that reports its
@@ -67,17 +127,26 @@ fn is_bound_to_node(state: &State, node: &str, namespace: &str, name: &str) -> b
     entry.is_none_or(|entry| codec::decode(entry).is_ok_and(|pod| pod.text(&["spec", "nodeName"]) == node))
 }
 
-/// The pods of a namespace that are bound to a node. Only entries that contain the node's name are
-/// decoded.
+/// The pods of a namespace that are bound to a node.
 fn pods<'a>(state: &'a State, node: &'a str, namespace: &'a str) -> impl Iterator<Item = Object> + 'a {
     let needle = format!("\"nodeName\":{}", Value::from(node));
+    objects_containing(state, "pods", Some(namespace), needle)
+        .filter(move |pod| pod.text(&["spec", "nodeName"]) == node)
+}
+
+/// The objects whose JSON contains a text. The others are not decoded.
+fn objects_containing<'a>(
+    state: &'a State,
+    resource: &'a str,
+    namespace: Option<&'a str>,
+    needle: String,
+) -> impl Iterator<Item = Object> + 'a {
     state
-        .list("pods", Some(namespace))
+        .list(resource, namespace)
         .filter(move |(_, _, entry)| {
             std::str::from_utf8(&entry.value).is_ok_and(|text| text.contains(&needle))
         })
         .filter_map(|(_, _, entry)| codec::decode(entry).ok())
-        .filter(move |pod| pod.text(&["spec", "nodeName"]) == node)
 }
 
 fn runs_as(state: &State, node: &str, namespace: &str, account: &str) -> bool {

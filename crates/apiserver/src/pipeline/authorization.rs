@@ -12,6 +12,7 @@ use crate::{AccessRequest, ApiServer, RequestContext, Target, Verb};
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Selectors<'a> {
     pub(crate) field: &'a str,
+    pub(crate) label: &'a str,
 }
 
 /// The attributes of a request for a target, whose [`Target::resource`] is `resource`.
@@ -23,7 +24,7 @@ pub(super) fn attributes<'a>(
 ) -> AccessRequest<'a> {
     let request =
         AccessRequest::new(verb, target.row.group(), resource, target.rbac_namespace(verb), &target.name);
-    AccessRequest { field_selector: selectors.field, ..request }
+    AccessRequest { field_selector: selectors.field, label_selector: selectors.label, ..request }
 }
 
 impl ApiServer {

@@ -44,11 +44,10 @@ fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) ->
     Err(ApiError::new(Reason::Forbidden, message))
 }
 
-/// Sets the ServiceAccount `default` unless the pod names one. Node agents cannot create pods.
+/// Sets the ServiceAccount `default` unless the pod names one. The mirror pod of a node has none.
 fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    if let Some(node) = admission.ctx.user.node() {
-        let message = format!("node {node:?} may not create pods");
-        return Err(ApiError::new(Reason::Forbidden, message));
+    if admission.ctx.user.node().is_some() {
+        return priority::resolve(admission, pod);
     }
     if pod.text(&["spec", "serviceAccountName"]).is_empty() {
         let old_field = pod.text(&["spec", "serviceAccount"]).to_owned();

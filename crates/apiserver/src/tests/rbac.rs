@@ -314,7 +314,7 @@ async fn nodes_access_only_their_own_objects() {
         ("patch pods/status default gone", true),
         ("create pods/eviction default mine", true),
         ("create pods/eviction default other", false),
-        ("create pods default -", false),
+        ("create pods default -", true),
         ("update pods default mine", false),
         ("patch pods/status default mine", true),
         ("update pods/status default other", false),

@@ -27,7 +27,7 @@ impl ApiServer {
         selection: &ListOptions,
         requested: impl Future<Output = Result<(DeleteOptions, bool), ApiError>>,
     ) -> Result<Page<ObjectEntry>, ApiError> {
-        let selectors = Selectors { field: &selection.field_selector };
+        let selectors = Selectors { field: &selection.field_selector, label: &selection.label_selector };
         let requested = async {
             target.check_scope(true)?;
             let whole = target.subresource.is_empty() && target.name.is_empty();

@@ -62,7 +62,7 @@ impl ApiServer {
             });
             Ok(Box::pin(batches) as EventBatches)
         };
-        let selectors = Selectors { field: &options.field_selector };
+        let selectors = Selectors { field: &options.field_selector, label: &options.label_selector };
         self.run(ctx, Verb::Watch, target, selectors, handler).await
     }
 
@@ -86,7 +86,7 @@ impl ApiServer {
             filter,
             subscription: subscription.map_err(|compacted| too_old(after, compacted.floor))?,
             conversions: self.watch_hub().results.join(&target.row, "converted"),
-            permission: WatchPermission::new(self.authorizer(), ctx, target, &options.field_selector),
+            permission: WatchPermission::new(self.authorizer(), ctx, target, options),
             initial: has_initial.then(|| ObjectScan::new(state, None)),
             bookmarks: options.bookmarks,
             is_bookmark_due: false,

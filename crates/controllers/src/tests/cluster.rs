@@ -23,6 +23,7 @@ use xebec_kinds::resource::Resource;
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
+use crate::storage_link::StorageLink;
 use crate::view::{ClusterSettings, ClusterView};
 
 type ObjectId = (String, String, String);
@@ -322,6 +323,14 @@ impl ClusterView for TestCluster {
         let in_namespace = self.objects.iter().filter(|(key, _)| key.0 == resource && key.1 == namespace);
         let matching = in_namespace.filter(|(_, object)| is_owned(object) || selected(object));
         matching.map(|(_, object)| object.clone()).collect()
+    }
+
+    fn linked(&self, link: &StorageLink) -> Vec<Object> {
+        let linked = self
+            .objects
+            .iter()
+            .filter(|(key, object)| StorageLink::from_object(&key.0, object).contains(link));
+        linked.map(|(_, object)| object.clone()).collect()
     }
 
     fn last_seen(&self, node: &str) -> Option<Timestamp> {

@@ -10,6 +10,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::is_terminal;
 use xebec_api::selector::LabelSelector;
 use xebec_api::well_known::SERVICE_NAME;
+use xebec_controllers::StorageLink;
 use xebec_state::{Key, State};
 
 use crate::leader::state_changes::{self, ObjectChange};
@@ -31,6 +32,8 @@ enum IndexKey {
     Label(String),
     /// The namespace of a Service, and the first label of its selector.
     SelectedBy([String; 3]),
+    /// A reference to a claim, a volume or a class.
+    Storage(StorageLink),
 }
 
 /// An index of the objects of a state.
@@ -117,6 +120,11 @@ impl ObjectIndex {
         Some(rarest.into_iter().flatten())
     }
 
+    /// The keys of the objects with this link.
+    pub(crate) fn linked(&self, link: &StorageLink) -> impl Iterator<Item = &Key> {
+        self.lookup(&IndexKey::Storage(link.clone()))
+    }
+
     fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
         self.keys.get(index_key).into_iter().flatten()
     }
@@ -166,6 +174,7 @@ fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
         let labels = object.labels();
         index_keys.extend(labels.map(|(label, value)| label_key(resource, object.namespace(), label, value)));
     }
+    index_keys.extend(StorageLink::from_object(resource, object).into_iter().map(IndexKey::Storage));
     match resource {
         "pods" => {
             let node = object.text(&["spec", "nodeName"]);

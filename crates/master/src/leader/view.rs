@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_controllers::{ClusterSettings, ClusterView, ObjectKey};
+use xebec_controllers::{ClusterSettings, ClusterView, ObjectKey, StorageLink};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, State};
@@ -104,6 +104,10 @@ impl ClusterView for StateView {
             }
         }
         keys.into_iter().filter_map(|key| self.read(key)).collect()
+    }
+
+    fn linked(&self, link: &StorageLink) -> Vec<Object> {
+        self.index.linked(link).filter_map(|key| self.read(key)).collect()
     }
 
     fn last_seen(&self, node: &str) -> Option<Timestamp> {

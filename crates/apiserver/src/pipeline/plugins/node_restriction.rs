@@ -1,11 +1,13 @@
 //! Restricts what a node agent may write; follows the admission plugin NodeRestriction.
 //!
-//! An agent writes only its own Node and Lease, and no field that would attract workloads or the
-//! traffic of other nodes. It cannot change the labels of its pods. The authorizer enforces the
-//! other rules for pods.
+//! An agent writes only its own Node, Lease and CSINode, and no field that would attract workloads or the
+//! traffic of other nodes. It creates only mirror pods, cannot change the labels of its pods, and
+//! reports only the expansion of a claim. The authorizer enforces the other rules.
 //!
 //! Unlike in Kubernetes, a node cannot set its own pod range, because all agents route that range
 //! to it.
+
+mod mirror_pod;
 
 use serde_json::Value;
 use xebec_api::error::ApiError;
@@ -32,27 +34,28 @@ pub(crate) fn run(
 ) -> Result<(), ApiError> {
     let Some(node) = admission.ctx.user.node() else { return Ok(()) };
     let row = &admission.target.row;
-    let refuse = |detail: String| {
-        Err(forbidden(row, new.name(), &format!("node {node:?} is not allowed to {detail}")))
-    };
-    let is_node = match row.storage_name().as_str() {
-        "nodes" => true,
-        "coordination.k8s.io/leases" => false,
-        "pods" if changes_labels(new, old) => {
-            return refuse("change the labels of a pod through its status".to_owned());
+    let resource = row.storage_name();
+    let violation = match (resource.as_str(), old) {
+        ("nodes" | "coordination.k8s.io/leases" | "storage.k8s.io/csinodes", _) if new.name() != node => {
+            Some(format!("modify {} {:?}", row.singular(), new.name()))
         }
-        _ => return Ok(()),
+        ("nodes", _) => find_violation(new, old),
+        ("pods", None) => mirror_pod::find_violation(admission.state, node, new),
+        ("pods", Some(old)) => find_pod_violation(new, old),
+        ("persistentvolumeclaims", Some(old)) if without_expansion(new) != without_expansion(old) => {
+            Some("change more of a claim than the progress of its expansion".to_owned())
+        }
+        ("resource.k8s.io/resourceslices" | "certificates.k8s.io/podcertificaterequests", _)
+            if new.text(&["spec", "nodeName"]) != node =>
+        {
+            Some(format!("write a {} of another spec.nodeName", row.kind()))
+        }
+        _ => None,
     };
-    if new.name() != node {
-        return refuse(format!("modify {} {:?}", row.singular(), new.name()));
+    if let Some(detail) = violation {
+        return Err(forbidden(row, new.name(), &format!("node {node:?} is not allowed to {detail}")));
     }
-    if !is_node {
-        return Ok(());
-    }
-    if let Some(detail) = find_violation(new, old) {
-        return refuse(detail);
-    }
-    if old.is_none() {
+    if resource == "nodes" && old.is_none() {
         new.remove(&["metadata", "annotations", NODE_KEY]);
         if let Some(key) = node_key::proven_by(&admission.ctx.user) {
             new.set(&["metadata", "annotations", NODE_KEY], key);
@@ -61,9 +64,28 @@ pub(crate) fn run(
     Ok(())
 }
 
-/// By changing its labels, a pod could receive the traffic of another pod or leave its owner.
-fn changes_labels(new: &Object, old: Option<&Object>) -> bool {
-    old.is_some_and(|old| !new.labels().eq(old.labels()))
+/// By changing its labels, a pod could receive the traffic of another pod or leave its owner. By naming a
+/// ResourceClaim, it would let its node read that claim.
+fn find_pod_violation(new: &Object, old: &Object) -> Option<String> {
+    if !new.labels().eq(old.labels()) {
+        return Some("change the labels of a pod through its status".to_owned());
+    }
+    let changed =
+        |field: &&str| content(Some(new), &["status", field]) != content(Some(old), &["status", field]);
+    let field = ["resourceClaimStatuses", "extendedResourceClaimStatus"].into_iter().find(changed)?;
+    Some(format!("change status.{field} of a pod"))
+}
+
+/// A claim without the fields in which a node reports an expansion, and without those of the server.
+fn without_expansion(claim: &Object) -> Object {
+    let mut rest = claim.clone();
+    for field in ["capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"] {
+        rest.remove(&["status", field]);
+    }
+    for field in ["resourceVersion", "managedFields"] {
+        rest.remove(&["metadata", field]);
+    }
+    rest
 }
 
 /// The first change to its own Node that an agent may not make.
@@ -86,13 +108,16 @@ fn find_violation(new: &Object, old: Option<&Object>) -> Option<String> {
 
 /// The value of a field, or `None` if it is empty.
 fn content<'a>(object: Option<&'a Object>, path: &[&str]) -> Option<&'a Value> {
-    let is_empty = |value: &Value| match value {
+    object?.get(path).filter(|value| !is_empty(value))
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
         Value::Null => true,
         Value::String(text) => text.is_empty(),
         Value::Array(items) => items.is_empty(),
         _ => false,
-    };
-    object?.get(path).filter(|value| !is_empty(value))
+    }
 }
 
 /// The labels that differ and that the agent may not set, sorted.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::authentication::is_token_revoked;
-use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, User, Verb};
+use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, User, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -18,6 +18,7 @@ pub(super) struct WatchPermission {
     user: User,
     target: Target,
     field_selector: String,
+    label_selector: String,
     next_check: Instant,
 }
 
@@ -27,13 +28,14 @@ impl WatchPermission {
         authorizer: &Authorizer,
         ctx: &RequestContext,
         target: &Target,
-        field_selector: &str,
+        options: &WatchOptions,
     ) -> Self {
         Self {
             authorizer: authorizer.clone(),
             user: ctx.user.clone(),
             target: target.clone(),
-            field_selector: field_selector.to_owned(),
+            field_selector: options.field_selector.clone(),
+            label_selector: options.label_selector.clone(),
             next_check: Instant::now() + PERMISSION_CHECK_INTERVAL,
         }
     }
@@ -48,6 +50,7 @@ impl WatchPermission {
         let (resource, namespace) = (target.resource(), target.rbac_namespace(verb));
         let attributes = AccessRequest {
             field_selector: &self.field_selector,
+            label_selector: &self.label_selector,
             ..AccessRequest::new(verb, target.row.group(), &resource, namespace, &target.name)
         };
         let state = store.state();

@@ -1,0 +1,153 @@
+//! The names and accessors of claims, volumes and their classes that masters and nodes must agree on.
+
+use std::cmp::Reverse;
+
+use serde_json::Value;
+
+use crate::object::{Object, list};
+use crate::quantity::Quantity;
+
+/// The name of the built-in StorageClass.
+pub const LOCAL_PATH_CLASS: &str = "local-path";
+/// The built-in provisioner of folders on nodes.
+pub const LOCAL_PATH_PROVISIONER: &str = "xebec.io/local-path";
+/// The label of a local-path volume with its node, see [`local_path_node_label`].
+pub const LOCAL_PATH_NODE: &str = "xebec.io/local-path-node";
+
+/// The annotation of the default StorageClass.
+pub const IS_DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
+/// The annotation of a claim with the node on which the scheduler wants its volume.
+pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+/// The annotation of a volume with the provisioner that made it, and that deletes it.
+pub const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+/// The annotation of a claim whose binding is complete.
+pub const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+/// The annotation of a claim or volume whose reference to the other was not written by a user.
+pub const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
+/// The finalizer that keeps a claim while pods use it.
+pub const CLAIM_PROTECTION: &str = "kubernetes.io/pvc-protection";
+/// The finalizer that keeps a volume while it is bound.
+pub const VOLUME_PROTECTION: &str = "kubernetes.io/pv-protection";
+/// The finalizer that keeps a VolumeAttributesClass while claims or volumes use it.
+pub const ATTRIBUTES_CLASS_PROTECTION: &str = "kubernetes.io/vac-protection";
+/// The provisioner of a class that only has volumes made by hand.
+pub const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
+
+const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+const BETA_IS_DEFAULT_CLASS: &str = "storageclass.beta.kubernetes.io/is-default-class";
+const MAX_LABEL_BYTES: usize = 63;
+
+/// The value of [`LOCAL_PATH_NODE`] for a node: its name, or a hash of a name that is too long for a label.
+/// No node has a `_` in its name.
+#[must_use]
+pub fn local_path_node_label(node: &str) -> String {
+    if node.len() <= MAX_LABEL_BYTES {
+        return node.to_owned();
+    }
+    // FNV-1a with 128 bits.
+    let hash = node.bytes().fold(0x6c62_272e_07bb_0142_62b8_2175_6295_c58d_u128, |hash, byte| {
+        (hash ^ u128::from(byte)).wrapping_mul(0x0100_0000_0000_0000_0000_013b)
+    });
+    format!("{}_{hash:032x}", node.chars().take(30).collect::<String>())
+}
+
+/// The class of a claim or volume. `Some("")` asks for no class, and `None` for the default.
+#[must_use]
+pub fn class_name(object: &Object) -> Option<&str> {
+    object.annotation(BETA_CLASS).or_else(|| object.get(&["spec", "storageClassName"])?.as_str())
+}
+
+/// Whether a StorageClass is marked as the default.
+#[must_use]
+pub fn is_default_class(class: &Object) -> bool {
+    [IS_DEFAULT_CLASS, BETA_IS_DEFAULT_CLASS].iter().any(|key| class.annotation(key) == Some("true"))
+}
+
+/// The default among StorageClasses. Of several, the newest counts, and the built-in class only if it is alone.
+pub fn default_class(classes: impl IntoIterator<Item = Object>) -> Option<Object> {
+    classes.into_iter().filter(is_default_class).max_by_key(|class| {
+        let created = class.text(&["metadata", "creationTimestamp"]).to_owned();
+        (class.name() != LOCAL_PATH_CLASS, created, Reverse(class.name().to_owned()))
+    })
+}
+
+/// The name of the claim behind one of a pod's volumes, if it has one.
+#[must_use]
+pub fn claim_name(pod: &Object, volume: &Value) -> Option<String> {
+    if volume["ephemeral"].is_object() {
+        return Some(format!("{}-{}", pod.name(), volume["name"].as_str()?));
+    }
+    volume["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned)
+}
+
+/// The names of all claims of a pod, including those of its ephemeral volumes.
+pub fn claim_names(pod: &Object) -> impl Iterator<Item = String> {
+    list(pod, &["spec", "volumes"]).filter_map(|volume| claim_name(pod, volume))
+}
+
+/// The size that a claim asks for.
+#[must_use]
+pub fn requested_bytes(claim: &Object) -> i128 {
+    bytes(claim, &["spec", "resources", "requests", "storage"])
+}
+
+/// The size of a volume, or the size that a bound claim has got.
+#[must_use]
+pub fn capacity_bytes(object: &Object) -> i128 {
+    bytes(object, &["status", "capacity", "storage"]).max(bytes(object, &["spec", "capacity", "storage"]))
+}
+
+fn bytes(object: &Object, path: &[&str]) -> i128 {
+    object.get(path).and_then(Quantity::from_json).map_or(0, |quantity| quantity.value())
+}
+
+/// Why a volume cannot serve a claim, such as `is too small`. Class and selector do not count: they only choose
+/// among free volumes.
+#[must_use]
+pub fn find_mismatch(volume: &Object, claim: &Object) -> Option<&'static str> {
+    let differs = |field| volume.text(&["spec", field]) != claim.text(&["spec", field]);
+    let modes = |object| list(object, &["spec", "accessModes"]);
+    let mismatches = [
+        (volume.is_terminating(), "is being deleted"),
+        (capacity_bytes(volume) < requested_bytes(claim), "is too small"),
+        (modes(claim).any(|mode| !modes(volume).any(|offered| offered == mode)), "lacks an access mode"),
+        (differs("volumeMode"), "has another volumeMode"),
+        (differs("volumeAttributesClassName"), "has another volumeAttributesClassName"),
+    ];
+    mismatches.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn class(name: &str, created: &str, is_default: bool) -> Object {
+        let annotations = json!({IS_DEFAULT_CLASS: is_default.to_string()});
+        let mut class = Object::default();
+        class.set(
+            &["metadata"],
+            json!({"name": name, "creationTimestamp": created, "annotations": annotations}),
+        );
+        class
+    }
+
+    #[test]
+    fn a_default_of_the_user_wins_over_the_built_in_class() {
+        let mut classes = vec![class("plain", "4", false), class(LOCAL_PATH_CLASS, "3", true)];
+        let name = |classes: &[Object]| default_class(classes.to_vec()).map(|class| class.name().to_owned());
+        assert_eq!(name(&classes).as_deref(), Some(LOCAL_PATH_CLASS));
+        classes.extend([class("old", "1", true), class("b", "2", true), class("a", "2", true)]);
+        assert_eq!(name(&classes).as_deref(), Some("a"));
+    }
+
+    #[test]
+    fn long_node_names_fit_a_label_and_stay_distinct() {
+        assert_eq!(local_path_node_label("n1"), "n1");
+        let [first, second] =
+            ["a", "b"].map(|end| local_path_node_label(&format!("{}{end}", "n".repeat(70))));
+        assert_eq!(first.len(), MAX_LABEL_BYTES);
+        assert_ne!(first, second);
+    }
+}

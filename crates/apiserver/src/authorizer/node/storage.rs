@@ -1,0 +1,53 @@
+//! A node's access to storage: the claims and volumes of its pods, their Secrets, and its local-path volumes.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
+use xebec_state::State;
+
+use super::{AccessRequest, objects_containing, pods, stored};
+
+const VOLUMES: &str = "persistentvolumes";
+/// The Secrets of a CSI volume that its node needs. The others are for the driver's controller.
+const NODE_SECRET_REFS: [&str; 3] = ["nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"];
+
+/// Whether a pod of this node uses a claim.
+pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str) -> bool {
+    pods(state, node, namespace).any(|pod| claim_names(&pod).any(|claim| claim == name))
+}
+
+/// Decides a request for PersistentVolumes. A node deletes a volume to report that its folder is gone.
+pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
+    let label = local_path_node_label(node);
+    let volume = || stored(state, VOLUMES, request);
+    let is_own = |volume: &Object| volume.text(&["metadata", "labels", LOCAL_PATH_NODE]) == label;
+    match request.verb {
+        "list" | "watch" => request.requires_label(LOCAL_PATH_NODE, &label),
+        "get" => volume().is_some_and(|volume| is_own(&volume) || uses_volume(state, node, &volume)),
+        "delete" => volume().is_some_and(|volume| is_own(&volume) && awaits_deletion(&volume)),
+        _ => false,
+    }
+}
+
+/// Whether a CSI volume of this node's pods names a Secret for the node.
+pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str) -> bool {
+    let names_secret = |volume: &Object| {
+        NODE_SECRET_REFS.iter().any(|field| {
+            let text = |key| volume.text(&["spec", "csi", field, key]);
+            (text("namespace"), text("name")) == (namespace, name)
+        })
+    };
+    objects_containing(state, VOLUMES, None, format!("\"name\":{}", Value::from(name)))
+        .any(|volume| names_secret(&volume) && uses_volume(state, node, &volume))
+}
+
+/// Only the volume's own reference counts, because any user can name a volume in a claim.
+fn uses_volume(state: &State, node: &str, volume: &Object) -> bool {
+    let claim = |key| volume.text(&["spec", "claimRef", key]);
+    uses_claim(state, node, claim("namespace"), claim("name"))
+}
+
+fn awaits_deletion(volume: &Object) -> bool {
+    volume.text(&["status", "phase"]) == "Released"
+        && volume.text(&["spec", "persistentVolumeReclaimPolicy"]) == "Delete"
+}

@@ -1,0 +1,76 @@
+//! The relations by which the storage controllers find objects without a scan. The driver indexes them.
+
+use xebec_api::object::Object;
+use xebec_api::storage::{SELECTED_NODE, claim_names, class_name};
+
+use crate::fields::{attachment, claim, volume};
+use crate::resources::{PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
+
+/// A set of objects that refer to the same thing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StorageLink {
+    /// The pods that use the claim with this namespace and name.
+    PodsOfClaim(String, String),
+    /// The volumes whose `claimRef` has this namespace and name.
+    VolumesOfClaim(String, String),
+    /// The volumes of this class without a `claimRef`.
+    FreeVolumes(String),
+    /// The claims that name this volume.
+    ClaimsOfVolume(String),
+    /// The claims of this class that name no volume.
+    UnboundClaims(String),
+    /// The claims that name no volume and wait for one on this node.
+    UnboundClaimsOnNode(String),
+    /// The VolumeAttachments of this volume.
+    AttachmentsOfVolume(String),
+    /// The VolumeAttachments to this node.
+    AttachmentsOnNode(String),
+    /// The claims and volumes that use this VolumeAttributesClass.
+    UsersOfAttributesClass(String),
+}
+
+impl StorageLink {
+    /// The sets that an object belongs to.
+    #[must_use]
+    pub fn from_object(resource: &str, object: &Object) -> Vec<Self> {
+        match resource {
+            PODS => {
+                claim_names(object).map(|claim| Self::PodsOfClaim(object.namespace().into(), claim)).collect()
+            }
+            VOLUME_CLAIMS => claim_links(object),
+            VOLUMES => volume_links(object),
+            VOLUME_ATTACHMENTS => vec![
+                Self::AttachmentsOfVolume(attachment::VOLUME_NAME.get(object).into()),
+                Self::AttachmentsOnNode(attachment::NODE_NAME.get(object).into()),
+            ],
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn claim_links(claim: &Object) -> Vec<StorageLink> {
+    let classes = [claim::ATTRIBUTES_CLASS, claim::CURRENT_ATTRIBUTES_CLASS, claim::TARGET_ATTRIBUTES_CLASS];
+    let mut links: Vec<_> = classes.iter().filter_map(|field| attributes_link(field.get(claim))).collect();
+    match claim::VOLUME_NAME.get(claim) {
+        "" => {
+            links.push(StorageLink::UnboundClaims(class_name(claim).unwrap_or_default().into()));
+            links.extend(
+                claim.annotation(SELECTED_NODE).map(|node| StorageLink::UnboundClaimsOnNode(node.into())),
+            );
+        }
+        volume => links.push(StorageLink::ClaimsOfVolume(volume.into())),
+    }
+    links
+}
+
+fn volume_links(volume: &Object) -> Vec<StorageLink> {
+    let binding = match volume::CLAIM_NAME.get(volume) {
+        "" => StorageLink::FreeVolumes(class_name(volume).unwrap_or_default().into()),
+        name => StorageLink::VolumesOfClaim(volume::CLAIM_NAMESPACE.get(volume).into(), name.into()),
+    };
+    [binding].into_iter().chain(attributes_link(volume::ATTRIBUTES_CLASS.get(volume))).collect()
+}
+
+fn attributes_link(class: &str) -> Option<StorageLink> {
+    (!class.is_empty()).then(|| StorageLink::UsersOfAttributesClass(class.into()))
+}
