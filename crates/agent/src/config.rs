@@ -1,5 +1,7 @@
 //! The configuration of a node: one TOML file. Unknown keys are errors.
 
+mod unsafe_sysctls;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -59,6 +61,12 @@ pub struct AgentConfig {
     /// The HTTPS port for metrics.
     #[serde(default)]
     pub kubelet: KubeletConfig,
+    /// A folder of pod manifests that this node runs on its own.
+    #[serde(default)]
+    pub static_pods_dir: Option<PathBuf>,
+    /// Sysctls that pods may set besides the safe ones: dotted names, or prefixes that end in `*`.
+    #[serde(default)]
+    pub allowed_unsafe_sysctls: Vec<String>,
 }
 
 fn default_pids_limit() -> i64 {
@@ -92,6 +100,7 @@ impl AgentConfig {
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
         self.eviction.check()?;
+        self.allowed_unsafe_sysctls.iter().try_for_each(|pattern| unsafe_sysctls::check_pattern(pattern))?;
         if self.pod_pids_limit != -1 && self.pod_pids_limit < 1 {
             let limit = self.pod_pids_limit;
             return Err(format!(
@@ -99,6 +108,11 @@ impl AgentConfig {
             ));
         }
         Ok(())
+    }
+
+    /// The folder that contains the volumes of the StorageClass `local-path`.
+    pub(crate) fn local_path_root(&self) -> PathBuf {
+        self.data_dir.join("local-path")
     }
 
     /// The limit of processes in each pod, if there is one.
@@ -131,6 +145,7 @@ mod tests {
             ),
             (format!("{valid}[system_reserved]\ncpu = \"-1\"\n"), "(cpu = \"-1\"): \"-1\" is out of range"),
             (format!("{valid}[system_reserved]\nmemory = \"512m\"\n"), "use an amount such as \"512Mi\""),
+            (format!("{valid}allowed_unsafe_sysctls = ['vm.*']\n"), "allowed_unsafe_sysctls: \"vm.*\" would"),
             (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: set the maximum"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"0\"\n"),

@@ -259,6 +259,7 @@ pub(crate) fn node_reporter(
         address: config.address,
         kubelet_port,
         routing: config.network.routing,
+        local_path_root: config.local_path_root(),
         configured_labels: config.labels.clone(),
         client: client.clone(),
         clock: clock.clone(),

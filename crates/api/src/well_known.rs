@@ -11,6 +11,9 @@ pub const INGRESS_CLASS: &str = "kubernetes.io/ingress.class";
 /// The annotation of the default IngressClass.
 pub const IS_DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
 
+/// The annotation of a Node with the folder that contains its volumes of the StorageClass `local-path`.
+pub const LOCAL_PATH_ROOT: &str = "xebec.io/local-path-root";
+
 /// The type of Secrets with a ServiceAccount token.
 pub const ACCOUNT_TOKEN_SECRET: &str = "kubernetes.io/service-account-token";
 /// The annotation of such a Secret with the name of its ServiceAccount.

@@ -155,6 +155,8 @@ impl TestNode {
             labels: Default::default(),
             pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
             kubelet: Default::default(),
+            static_pods_dir: None,
+            allowed_unsafe_sysctls: Vec::new(),
             system_reserved: Default::default(),
             eviction: Default::default(),
         };

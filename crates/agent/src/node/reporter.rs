@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -11,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::node_labels::is_set_by_agents;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_api::well_known::LOCAL_PATH_ROOT;
 use xebec_client::{Client, Patch, Reason};
 use xebec_kinds::resource_table;
 
@@ -33,6 +35,7 @@ pub(crate) struct NodeReporter {
     /// The kubelet port, if it is open.
     pub(crate) kubelet_port: Option<u16>,
     pub(crate) routing: PodRouting,
+    pub(crate) local_path_root: PathBuf,
     pub(crate) configured_labels: BTreeMap<String, String>,
     pub(crate) client: Client,
     pub(crate) clock: Clock,
@@ -95,8 +98,8 @@ impl NodeReporter {
                 Err(error) => return Err(error),
             }
         }
-        if stored.text(&["metadata", "annotations", ROUTING_ANNOTATION]) != self.routing.as_str() {
-            let annotations = json!({ROUTING_ANNOTATION: self.routing.as_str()});
+        let annotations = self.annotations();
+        if !stored.get(&["metadata", "annotations"]).is_some_and(|all| is_current(all, &annotations)) {
             self.client
                 .patch(resource, "", name, &Patch::Merge(json!({"metadata": {"annotations": annotations}})))
                 .await?;
@@ -126,12 +129,19 @@ impl NodeReporter {
         labels
     }
 
+    fn annotations(&self) -> Value {
+        json!({
+            ROUTING_ANNOTATION: self.routing.as_str(),
+            LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
+        })
+    }
+
     fn new_node(&self) -> Object {
         let mut node = Object::default();
         node.set(&["apiVersion"], "v1");
         node.set(&["kind"], "Node");
         node.set(&["metadata"], json!({"name": self.name, "labels": self.labels()}));
-        node.set(&["metadata", "annotations", ROUTING_ANNOTATION], self.routing.as_str());
+        node.set(&["metadata", "annotations"], self.annotations());
         node.set(&["spec"], json!({}));
         node
     }

@@ -23,6 +23,10 @@ async fn labels_follow_the_configuration_and_others_stay() {
     let expected = json!({"tier": "front", "zone": "foreign", "kubernetes.io/hostname": "n1",
         "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"});
     cluster.until("the labels", |cluster| node_labels(cluster) == expected).await;
+    let root = cluster.config.data_dir.join("local-path").display().to_string();
+    let node = |cluster: &TestCluster| cluster.api.store.get("nodes", "", "n1").expect("a node");
+    cluster.until("the status", |cluster| node(cluster).get(&["status"]).is_some()).await;
+    assert_eq!(node(&cluster).text(&["metadata", "annotations", "xebec.io/local-path-root"]), root);
     let _ = cluster.api.take_calls();
     cluster.advance_seconds(60).await;
     let calls = cluster.api.take_calls();

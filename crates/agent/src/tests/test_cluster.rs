@@ -72,6 +72,8 @@ impl TestCluster {
             eviction,
             pod_pids_limit: 4096,
             kubelet: Default::default(),
+            static_pods_dir: None,
+            allowed_unsafe_sysctls: Vec::new(),
         };
         std::fs::create_dir(dir.path().join("pki")).expect("a folder");
         std::fs::write(dir.path().join("pki/ca.crt"), "the CA").expect("a file");
