@@ -1,12 +1,13 @@
-//! Reads container logs in the CRI format: `TIME STREAM P|F TEXT`, one file for each run.
+//! Reads container logs in the CRI format: `TIME STREAM P|F TEXT`, one log for each run.
 //!
-//! Logs are read in batches, so that the memory use does not depend on their size. A followed log stays open:
-//! after a rotation, the rest of the old file is read before the new one.
+//! Logs are read in batches, so that the memory use does not depend on their size. A log begins in its oldest
+//! rotated file. Its files stay open, so a rotation during the read loses and repeats nothing.
+
+mod rotated_files;
 
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -64,7 +65,12 @@ async fn follow(
     has_ended: impl Fn() -> BoxFuture<'static, bool>,
 ) -> io::Result<()> {
     let mut log = LogReader::open(path)?;
-    log.seek_to_first_match(options)?;
+    if options.tail.is_some() || options.since.is_some() {
+        let (tail, since) = (options.tail, options.since);
+        // The search may read every file.
+        let search = move || log.seek_to_first_match(tail, since).map(|()| log);
+        log = tokio::task::spawn_blocking(search).await??;
+    }
     let mut remaining_bytes = options.limit_bytes.unwrap_or(u64::MAX);
     loop {
         // Checked before the read, so that nothing is lost that the run wrote last.
@@ -86,10 +92,12 @@ async fn follow(
     }
 }
 
-/// An open log file and the position in it.
+/// The open files of a log and the position in them.
 struct LogReader {
     path: PathBuf,
     file: BufReader<File>,
+    /// The files that follow, the oldest first.
+    newer: VecDeque<File>,
     /// The start of a line that is not complete yet.
     partial: Vec<u8>,
     /// The last record was partial: the next one continues its line.
@@ -97,30 +105,30 @@ struct LogReader {
 }
 
 impl LogReader {
+    /// Opens a log at its start.
     fn open(path: &Path) -> io::Result<Self> {
-        let file = BufReader::new(File::open(path)?);
-        Ok(Self { path: path.to_owned(), file, partial: Vec::new(), is_continued: false })
+        let mut newer = rotated_files::open_after(path, None)?;
+        let file = BufReader::new(newer.pop_front().ok_or(io::ErrorKind::NotFound)?);
+        Ok(Self { path: path.to_owned(), file, newer, partial: Vec::new(), is_continued: false })
     }
 
-    /// Moves to the first line that matches the options.
-    fn seek_to_first_match(&mut self, options: &LogOptions) -> io::Result<()> {
-        if options.tail.is_none() && options.since.is_none() {
-            return Ok(());
-        }
-        let tail = options.tail.unwrap_or(usize::MAX);
-        let (mut offset, mut starts) = (0, VecDeque::new());
-        while let Some(line) = self.next_record()? {
-            if is_since(&line, options.since) {
-                starts.push_back(offset);
+    /// Moves from the start to the first record that matches. Reads only the files that it needs, the newest
+    /// first.
+    fn seek_to_first_match(&mut self, tail: Option<usize>, since: Option<Timestamp>) -> io::Result<()> {
+        let mut wanted = tail.unwrap_or(usize::MAX);
+        let mut older = std::mem::take(&mut self.newer);
+        while let Some(mut file) = older.pop_back() {
+            let (offset, count) = find_last_matches(&file, wanted, since)?;
+            file.seek(SeekFrom::Start(offset))?;
+            wanted -= count;
+            if offset > 0 || wanted == 0 {
+                self.file = BufReader::new(file);
+                return Ok(());
             }
-            if starts.len() > tail {
-                starts.pop_front();
-            }
-            offset += line.len() as u64 + 1;
+            self.newer.push_front(file);
         }
-        self.partial.clear();
-        self.file.seek(SeekFrom::Start(starts.front().copied().unwrap_or(offset)))?;
-        Ok(())
+        let (offset, _) = find_last_matches(self.file.get_ref(), wanted, since)?;
+        self.file.seek(SeekFrom::Start(offset)).map(drop)
     }
 
     /// Returns the next batch of text; `None` if there is none yet.
@@ -133,7 +141,7 @@ impl LogReader {
                     text.extend(format_line(&line, timestamps && !self.is_continued));
                     self.is_continued = is_partial(&line);
                 }
-                None if text.is_empty() && self.reopen()? => {}
+                None if text.is_empty() && self.advance()? => {}
                 None => break,
             }
         }
@@ -149,16 +157,38 @@ impl LogReader {
         Ok(Some(std::mem::take(&mut self.partial)))
     }
 
-    /// Continues with the new file if the log was rotated and the old file is read to its end.
-    fn reopen(&mut self) -> io::Result<bool> {
-        // There is no new file during a rotation, or after the log is removed.
-        let Ok(newest) = std::fs::metadata(&self.path) else { return Ok(false) };
-        if newest.ino() == self.file.get_ref().metadata()?.ino() || !self.file.fill_buf()?.is_empty() {
-            return Ok(false);
+    /// Continues with the next file, if there is one. Returns whether there may be more to read.
+    fn advance(&mut self) -> io::Result<bool> {
+        if self.newer.is_empty() {
+            self.newer = rotated_files::open_after(&self.path, Some(self.file.get_ref()))?;
         }
-        *self = Self { is_continued: self.is_continued, ..Self::open(&self.path)? };
+        // The current file may have grown before it was rotated.
+        if !self.file.fill_buf()?.is_empty() {
+            return Ok(true);
+        }
+        let Some(next) = self.newer.pop_front() else { return Ok(false) };
+        self.file = BufReader::new(next);
+        self.partial.clear();
         Ok(true)
     }
+}
+
+/// Finds up to `limit` of a file's last records that are not older than `since`. Returns the offset of the
+/// first one, or else of the end, and their number.
+fn find_last_matches(file: &File, limit: usize, since: Option<Timestamp>) -> io::Result<(u64, usize)> {
+    let (mut reader, mut line) = (BufReader::new(file), Vec::new());
+    let (mut offset, mut starts) = (0, VecDeque::new());
+    while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+        if is_since(&line, since) {
+            starts.push_back(offset);
+        }
+        if starts.len() > limit {
+            starts.pop_front();
+        }
+        offset += line.len() as u64;
+        line.clear();
+    }
+    Ok((starts.front().copied().unwrap_or(offset), starts.len()))
 }
 
 /// The end of a log as the container wrote it, limited in lines and bytes.
@@ -170,6 +200,9 @@ pub(crate) fn read_tail(path: &Path, window: u64, lines: usize, bytes: usize) ->
 
 fn read_tail_lines(path: &Path, window: u64, lines: usize) -> io::Result<Vec<u8>> {
     let mut log = LogReader::open(path)?;
+    if let Some(newest) = log.newer.pop_back() {
+        log.file = BufReader::new(newest);
+    }
     let length = log.file.get_ref().metadata()?.len();
     log.file.seek(SeekFrom::Start(length.saturating_sub(window)))?;
     let mut collected = VecDeque::new();
@@ -206,108 +239,4 @@ fn format_line(line: &[u8], timestamps: bool) -> Vec<u8> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    use std::io::Write;
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicBool, Ordering};
-
-    const LOG: &str = "2026-01-01T00:00:01.0Z stdout F one\n2026-01-01T00:00:02.0Z stderr P tw\n\
-                       2026-01-01T00:00:02.0Z stderr F o\n2026-01-01T00:00:03.0Z stdout F three\nhalf a li";
-
-    async fn read_all(options: LogOptions) -> String {
-        let dir = tempfile::tempdir().expect("a folder");
-        let path = dir.path().join("0.log");
-        std::fs::write(&path, LOG).expect("written");
-        let (sender, mut receiver) = mpsc::channel(16);
-        stream_log(path, options, sender, || Box::pin(async { true })).await;
-        let mut collected = Vec::new();
-        while let Some(part) = receiver.recv().await {
-            collected.extend(part);
-        }
-        String::from_utf8(collected).expect("text")
-    }
-
-    #[test]
-    fn log_tail_is_limited_in_lines_and_bytes() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let path = dir.path().join("0.log");
-        assert_eq!(read_tail(&path, 1000, 9, 99), "", "the log does not exist");
-        std::fs::write(&path, LOG).expect("written");
-        assert_eq!(read_tail(&path, 1000, 9, 99), "one\ntwo\nthree\n");
-        assert_eq!(read_tail(&path, 1000, 1, 99), "three\n");
-        assert_eq!(read_tail(&path, 1000, 9, 4), "ree\n");
-    }
-
-    #[tokio::test]
-    async fn log_options_select_the_text() {
-        assert_eq!(read_all(LogOptions::default()).await, "one\ntwo\nthree\n");
-        assert_eq!(read_all(LogOptions { tail: Some(1), ..LogOptions::default() }).await, "three\n");
-        assert_eq!(read_all(LogOptions { tail: Some(0), ..LogOptions::default() }).await, "");
-        assert_eq!(
-            read_all(LogOptions { tail: Some(9), ..LogOptions::default() }).await,
-            "one\ntwo\nthree\n"
-        );
-        let since = Some("2026-01-01T00:00:03Z".parse().expect("a time"));
-        assert_eq!(read_all(LogOptions { since, ..LogOptions::default() }).await, "three\n");
-        assert_eq!(read_all(LogOptions { limit_bytes: Some(5), ..LogOptions::default() }).await, "one\nt");
-        let stamped = read_all(LogOptions { timestamps: true, tail: Some(1), ..LogOptions::default() }).await;
-        assert_eq!(stamped, "2026-01-01T00:00:03.0Z three\n");
-        let stamped = read_all(LogOptions { timestamps: true, ..LogOptions::default() }).await;
-        let expected =
-            "2026-01-01T00:00:01.0Z one\n2026-01-01T00:00:02.0Z two\n2026-01-01T00:00:03.0Z three\n";
-        assert_eq!(stamped, expected, "a split line has one timestamp");
-        assert_eq!(read_all(LogOptions { follow: true, ..LogOptions::default() }).await, "one\ntwo\nthree\n");
-    }
-
-    /// Writes a record as the shim does. Returns the text for the user.
-    fn write(log: &mut File, text: &str) -> String {
-        writeln!(log, "2026-01-01T00:00:01.0Z stdout F {text}").expect("written");
-        format!("{text}\n")
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn followed_log_survives_rotation() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let path = dir.path().join("3.log");
-        let (sender, mut receiver) = mpsc::channel(1);
-        let has_ended = Arc::new(AtomicBool::new(false));
-        let mut log = File::create(&path).expect("created");
-        let ended_flag = has_ended.clone();
-        let followed = path.clone();
-        let options = LogOptions { follow: true, ..LogOptions::default() };
-        let task = tokio::spawn(stream_log(followed, options, sender, move || {
-            let ended_flag = ended_flag.clone();
-            Box::pin(async move { ended_flag.load(Ordering::SeqCst) })
-        }));
-        let mut found = Vec::new();
-        let mut until = async |expected: &str| {
-            while found.len() < expected.len() {
-                found.extend(receiver.recv().await.expect("more"));
-            }
-            assert_eq!(String::from_utf8_lossy(&found), expected);
-        };
-        let mut expected = String::new();
-        for number in 0..3 {
-            expected.push_str(&write(&mut log, &format!("read {number}")));
-            until(&expected).await;
-            // The reader has not seen this line when the log is rotated.
-            expected.push_str(&write(&mut log, &format!("late {number}")));
-            std::fs::rename(&path, dir.path().join("3.log.1")).expect("rotated");
-            log = File::create(&path).expect("created");
-            expected.push_str(&write(&mut log, &format!("new {number}")));
-            until(&expected).await;
-        }
-        has_ended.store(true, Ordering::SeqCst);
-        assert_eq!(receiver.recv().await, None);
-        task.await.expect("it ends");
-        assert_eq!(find_run_log(dir.path(), false), Some(path));
-    }
-
-    #[test]
-    fn rotated_files_are_not_runs() {
-        assert_eq!(parse_attempt(Path::new("/logs/12.log")), Some(12));
-        assert_eq!(parse_attempt(Path::new("/logs/12.log.1")), None);
-    }
-}
+mod tests;
