@@ -18,7 +18,6 @@ mod event_expiry;
 mod events;
 mod execute;
 mod hash_check;
-mod node_occupancy;
 mod object_index;
 mod queue_metrics;
 mod scheduler_metrics;

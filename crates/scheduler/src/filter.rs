@@ -12,7 +12,8 @@ mod unschedulable;
 
 use std::collections::BTreeSet;
 
-use crate::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo};
+use crate::volumes::VolumeFit;
+use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache, SchedulingOutcome};
 
 use inter_pod_affinity::InterPodAffinity;
 use topology_spread::TopologySpread;
@@ -29,33 +30,37 @@ const FILTERS: [NodeFilter; 6] = [
     resources::check,
 ];
 
-/// Returns for each node why it cannot run the pod. The list of a feasible node is empty.
-#[must_use]
+/// Returns the name of each node, and why it cannot run the pod. The list of a feasible node is empty.
+///
+/// # Errors
+/// The failure that keeps the pod from every node, such as a missing claim.
 pub fn filter_failures(
     pod: &PodInfo,
-    nodes: &[NodeInfo],
-    namespaces: &NamespaceLabels,
-) -> Vec<Vec<FilterFailure>> {
-    let filters = PodFilters::new(pod, nodes, namespaces);
-    nodes.iter().map(|node| filters.check(node)).collect()
+    cache: &SchedulingCache,
+) -> Result<Vec<(String, Vec<FilterFailure>)>, FilterFailure> {
+    let filters = PodFilters::new(pod, cache)?;
+    Ok(cache.nodes.iter().map(|node| (node.name.clone(), filters.check(node))).collect())
 }
 
 /// All filters for one pod, with what they have counted across nodes.
 pub(crate) struct PodFilters<'a> {
     pod: &'a PodInfo,
     allowed_names: Option<BTreeSet<&'a str>>,
+    volumes: VolumeFit<'a>,
     spread: TopologySpread<'a>,
     inter_pod_affinity: InterPodAffinity<'a>,
 }
 
 impl<'a> PodFilters<'a> {
-    pub(crate) fn new(pod: &'a PodInfo, nodes: &'a [NodeInfo], namespaces: &'a NamespaceLabels) -> Self {
-        Self {
+    /// Fails if something keeps the pod from every node.
+    pub(crate) fn new(pod: &'a PodInfo, cache: &'a SchedulingCache) -> Result<Self, FilterFailure> {
+        Ok(Self {
             pod,
             allowed_names: pod.affinity.names(),
-            spread: TopologySpread::count(pod, nodes),
-            inter_pod_affinity: InterPodAffinity::evaluate(pod, nodes, namespaces),
-        }
+            volumes: VolumeFit::new(pod, cache).map_err(FilterFailure::Volume)?,
+            spread: TopologySpread::count(pod, cache),
+            inter_pod_affinity: InterPodAffinity::evaluate(pod, cache),
+        })
     }
 
     pub(crate) fn check(&self, node: &NodeInfo) -> Vec<FilterFailure> {
@@ -65,13 +70,23 @@ impl<'a> PodFilters<'a> {
         }
         let mut results = FILTERS.iter().map(|filter| filter(self.pod, node));
         results.find(|reasons| !reasons.is_empty()).unwrap_or_else(|| {
-            let cross_node = self.spread.check(node).or_else(|| self.inter_pod_affinity.check(node));
-            cross_node.into_iter().collect()
+            let failure = self.volumes.check(node).err().map(FilterFailure::Volume);
+            let failure = failure.or_else(|| self.spread.check(node));
+            failure.or_else(|| self.inter_pod_affinity.check(node)).into_iter().collect()
         })
+    }
+
+    /// What to do once a feasible node is chosen.
+    pub(crate) fn outcome_on(&self, node: &NodeInfo) -> SchedulingOutcome {
+        if self.volumes.is_bound() {
+            return SchedulingOutcome::Bind { node: node.name.clone() };
+        }
+        SchedulingOutcome::Reserve { node: node.name.clone(), updates: self.volumes.updates(node) }
     }
 
     /// Counts as if another pod had left (-1) or joined (1) a node.
     pub(crate) fn recount(&mut self, other: &'a PodInfo, node: &'a NodeInfo, change: i64) {
+        self.volumes.recount(other, change);
         self.spread.recount(other, node, change);
         self.inter_pod_affinity.recount(other, node, change);
     }

@@ -6,6 +6,8 @@ use std::fmt;
 
 use xebec_api::taint::Taint;
 
+use crate::VolumeConflict;
+
 /// Why a filter rejects a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FilterFailure {
@@ -53,13 +55,23 @@ pub enum FilterFailure {
         /// The node's allocatable amount.
         allocatable: i128,
     },
+    /// The node cannot give the pod its volumes.
+    Volume(VolumeConflict),
 }
 
 impl FilterFailure {
+    /// Whether the failure is the pod's own, whatever the node.
+    pub(crate) fn rejects_every_node(&self) -> bool {
+        matches!(self, Self::Volume(VolumeConflict::Unusable(..)))
+    }
+
     /// Whether the failure could end if pods left the node.
     pub(crate) fn is_caused_by_pods(&self) -> bool {
         match self {
             Self::Insufficient { requested, allocatable, .. } => requested <= allocatable,
+            Self::Volume(conflict) => {
+                matches!(conflict, VolumeConflict::InUse(_) | VolumeConflict::TooManyVolumes(_))
+            }
             Self::PodAntiAffinity
             | Self::ExistingAntiAffinity
             | Self::TopologySpread
@@ -110,6 +122,7 @@ impl fmt::Display for FilterFailure {
             }
             Self::TooManyPods { .. } => f.write_str("Too many pods"),
             Self::Insufficient { resource, .. } => write!(f, "Insufficient {resource}"),
+            Self::Volume(conflict) => fmt::Display::fmt(conflict, f),
         }
     }
 }

@@ -1,29 +1,44 @@
-//! The scheduler: a pure function from nodes and pending pods to decisions. The driver in the
-//! master lists all pending pods, calls [`schedule`] once for all of them, and binds every
-//! scheduled pod in one Raft entry.
+//! The scheduler, without I/O. The driver in the master feeds changed objects to a [`SchedulingCache`] and a
+//! [`SchedulingQueue`], calls [`schedule`] for the pods that are ready, and writes the decisions.
 //!
 //! Filters (one file each under `filter/`) determine the feasible nodes. For every other node they
 //! return a [`FilterFailure`], which prints in Kubernetes' wording. Scores (under `score/`) rank
 //! the feasible nodes. [`filter_failures`] explains the result for one pod, node by node.
 //! A pod that fits nowhere may get a [`Nomination`]: a node on which pods of lower priority make room.
 
+mod cache;
+mod cluster_event;
 mod decision;
 mod disruption_budgets;
 mod filter;
 mod filter_failure;
+mod held_requests;
 mod namespace_labels;
+mod namespaced_name;
 mod node_info;
+mod node_sample;
+mod node_selector;
 mod pod_affinity_term;
 mod pod_info;
 mod preemption;
+mod queue;
 mod schedule;
 mod score;
 mod spread_constraint;
+mod volumes;
 
-pub use decision::{Nomination, PodReference, SchedulingDecision, SchedulingOutcome};
+pub use cache::SchedulingCache;
+pub use cluster_event::ClusterEvent;
+pub use decision::{Nomination, ObjectUpdate, PodReference, SchedulingDecision, SchedulingOutcome};
 pub use filter::filter_failures;
 pub use filter_failure::FilterFailure;
-pub use namespace_labels::NamespaceLabels;
-pub use node_info::NodeInfo;
+use namespace_labels::NamespaceLabels;
+pub use namespaced_name::NamespacedName;
+use node_info::NodeInfo;
 pub use pod_info::{PodInfo, is_pending};
+pub use queue::SchedulingQueue;
 pub use schedule::schedule;
+pub use volumes::{ClaimProblem, VolumeConflict};
+
+#[cfg(test)]
+mod tests;

@@ -7,18 +7,19 @@ use xebec_api::selector::LabelSelector;
 
 /// The labels of every namespace, by its name.
 #[derive(Clone, Debug, Default)]
-pub struct NamespaceLabels {
+pub(crate) struct NamespaceLabels {
     labels: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 impl NamespaceLabels {
-    /// Reads the labels of Namespace objects.
-    pub fn from_objects<'a>(namespaces: impl IntoIterator<Item = &'a Object>) -> Self {
-        let labels = |namespace: &Object| {
-            namespace.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
-        };
-        let all = namespaces.into_iter();
-        Self { labels: all.map(|namespace| (namespace.name().to_owned(), labels(namespace))).collect() }
+    /// Takes in a change. Returns whether any labels differ.
+    pub(crate) fn apply(&mut self, namespace: &Object, deleted: bool) -> bool {
+        if deleted {
+            return self.labels.remove(namespace.name()).is_some();
+        }
+        let labels: BTreeMap<String, String> =
+            namespace.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+        self.labels.insert(namespace.name().to_owned(), labels.clone()) != Some(labels)
     }
 
     /// Whether a selector matches the labels of this namespace. An empty selector matches any.

@@ -6,17 +6,20 @@ use std::sync::Arc;
 use serde_json::Value;
 use xebec_api::host_port::HostPort;
 use xebec_api::object::Object;
-use xebec_api::pod::{Resources, is_terminal};
+use xebec_api::pod::Resources;
 use xebec_api::taint::{Taint, taints};
 
 use crate::pod_info::PodInfo;
 
 /// A node and the resources that its pods use.
 #[derive(Clone, Debug, Default)]
-pub struct NodeInfo {
-    /// The node's name.
-    pub name: String,
+pub(crate) struct NodeInfo {
+    pub(crate) name: String,
     pub(crate) labels: BTreeMap<String, String>,
+    /// The label `topology.kubernetes.io/zone`.
+    pub(crate) zone: String,
+    /// Whether the agent can hold volumes of the `local-path` provisioner.
+    pub(crate) has_local_path: bool,
     pub(crate) taints: Vec<Taint>,
     pub(crate) unschedulable: bool,
     pub(crate) allocatable: Resources,
@@ -38,22 +41,13 @@ const DEFAULT_CPU_MILLIS: i128 = 100;
 const DEFAULT_MEMORY_BYTES: i128 = 200 * 1024 * 1024;
 
 impl NodeInfo {
-    /// Creates a node with the pods that are bound to it. Terminated pods are ignored.
-    #[must_use]
-    pub fn from_objects(node: &Object, pods: &[Object]) -> Self {
-        let mut info = Self::from_node(node);
-        for pod in pods.iter().filter(|pod| !is_terminal(pod)) {
-            info.add(&Arc::new(PodInfo::from_object(pod)));
-        }
-        info
-    }
-
     /// Creates a node without pods.
-    #[must_use]
-    pub fn from_node(node: &Object) -> Self {
+    pub(crate) fn from_node(node: &Object) -> Self {
         Self {
             name: node.name().to_owned(),
             labels: node.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            zone: node.text(&["metadata", "labels", "topology.kubernetes.io/zone"]).to_owned(),
+            has_local_path: node.annotation("xebec.io/local-path-root").is_some(),
             taints: taints(node),
             unschedulable: node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)),
             allocatable: Resources::from_quantities(node.get(&["status", "allocatable"])),
@@ -61,12 +55,18 @@ impl NodeInfo {
         }
     }
 
+    /// Whether another version of the node is the same, apart from its pods.
+    pub(crate) fn has_properties_of(&self, other: &Self) -> bool {
+        (&self.labels, &self.taints, &self.allocatable) == (&other.labels, &other.taints, &other.allocatable)
+            && (self.unschedulable, self.has_local_path) == (other.unschedulable, other.has_local_path)
+    }
+
     pub(crate) fn pod_count(&self) -> i128 {
         self.pods.len() as i128
     }
 
     /// Adds a pod to the node.
-    pub fn add(&mut self, pod: &Arc<PodInfo>) {
+    pub(crate) fn add(&mut self, pod: &Arc<PodInfo>) {
         self.requested.add(&pod.requests);
         let (cpu, memory) = estimate_requests(pod);
         self.estimated = (self.estimated.0 + cpu, self.estimated.1 + memory);
@@ -103,6 +103,8 @@ impl NodeInfo {
         let mut node = Self {
             name: self.name.clone(),
             labels: self.labels.clone(),
+            zone: self.zone.clone(),
+            has_local_path: self.has_local_path,
             taints: self.taints.clone(),
             unschedulable: self.unschedulable,
             allocatable: self.allocatable.clone(),

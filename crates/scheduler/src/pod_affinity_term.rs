@@ -5,15 +5,16 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
+use crate::cache::PodLookup;
 use crate::{NamespaceLabels, PodInfo};
 
 /// A parsed term, which is matched against many pods.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct PodAffinityTerm {
     /// The node label whose values define the domains.
     pub(crate) topology_key: String,
     /// `None` matches no pod.
-    selector: Option<LabelSelector>,
+    pub(crate) selector: Option<LabelSelector>,
     namespaces: Vec<String>,
     namespace_selector: Option<LabelSelector>,
 }
@@ -49,6 +50,11 @@ impl PodAffinityTerm {
             namespaces,
             namespace_selector: namespace_selector.map(LabelSelector::from_object),
         }
+    }
+
+    /// Finds the pods that the term may match.
+    pub(crate) fn lookup(&self) -> Option<PodLookup<'_>> {
+        self.selector.as_ref().map(PodLookup::selected_by)
     }
 
     /// Whether the term matches this pod.

@@ -5,16 +5,19 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use xebec_api::host_port::{HostPort, host_ports};
 use xebec_api::node_affinity::NodeAffinity;
-use xebec_api::object::Object;
-use xebec_api::pod::{Resources, is_terminal, node_name, requests};
+use xebec_api::object::{Object, list};
+use xebec_api::pod::{Resources, is_terminal, node_name};
 use xebec_api::selector::LabelSelector;
 use xebec_api::taint::{Toleration, tolerations};
 
+use crate::NamespacedName;
+use crate::held_requests::held_requests;
 use crate::pod_affinity_term::PodAffinityTerm;
 use crate::spread_constraint::SpreadConstraint;
+use crate::volumes::ClaimUse;
 
 /// A pod that is pending or bound to a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct PodInfo {
     /// The pod's namespace.
     pub namespace: String,
@@ -40,6 +43,9 @@ pub struct PodInfo {
     pub(crate) required_spread: Vec<SpreadConstraint>,
     /// Topology spread constraints with `ScheduleAnyway`.
     pub(crate) preferred_spread: Vec<SpreadConstraint>,
+    /// Whether the pod has preferred terms or constraints of any kind.
+    pub(crate) has_preferences: bool,
+    pub(crate) volume_claims: Vec<ClaimUse>,
     pub(crate) tolerations: Vec<Toleration>,
     pub(crate) requests: Resources,
     pub(crate) ports: Vec<HostPort>,
@@ -73,6 +79,8 @@ impl PodInfo {
             preferred_affinity: preferred_affinity(pod),
             required_spread: SpreadConstraint::from_pod(pod, "DoNotSchedule"),
             preferred_spread: SpreadConstraint::from_pod(pod, "ScheduleAnyway"),
+            has_preferences: has_preferences(pod),
+            volume_claims: ClaimUse::from_pod(pod),
             tolerations: tolerations(pod),
             requests: held_requests(pod),
             ports: host_ports(pod),
@@ -84,10 +92,15 @@ impl PodInfo {
         }
     }
 
-    /// A stand-in that holds the pod's room on its nominated node.
-    #[must_use]
-    pub fn into_placeholder(self) -> Self {
-        Self { is_placeholder: true, ..self }
+    pub(crate) fn key(&self) -> NamespacedName {
+        NamespacedName::new(&self.namespace, &self.name)
+    }
+
+    /// Whether another version of the pod is the same to other pods. Compares only fields that can change.
+    pub(crate) fn takes_same_room(&self, other: &Self) -> bool {
+        (&self.uid, &self.labels, &self.owner_uid) == (&other.uid, &other.labels, &other.owner_uid)
+            && (self.is_terminating, self.is_placeholder) == (other.is_terminating, other.is_placeholder)
+            && self.requests == other.requests
     }
 
     /// Whether a selector matches the pod's labels. `None` matches nothing.
@@ -97,11 +110,12 @@ impl PodInfo {
     }
 }
 
-/// A pod keeps its earlier requests while a resize has not taken effect.
-fn held_requests(pod: &Object) -> Resources {
-    let mut held = requests(pod);
-    held.raise_to(&Resources::from_quantities(pod.get(&["status", "resources", "requests"])));
-    held
+fn has_preferences(pod: &Object) -> bool {
+    let preferred = "preferredDuringSchedulingIgnoredDuringExecution";
+    let has_terms = |kind: &str| list(pod, &["spec", "affinity", kind, preferred]).next().is_some();
+    let mut constraints = list(pod, &["spec", "topologySpreadConstraints"]);
+    ["nodeAffinity", "podAffinity", "podAntiAffinity"].into_iter().any(has_terms)
+        || constraints.any(|constraint| constraint["whenUnsatisfiable"] == "ScheduleAnyway")
 }
 
 fn preferred_affinity(pod: &Object) -> Vec<(i128, PodAffinityTerm)> {

@@ -13,31 +13,32 @@ use self::system_rollout::{is_system_pod, spares_user_pods};
 use crate::disruption_budgets::DisruptionBudgets;
 use crate::filter::PodFilters;
 use crate::filter_failure::summarize;
-use crate::{FilterFailure, NamespaceLabels, NodeInfo, Nomination, PodInfo, PodReference};
+use crate::{ClusterEvent, FilterFailure, NodeInfo, Nomination, PodInfo, PodReference, SchedulingCache};
 
 /// The search ends with this many nodes on which no budget would be violated.
 const MAX_CANDIDATES: usize = 100;
 
-/// Nominates a node if that helps, and holds the pod's room on it. The text says how it went, in
+/// Nominates a node if that helps, and clears the room on it. The text says how it went, in
 /// Kubernetes' words.
 pub(crate) fn preempt(
     pod: &PodInfo,
-    nodes: &mut [NodeInfo],
-    namespaces: &NamespaceLabels,
+    cache: &mut SchedulingCache,
     budgets: &mut DisruptionBudgets<'_>,
 ) -> (Option<Nomination>, String) {
     if !pod.may_preempt {
         return (None, "not eligible due to preemptionPolicy=Never.".to_owned());
     }
-    let spares_users = spares_user_pods(pod, nodes);
-    let search =
-        VictimSearch { pod, spares_users, filters: PodFilters::new(pod, nodes, namespaces), budgets };
+    let (nodes, filters) = match PodFilters::new(pod, cache) {
+        Ok(filters) => (&cache.nodes, filters),
+        Err(failure) => return (None, format!("{failure}.")),
+    };
+    let search = VictimSearch { pod, spares_users: spares_user_pods(pod, nodes), filters, budgets };
     let (index, victims): (usize, Vec<PodReference>) = match search.pick_node(nodes) {
-        Ok((index, victims)) => (index, victims.pods.into_iter().map(reference).collect()),
+        Ok((index, victims)) => (index, victims.pods.into_iter().map(PodReference::from_pod).collect()),
         Err(reasons) => return (None, summarize(nodes.len(), reasons)),
     };
-    hold_room(pod, &mut nodes[index], &victims, budgets);
     let node = nodes[index].name.clone();
+    clear_room(pod, cache, index, &victims, budgets);
     let result = match victims.len() {
         0 => "not eligible due to a terminating pod on the nominated node.".to_owned(),
         count => format!("found a potential placement for pod on node {node}, preempting {count} victims"),
@@ -45,23 +46,26 @@ pub(crate) fn preempt(
     (Some(Nomination { node, victims }), result)
 }
 
-/// Shows a preemption to the later pods of the pass.
-fn hold_room(
+/// Shows a preemption to later pods. The victims count as terminating, and pods of lower priority that only
+/// hold room on the node are scheduled again.
+fn clear_room(
     pod: &PodInfo,
-    node: &mut NodeInfo,
+    cache: &mut SchedulingCache,
+    index: usize,
     victims: &[PodReference],
     budgets: &mut DisruptionBudgets<'_>,
 ) {
     let uids: BTreeSet<&String> = victims.iter().map(|victim| &victim.uid).collect();
-    for victim in node.pods.iter_mut().filter(|other| uids.contains(&other.uid)) {
-        budgets.charge(victim);
-        Arc::make_mut(victim).is_terminating = true;
+    let (node, others) = (cache.nodes[index].name.clone(), cache.nodes[index].pods.clone());
+    for other in others {
+        if uids.contains(&other.uid) {
+            budgets.charge(&other);
+            cache.replace(&node, Arc::new(PodInfo { is_terminating: true, ..PodInfo::clone(&other) }));
+        } else if other.is_placeholder && other.priority < pod.priority {
+            cache.release(&other.key());
+            cache.report(ClusterEvent::Node(node.clone()));
+        }
     }
-    node.add(&Arc::new(pod.clone().into_placeholder()));
-}
-
-fn reference(pod: &PodInfo) -> PodReference {
-    PodReference { namespace: pod.namespace.clone(), name: pod.name.clone(), uid: pod.uid.clone() }
 }
 
 /// Whether `pod` can get the room of `other`. A replacement waits for the pod that it replaces, so that

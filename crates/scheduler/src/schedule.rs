@@ -1,65 +1,122 @@
-//! One scheduling pass over all pending pods.
+//! One scheduling pass over some pending pods.
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 
 use xebec_api::object::Object;
 
-use crate::decision::{SchedulingDecision, SchedulingOutcome};
+use crate::cluster_event::{awaited_events, helpful_events};
 use crate::disruption_budgets::DisruptionBudgets;
-use crate::filter::filter_failures;
+use crate::filter::PodFilters;
 use crate::filter_failure::summarize;
+use crate::node_sample::sample_nodes;
 use crate::preemption::preempt;
+use crate::queue::queue_position;
 use crate::score::pick_node;
-use crate::{NamespaceLabels, NodeInfo, PodInfo};
+use crate::{
+    ClusterEvent, FilterFailure, PodInfo, PodReference, SchedulingCache, SchedulingDecision,
+    SchedulingOutcome,
+};
 
-/// Schedules pods by descending priority, then by age. Each scheduled pod uses resources of its
-/// node, which later pods cannot use. So does a nominated pod, which goes first among its equals.
+/// Schedules pods by descending priority, then by age. A nominated pod goes first among its equals.
+///
+/// The cache assumes each decision at once. A pod that gets a node or a nomination holds its room there until
+/// it is bound, deleted or scheduled again. If a write fails, the caller applies the stored version of each
+/// updated object and each victim.
 ///
 /// `list_budgets` returns the PodDisruptionBudgets of a namespace. Only a preemption calls it.
 #[must_use]
 pub fn schedule(
-    nodes: &[NodeInfo],
+    cache: &mut SchedulingCache,
     pods: &[Arc<PodInfo>],
-    namespaces: &NamespaceLabels,
     list_budgets: &dyn Fn(&str) -> Vec<Object>,
 ) -> Vec<SchedulingDecision> {
-    let mut nodes = nodes.to_vec();
     let mut budgets = DisruptionBudgets::new(list_budgets);
     let mut queue: Vec<&Arc<PodInfo>> = pods.iter().collect();
-    queue.sort_by_key(|pod| {
-        (Reverse(pod.priority), pod.nominated_node.is_empty(), &pod.created, &pod.namespace, &pod.name)
-    });
-    queue
-        .into_iter()
-        .map(|pod| SchedulingDecision {
-            namespace: pod.namespace.clone(),
-            name: pod.name.clone(),
-            uid: pod.uid.clone(),
-            outcome: schedule_pod(pod, &mut nodes, namespaces, &mut budgets),
-        })
-        .collect()
+    queue.sort_by_cached_key(|pod| queue_position(pod));
+    queue.into_iter().map(|pod| schedule_pod(pod, cache, &mut budgets)).collect()
 }
 
 fn schedule_pod(
     pod: &Arc<PodInfo>,
-    nodes: &mut [NodeInfo],
-    namespaces: &NamespaceLabels,
+    cache: &mut SchedulingCache,
     budgets: &mut DisruptionBudgets<'_>,
-) -> SchedulingOutcome {
-    let failures = filter_failures(pod, nodes, namespaces);
-    let feasible: Vec<usize> = (0..nodes.len()).filter(|index| failures[*index].is_empty()).collect();
-    let nominated = feasible.iter().copied().find(|index| nodes[*index].name == pod.nominated_node);
-    if let Some(index) = nominated.or_else(|| pick_node(pod, nodes, &feasible, namespaces)) {
-        nodes[index].add(pod);
-        return SchedulingOutcome::Bind { node: nodes[index].name.clone() };
+) -> SchedulingDecision {
+    let earlier_node = cache.unplace(&pod.key());
+    let (outcome, helpful) = match find_node(pod, cache) {
+        Ok(outcome) => (outcome, Vec::new()),
+        Err(failures) => make_room(pod, cache, &failures, budgets),
+    };
+    if earlier_node.is_some_and(|earlier| outcome.node() != Some(&earlier)) {
+        cache.report(ClusterEvent::PodLeft);
     }
-    let message = summarize(nodes.len(), failures.iter().flatten());
-    if !nodes.iter().any(|node| node.has_pods_below(pod.priority)) {
-        return SchedulingOutcome::Unschedulable { message, nomination: None };
+    assume(pod, &outcome, cache);
+    SchedulingDecision {
+        pod: PodReference::from_pod(pod),
+        awaited: awaited_events(pod, &outcome, helpful),
+        outcome,
     }
-    let (nomination, result) = preempt(pod, nodes, namespaces, budgets);
-    SchedulingOutcome::Unschedulable { message: format!("{message} preemption: {result}"), nomination }
+}
+
+/// The outcome on the best feasible node, or the failures of all nodes.
+fn find_node(pod: &PodInfo, cache: &mut SchedulingCache) -> Result<SchedulingOutcome, Vec<FilterFailure>> {
+    let filters = PodFilters::new(pod, cache).map_err(|failure| vec![failure])?;
+    let nominated = cache.node_index(&pod.nominated_node).map(|index| &cache.nodes[index]);
+    if let Some(node) = nominated.filter(|node| filters.check(node).is_empty()) {
+        return Ok(filters.outcome_on(node));
+    }
+    let sample = sample_nodes(pod, cache, &filters);
+    let Some(index) = pick_node(pod, cache, &sample.feasible) else {
+        return Err(cache.nodes.iter().flat_map(|node| filters.check(node)).collect());
+    };
+    let outcome = filters.outcome_on(&cache.nodes[index]);
+    cache.next_node = sample.next_node;
+    Ok(outcome)
+}
+
+/// The outcome for a pod that fits nowhere, and the events that can help it.
+fn make_room(
+    pod: &PodInfo,
+    cache: &mut SchedulingCache,
+    failures: &[FilterFailure],
+    budgets: &mut DisruptionBudgets<'_>,
+) -> (SchedulingOutcome, Vec<ClusterEvent>) {
+    let (message, awaited) = (summarize_failures(cache, failures), helpful_events(pod, failures.iter()));
+    let may_help = cache.nodes.iter().any(|node| node.has_pods_below(pod.priority));
+    if !may_help || failures.iter().any(FilterFailure::rejects_every_node) {
+        return (SchedulingOutcome::Unschedulable { message, nomination: None }, awaited);
+    }
+    let (nomination, result) = preempt(pod, cache, budgets);
+    // The room may have been held only by pods that are not bound.
+    if nomination.as_ref().is_some_and(|nomination| nomination.victims.is_empty())
+        && let Ok(outcome) = find_node(pod, cache)
+    {
+        return (outcome, Vec::new());
+    }
+    let message = format!("{message} preemption: {result}");
+    (SchedulingOutcome::Unschedulable { message, nomination }, awaited)
+}
+
+fn summarize_failures(cache: &SchedulingCache, failures: &[FilterFailure]) -> String {
+    match failures {
+        [failure] if failure.rejects_every_node() => {
+            format!("0/{} nodes are available: {failure}.", cache.nodes.len())
+        }
+        _ => summarize(cache.nodes.len(), failures),
+    }
+}
+
+/// Shows an outcome to later pods.
+fn assume(pod: &Arc<PodInfo>, outcome: &SchedulingOutcome, cache: &mut SchedulingCache) {
+    if let SchedulingOutcome::Bind { node } = outcome {
+        cache.report_placed(pod);
+        return cache.place(node, pod.clone());
+    }
+    if let Some(node) = outcome.node() {
+        cache.place(node, Arc::new(PodInfo { is_placeholder: true, ..PodInfo::clone(pod) }));
+    }
+    for update in outcome.updates() {
+        cache.apply(update.resource, &update.object, false);
+    }
 }
 
 #[cfg(test)]

@@ -8,32 +8,30 @@ mod node_affinity;
 mod owner_spread;
 mod prefer_no_schedule;
 mod topology_spread;
+mod zone_spread;
 
 use std::cmp::Reverse;
 
-use crate::{NamespaceLabels, NodeInfo, PodInfo};
+use crate::{PodInfo, SchedulingCache};
 
 /// The weight of spreading a controller's pods relative to balancing allocation, as in Kubernetes'
 /// default profile.
 const SPREAD_WEIGHT: i128 = 2;
 
-/// Returns the index of the best node among `candidates`, which are indices into `nodes`.
-pub(crate) fn pick_node(
-    pod: &PodInfo,
-    nodes: &[NodeInfo],
-    candidates: &[usize],
-    namespaces: &NamespaceLabels,
-) -> Option<usize> {
+/// Returns the index of the best node among `candidates`, which are indices into the nodes.
+pub(crate) fn pick_node(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize]) -> Option<usize> {
+    let nodes = &cache.nodes;
     if let [only] = candidates {
         return Some(*only);
     }
     let highest = candidates.iter().map(|index| owner_spread::count(pod, &nodes[*index])).max()?;
     // The weights of Kubernetes' default profile.
-    let preferences: [(i128, Vec<i128>); 4] = [
+    let preferences: [(i128, Vec<i128>); 5] = [
         (3, prefer_no_schedule::scores(pod, nodes, candidates)),
         (2, node_affinity::scores(pod, nodes, candidates)),
-        (2, inter_pod_affinity::scores(pod, nodes, candidates, namespaces)),
-        (2, topology_spread::scores(pod, nodes, candidates)),
+        (2, inter_pod_affinity::scores(pod, cache, candidates)),
+        (2, topology_spread::scores(pod, cache, candidates)),
+        (SPREAD_WEIGHT, zone_spread::scores(pod, cache, candidates)),
     ];
     let best = (0..candidates.len()).max_by_key(|position| {
         let node = &nodes[candidates[*position]];

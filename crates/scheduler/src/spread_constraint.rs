@@ -5,12 +5,13 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
+use crate::cache::PodLookup;
 use crate::filter::is_tolerated;
 use crate::pod_affinity_term::{narrowed_selector, string_field};
-use crate::{NodeInfo, PodInfo};
+use crate::{NodeInfo, PodInfo, SchedulingCache};
 
 /// A parsed constraint.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct SpreadConstraint {
     /// The node label whose values define the domains.
     pub(crate) topology_key: String,
@@ -59,9 +60,13 @@ impl SpreadConstraint {
         !other.is_terminating && other.namespace == pod.namespace && other.is_selected(self.selector.as_ref())
     }
 
-    /// The number of pods on a node that count.
-    pub(crate) fn count_matching_pods(&self, pod: &PodInfo, node: &NodeInfo) -> i64 {
-        let count = node.pods.iter().filter(|other| self.counts(pod, other)).count();
-        i64::try_from(count).unwrap_or(i64::MAX)
+    /// The node of each pod that counts.
+    pub(crate) fn nodes_of_matching_pods<'a>(
+        &self,
+        pod: &PodInfo,
+        cache: &'a SchedulingCache,
+    ) -> Vec<&'a NodeInfo> {
+        let candidates = cache.find_pods(self.selector.as_ref().map(PodLookup::selected_by));
+        candidates.into_iter().filter(|(other, _)| self.counts(pod, other)).map(|(_, node)| node).collect()
     }
 }

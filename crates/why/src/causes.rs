@@ -14,3 +14,4 @@ pub(crate) mod restart;
 pub(crate) mod service_dependency;
 pub(crate) mod terminating;
 pub(crate) mod unschedulable;
+pub(crate) mod volume_conflict;

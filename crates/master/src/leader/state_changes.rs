@@ -1,5 +1,6 @@
 //! Lists the objects that changed between two applied states, for the leader's loops.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xebec_api::object::Object;
@@ -38,6 +39,37 @@ pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
     }
     events.sort_by_key(|event| event.revision);
     StateChanges::Changes(events.into_iter().filter_map(object_change).collect())
+}
+
+/// The newest version of each object of a resource that differs between two states. An object that was
+/// deleted and created again appears only as the new one.
+pub(crate) fn latest_changes(earlier: &State, state: &State, resource: &str) -> Vec<ObjectChange> {
+    if state.changed_at(resource) <= earlier.revision() {
+        return Vec::new();
+    }
+    let events = state.events(resource, earlier.revision()).ok().filter(|_| earlier.revision() > 0);
+    let Some(events) = events else { return compare_states(earlier, state, resource) };
+    let latest: BTreeMap<_, _> = events.map(|event| (&event.key, event)).collect();
+    latest.into_values().cloned().filter_map(object_change).collect()
+}
+
+/// Finds the changes of a resource when its events are gone. Decodes only the objects that differ.
+fn compare_states(earlier: &State, state: &State, resource: &str) -> Vec<ObjectChange> {
+    let change = |entry: &ObjectEntry, deleted| {
+        Some(ObjectChange { resource: resource.into(), deleted, object: object_from_entry(entry)? })
+    };
+    let (mut before, mut changes) = (earlier.list(resource, None).peekable(), Vec::new());
+    for (namespace, name, entry) in state.list(resource, None) {
+        while let Some((.., gone)) = before.next_if(|old| (old.0, old.1) < (namespace, name)) {
+            changes.extend(change(gone, true));
+        }
+        let old = before.next_if(|old| (old.0, old.1) == (namespace, name));
+        if old.is_none_or(|(.., old)| old.revision != entry.revision) {
+            changes.extend(change(entry, false));
+        }
+    }
+    changes.extend(before.filter_map(|(.., gone)| change(gone, true)));
+    changes
 }
 
 fn object_change(event: Event) -> Option<ObjectChange> {

@@ -3,6 +3,7 @@
 
 mod preemption;
 mod slow_webhooks;
+mod volume_scheduling;
 
 use std::sync::Arc;
 use std::time::Duration;

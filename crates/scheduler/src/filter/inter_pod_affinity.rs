@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::cache::PodLookup;
 use crate::pod_affinity_term::PodAffinityTerm;
-use crate::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo};
+use crate::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo, SchedulingCache};
 
 /// A topology key and a node's value for it.
 type Domain<'a> = (&'a str, &'a str);
@@ -26,18 +27,16 @@ pub(super) struct InterPodAffinity<'a> {
 }
 
 impl<'a> InterPodAffinity<'a> {
-    pub(super) fn evaluate(pod: &'a PodInfo, nodes: &'a [NodeInfo], namespaces: &'a NamespaceLabels) -> Self {
+    pub(super) fn evaluate(pod: &'a PodInfo, cache: &'a SchedulingCache) -> Self {
+        let namespaces = &cache.namespaces;
         let (affinity, anti_affinity, existing_anti_affinity) = Default::default();
         let matches_itself = matches_affinity(pod, pod, namespaces);
         let mut result =
             Self { pod, namespaces, affinity, matches_itself, anti_affinity, existing_anti_affinity };
-        let has_terms = !(pod.required_affinity.is_empty() && pod.required_anti_affinity.is_empty());
-        for node in nodes {
-            for other in
-                node.pods.iter().filter(|other| has_terms || !other.required_anti_affinity.is_empty())
-            {
-                result.recount(other, node, 1);
-            }
+        let terms = pod.required_affinity.iter().chain(&pod.required_anti_affinity);
+        let lookups = terms.filter_map(PodAffinityTerm::lookup).chain(PodLookup::selecting(pod));
+        for (other, node) in cache.find_pods(lookups) {
+            result.recount(other, node, 1);
         }
         result
     }
@@ -71,7 +70,8 @@ impl<'a> InterPodAffinity<'a> {
         };
         let is_in = |domains: &DomainCounts<'_>| {
             let mut labels = node.labels.iter();
-            labels.any(|(key, value)| domains.contains_key(&(key.as_str(), value.as_str())))
+            !domains.is_empty()
+                && labels.any(|(key, value)| domains.contains_key(&(key.as_str(), value.as_str())))
         };
         if !self.pod.required_affinity.iter().all(satisfied) {
             Some(FilterFailure::PodAffinity)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::spread_constraint::SpreadConstraint;
-use crate::{FilterFailure, NodeInfo, PodInfo};
+use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache};
 
 /// The number of matching pods per domain, for each constraint of the pod.
 pub(super) struct TopologySpread<'a> {
@@ -15,8 +15,8 @@ pub(super) struct TopologySpread<'a> {
 type DomainCounts<'a> = BTreeMap<&'a str, i64>;
 
 impl<'a> TopologySpread<'a> {
-    pub(super) fn count(pod: &'a PodInfo, nodes: &'a [NodeInfo]) -> Self {
-        let count = |constraint: &'a SpreadConstraint| (constraint, count_per_domain(constraint, pod, nodes));
+    pub(super) fn count(pod: &'a PodInfo, cache: &'a SchedulingCache) -> Self {
+        let count = |constraint: &'a SpreadConstraint| (constraint, count_per_domain(constraint, pod, cache));
         Self { constraints: pod.required_spread.iter().map(count).collect(), pod }
     }
 
@@ -47,13 +47,13 @@ impl<'a> TopologySpread<'a> {
 fn count_per_domain<'a>(
     constraint: &SpreadConstraint,
     pod: &PodInfo,
-    nodes: &'a [NodeInfo],
+    cache: &'a SchedulingCache,
 ) -> DomainCounts<'a> {
+    let domain_of = |node: &'a NodeInfo| counted_domain(constraint, pod, node);
     let mut domains = DomainCounts::new();
-    for node in nodes {
-        if let Some(domain) = counted_domain(constraint, pod, node) {
-            *domains.entry(domain).or_default() += constraint.count_matching_pods(pod, node);
-        }
+    domains.extend(cache.nodes.iter().filter_map(domain_of).map(|domain| (domain, 0)));
+    for domain in constraint.nodes_of_matching_pods(pod, cache).into_iter().filter_map(domain_of) {
+        *domains.entry(domain).or_default() += 1;
     }
     domains
 }

@@ -6,7 +6,7 @@ use super::fail_unless;
 use crate::{FilterFailure, NodeInfo, PodInfo};
 
 pub(super) fn check(pod: &PodInfo, node: &NodeInfo) -> Vec<FilterFailure> {
-    let cordon = Taint::new("node.kubernetes.io/unschedulable", "NoSchedule");
-    let tolerated = || pod.tolerations.iter().any(|toleration| toleration.tolerates(&cordon));
+    let cordon = || Taint::new("node.kubernetes.io/unschedulable", "NoSchedule");
+    let tolerated = || pod.tolerations.iter().any(|toleration| toleration.tolerates(&cordon()));
     fail_unless(!node.unschedulable || tolerated(), FilterFailure::Unschedulable)
 }

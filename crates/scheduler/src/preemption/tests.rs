@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::*;
+use crate::tests::cache_with;
 use crate::{SchedulingDecision, SchedulingOutcome, schedule};
 
 /// A pod whose label `app` is the first letter of its name.
@@ -41,17 +42,18 @@ fn decide(nodes: &[&[Object]], pending: &[Object]) -> Vec<SchedulingDecision> {
         let name = format!("n{index}");
         let node = json!({"metadata": {"name": name, "labels": {"host": name, "zone": "z"}},
             "status": {"allocatable": {"cpu": "10", "pods": "110"}}});
-        NodeInfo::from_objects(&Object::from_typed(&node), pods)
+        (Object::from_typed(&node), pods.to_vec())
     };
     let nodes: Vec<_> = nodes.iter().enumerate().map(node).collect();
     let pending: Vec<_> = pending.iter().map(PodInfo::from_object).map(Arc::new).collect();
     let budget =
         json!({"spec": {"selector": {"matchLabels": {"app": "g"}}}, "status": {"disruptionsAllowed": 1}});
-    schedule(&nodes, &pending, &NamespaceLabels::default(), &|_| vec![Object::from_typed(&budget)])
+    schedule(&mut cache_with(&nodes), &pending, &|_| vec![Object::from_typed(&budget)])
 }
 
 fn plan(nodes: &[&[Object]], pending: &[Object]) -> String {
-    let describe = |SchedulingDecision { name, outcome, .. }| match outcome {
+    let describe = |SchedulingDecision { pod: PodReference { name, .. }, outcome, .. }| match outcome {
+        SchedulingOutcome::Reserve { .. } => unreachable!("no pod has a claim"),
         SchedulingOutcome::Bind { node } => format!("{name} on {node}"),
         SchedulingOutcome::Unschedulable { nomination: None, .. } => format!("{name} waits"),
         SchedulingOutcome::Unschedulable { nomination: Some(Nomination { node, victims }), .. } => {
@@ -165,7 +167,7 @@ fn messages_say_how_the_preemption_went() {
     let decisions = decide(&[&[pod("a", 1, 5), pod("b", 5, 5)], &[pod("c", 5, 10)]], &pending);
     let messages = decisions.into_iter().map(|decision| match decision.outcome {
         SchedulingOutcome::Unschedulable { message, .. } => message + "\n",
-        SchedulingOutcome::Bind { node } => panic!("{node} is full"),
+        other => panic!("the nodes are full: {other:?}"),
     });
     expect![[r#"
         0/2 nodes are available: 2 Insufficient cpu. preemption: not eligible due to preemptionPolicy=Never.
@@ -183,7 +185,7 @@ proptest! {
         let pods: Vec<_> = sizes.iter().enumerate().map(|(i, size)| pod(&i.to_string(), size.0, size.1)).collect();
         let demand = |lowest| cpu + sizes.iter().filter(|size| size.0 >= lowest).map(|size| size.1).sum::<u32>();
         match decide(&[&pods], &[pod("p", 3, cpu)]).remove(0).outcome {
-            SchedulingOutcome::Bind { .. } => prop_assert!(demand(0) <= 10),
+            SchedulingOutcome::Bind { .. } | SchedulingOutcome::Reserve { .. } => prop_assert!(demand(0) <= 10),
             SchedulingOutcome::Unschedulable { nomination: None, .. } => prop_assert!(demand(3) > 10),
             SchedulingOutcome::Unschedulable { nomination: Some(Nomination { victims, .. }), .. } => {
                 let mut victims = victims.iter().map(|victim| sizes[victim.name.parse::<usize>().expect("an index")]);

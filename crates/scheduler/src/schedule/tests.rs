@@ -5,18 +5,19 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::tests::{TestNode, cache_with, describe};
 
 fn object(value: Value) -> Object {
     Object::from_json(value.to_string().as_bytes()).expect("the value is a map")
 }
 
-fn node(name: &str, cpu: &str, extra: Value) -> NodeInfo {
+fn node(name: &str, cpu: &str, extra: Value) -> TestNode {
     let mut node = object(json!({
         "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
         "status": {"allocatable": {"cpu": cpu, "memory": "4Gi", "pods": "5"}},
     }));
     node.set(&["spec"], extra);
-    NodeInfo::from_objects(&node, &[])
+    (node, Vec::new())
 }
 
 fn pod(name: &str, cpu: &str, extra: Value) -> PodInfo {
@@ -32,22 +33,16 @@ fn pod(name: &str, cpu: &str, extra: Value) -> PodInfo {
     PodInfo::from_object(&pod)
 }
 
-fn decide(nodes: &[NodeInfo], pods: &[PodInfo]) -> Vec<SchedulingDecision> {
+fn decide(nodes: &[TestNode], pods: &[PodInfo]) -> Vec<SchedulingDecision> {
     let namespace = object(json!({"metadata": {"name": "other", "labels": {"team": "b"}}}));
     let pods: Vec<Arc<PodInfo>> = pods.iter().cloned().map(Arc::new).collect();
-    schedule(nodes, &pods, &NamespaceLabels::from_objects([&namespace]), &|_| {
-        unreachable!("no pod has a lower priority")
-    })
+    let mut cache = cache_with(nodes);
+    cache.apply("namespaces", &namespace, false);
+    schedule(&mut cache, &pods, &|_| unreachable!("no pod has a lower priority"))
 }
 
-fn check(nodes: &[NodeInfo], pods: &[PodInfo], expect: &Expect) {
-    let lines: Vec<String> = decide(nodes, pods)
-        .into_iter()
-        .map(|decision| match decision.outcome {
-            SchedulingOutcome::Bind { node } => format!("{} -> {node}\n", decision.name),
-            SchedulingOutcome::Unschedulable { message, .. } => format!("{}: {message}\n", decision.name),
-        })
-        .collect();
+fn check(nodes: &[TestNode], pods: &[PodInfo], expect: &Expect) {
+    let lines: Vec<String> = decide(nodes, pods).iter().map(describe).collect();
     expect.assert_eq(&lines.concat());
 }
 
@@ -166,7 +161,7 @@ fn missing_nodes_are_reported() {
 }
 
 /// Two nodes in zone `a`, one in zone `b` and one without a zone. The pod runs on the first.
-fn zoned_nodes(running_pod: Value) -> Vec<NodeInfo> {
+fn zoned_nodes(running_pod: Value) -> Vec<TestNode> {
     let zoned = |(name, zone): (&str, &str)| {
         let mut node = object(json!({
             "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, "zone": zone}},
@@ -179,7 +174,7 @@ fn zoned_nodes(running_pod: Value) -> Vec<NodeInfo> {
     };
     let nodes = [("a1", "a"), ("a2", "a"), ("b1", "b"), ("n1", "")].map(zoned);
     let mut pods = vec![object(running_pod)];
-    nodes.iter().map(|node| NodeInfo::from_objects(node, &std::mem::take(&mut pods))).collect()
+    nodes.into_iter().map(|node| (node, std::mem::take(&mut pods))).collect()
 }
 
 fn labeled(name: &str, labels: Value, spec: Value) -> PodInfo {
@@ -313,11 +308,8 @@ fn required_topology_spread_is_satisfied() {
 }
 
 /// Schedules each pod individually, without the effects of the others.
-fn schedule_individually(nodes: &[NodeInfo], pods: &[PodInfo]) -> String {
-    let place = |pod: &PodInfo| match decide(nodes, std::slice::from_ref(pod)).remove(0).outcome {
-        SchedulingOutcome::Bind { node } => format!("{} -> {node}\n", pod.name),
-        SchedulingOutcome::Unschedulable { message, .. } => format!("{}: {message}\n", pod.name),
-    };
+fn schedule_individually(nodes: &[TestNode], pods: &[PodInfo]) -> String {
+    let place = |pod: &PodInfo| describe(&decide(nodes, std::slice::from_ref(pod))[0]);
     pods.iter().map(place).collect()
 }
 
@@ -381,7 +373,7 @@ proptest! {
     #[test]
     fn nodes_are_never_overcommitted(cpus in prop::collection::vec(100_i128..4000, 1..6),
                                      requests in prop::collection::vec(1_i128..1500, 0..40)) {
-        let nodes: Vec<NodeInfo> = cpus.iter().enumerate()
+        let nodes: Vec<TestNode> = cpus.iter().enumerate()
             .map(|(i, cpu)| node(&format!("n{i}"), &format!("{cpu}m"), json!({}))).collect();
         let pods: Vec<PodInfo> = requests.iter().enumerate()
             .map(|(i, request)| pod(&format!("p{i:02}"), &format!("{request}m"), json!({}))).collect();
@@ -390,8 +382,8 @@ proptest! {
         prop_assert_eq!(&decisions, &decide(&nodes, &pods));
         for (node, cpu) in nodes.iter().zip(&cpus) {
             let bound: Vec<i128> = decisions.iter()
-                .filter(|d| d.outcome == SchedulingOutcome::Bind { node: node.name.clone() })
-                .map(|d| requests[d.uid[1..].parse::<usize>().expect("the uid ends in a number")]).collect();
+                .filter(|d| d.outcome == SchedulingOutcome::Bind { node: node.0.name().to_owned() })
+                .map(|d| requests[d.pod.uid[1..].parse::<usize>().expect("the uid ends in a number")]).collect();
             prop_assert!(bound.iter().sum::<i128>() <= *cpu && bound.len() <= 5);
         }
     }

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::{NodeInfo, PodInfo};
+use crate::{NodeInfo, PodInfo, SchedulingCache};
 
-pub(super) fn scores(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) -> Vec<i128> {
+pub(super) fn scores(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize]) -> Vec<i128> {
     if pod.preferred_spread.is_empty() {
         return vec![0; candidates.len()];
     }
-    let loads: Vec<Option<i128>> = loads(pod, nodes, candidates);
+    let loads: Vec<Option<i128>> = loads(pod, cache, candidates);
     let highest = loads.iter().flatten().copied().max().unwrap_or_default();
     let lowest = loads.iter().flatten().copied().min().unwrap_or_default();
     let score = |load: i128| if highest == 0 { 100 } else { 100 * (highest + lowest - load) / highest };
@@ -18,7 +18,8 @@ pub(super) fn scores(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) ->
 
 /// The weighted number of matching pods in each candidate's domains, in thousandths. `None` if the
 /// node lacks a topology label.
-fn loads(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) -> Vec<Option<i128>> {
+fn loads(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize]) -> Vec<Option<i128>> {
+    let nodes = &cache.nodes;
     let has_topology_labels = |node: &NodeInfo| {
         pod.preferred_spread.iter().all(|constraint| node.labels.contains_key(&constraint.topology_key))
     };
@@ -30,11 +31,10 @@ fn loads(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) -> Vec<Option<
         for (index, _) in candidates.iter().zip(&loads).filter(|(_, load)| load.is_some()) {
             domains.entry(nodes[*index].labels[key].as_str()).or_default();
         }
-        for node in
-            nodes.iter().filter(|node| has_topology_labels(node) && constraint.includes_node(pod, node))
-        {
+        let matching = constraint.nodes_of_matching_pods(pod, cache).into_iter();
+        for node in matching.filter(|node| has_topology_labels(node) && constraint.includes_node(pod, node)) {
             if let Some(matching_pods) = domains.get_mut(node.labels[key].as_str()) {
-                *matching_pods += constraint.count_matching_pods(pod, node);
+                *matching_pods += 1;
             }
         }
         let weight = domain_weight(domains.len());

@@ -5,9 +5,9 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::{Resources, is_ready, requests};
 use xebec_api::taint::Taint;
-use xebec_scheduler::{FilterFailure, NamespaceLabels, NodeInfo, PodInfo, filter_failures, is_pending};
+use xebec_scheduler::{FilterFailure, PodInfo, SchedulingCache, filter_failures, is_pending};
 
-use super::{node_selection, preemption, quantity_mistake};
+use super::{node_selection, preemption, quantity_mistake, volume_conflict};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
@@ -16,6 +16,19 @@ use crate::wording::{
     amount, bare_amount, count, inline_message, kind_and_name, list, since, singular_or_plural, uncapitalized,
 };
 
+/// The kinds that the scheduler's filters read, with their storage names.
+const SCHEDULER_KINDS: [(&str, &str); 9] = [
+    ("Namespace", "namespaces"),
+    ("Node", "nodes"),
+    ("Pod", "pods"),
+    ("PersistentVolumeClaim", "persistentvolumeclaims"),
+    ("PersistentVolume", "persistentvolumes"),
+    ("StorageClass", "storage.k8s.io/storageclasses"),
+    ("CSIDriver", "storage.k8s.io/csidrivers"),
+    ("CSINode", "storage.k8s.io/csinodes"),
+    ("CSIStorageCapacity", "storage.k8s.io/csistoragecapacities"),
+];
+
 /// Explains why the pod has no node.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     let age = since(pod.text(&["metadata", "creationTimestamp"]), facts.now);
@@ -23,13 +36,21 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     if !is_pending(pod) {
         return explain_gates_or_scheduler(pod, &opening);
     }
-    if let Some(nominated) = preemption::explain_nominated(facts, pod, &opening) {
+    let nominated = volume_conflict::explain_reserved(pod, &opening)
+        .or_else(|| preemption::explain_nominated(facts, pod, &opening));
+    if let Some(nominated) = nominated {
         return nominated;
     }
-    if !facts.has_kind("Node") {
+    if !volume_conflict::has_facts(facts, pod) {
         return explain_by_condition(pod, &opening);
     }
-    let nodes = NodeCheck::for_all_nodes(facts, pod);
+    let nodes = match NodeCheck::for_all_nodes(facts, pod) {
+        Ok(nodes) if facts.has_kind("Node") => nodes,
+        Err(FilterFailure::Volume(conflict)) => {
+            return volume_conflict::explain(pod, &conflict, &opening);
+        }
+        _ => return explain_by_condition(pod, &opening),
+    };
     if nodes.is_empty() {
         let fix = "Join a node with a token from `xctl token create`.";
         return Explanation::unhealthy(pod, format!("{opening}the cluster has no nodes.")).fix(fix);
@@ -42,16 +63,22 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     // If the pod's affinity matches some nodes, the failures of other nodes are not relevant.
     let (mut matching, others): (Vec<NodeCheck>, Vec<NodeCheck>) =
         nodes.into_iter().partition(NodeCheck::matches_affinity);
-    let excludes_other_nodes = !matching.is_empty() && !others.is_empty();
+    let exclusion = (!matching.is_empty() && !others.is_empty()).then(|| describe_exclusion(&others));
     if matching.is_empty() {
         matching = others;
     }
     matching.sort_by(|a, b| a.name.cmp(&b.name));
-    let explanation = explain_nodes(facts, pod, &matching, &opening);
-    if excludes_other_nodes {
-        return explanation.reason("The other nodes do not match its nodeSelector or affinity.");
-    }
-    explanation
+    explain_nodes(facts, pod, &matching, &opening).reason_if_some(exclusion)
+}
+
+fn describe_exclusion(others: &[NodeCheck]) -> String {
+    let by_volume = others.iter().filter(|node| node.failures.iter().any(volume_conflict::is_out_of_reach));
+    let cause = match by_volume.count() {
+        0 => "do not match its nodeSelector or affinity",
+        nodes if nodes == others.len() => "cannot reach its volumes",
+        _ => "do not match its nodeSelector or affinity, or cannot reach its volumes",
+    };
+    format!("The other nodes {cause}.")
 }
 
 /// A cause that applies to one or more nodes, with its fixes.
@@ -78,6 +105,7 @@ fn explain_nodes(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck], openin
     causes.extend(host_port_causes(nodes));
     causes.extend(node_affinity_cause(facts, pod, nodes));
     causes.extend(inter_pod_causes(nodes));
+    causes.extend(volume_causes(nodes));
     causes.extend(cordon_causes(nodes));
     causes.extend(taint_causes(facts, nodes));
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.nodes));
@@ -104,19 +132,19 @@ struct NodeCheck {
 }
 
 impl NodeCheck {
-    /// Whether the node matches the pod's own affinity.
+    /// Whether the node matches the affinity of the pod and of its volumes.
     fn matches_affinity(&self) -> bool {
-        !self.failures.iter().any(is_affinity_failure)
+        !self.failures.iter().any(|it| is_affinity_failure(it) || volume_conflict::is_out_of_reach(it))
     }
 
-    fn for_all_nodes(facts: &ClusterFacts, pod: &Object) -> Vec<Self> {
-        let nodes =
-            facts.objects("Node").map(|node| NodeInfo::from_objects(node, &facts.pods_on(node.name())));
-        let nodes: Vec<NodeInfo> = nodes.collect();
-        let namespaces = NamespaceLabels::from_objects(facts.objects("Namespace"));
-        let failures = filter_failures(&PodInfo::from_object(pod), &nodes, &namespaces);
-        let check = nodes.into_iter().zip(failures);
-        check.map(|(node, failures)| Self { name: node.name, failures }).collect()
+    /// Fails if something keeps the pod from every node.
+    fn for_all_nodes(facts: &ClusterFacts, pod: &Object) -> Result<Vec<Self>, FilterFailure> {
+        let mut cache = SchedulingCache::default();
+        for (kind, resource) in SCHEDULER_KINDS {
+            facts.objects(kind).for_each(|object| cache.apply(resource, object, false));
+        }
+        let nodes = filter_failures(&PodInfo::from_object(pod), &cache)?;
+        Ok(nodes.into_iter().map(|(name, failures)| Self { name, failures }).collect())
     }
 }
 
@@ -151,7 +179,7 @@ fn explain_by_condition(pod: &Object, opening: &str) -> Explanation {
     let message =
         if message.is_empty() { "the scheduler has not processed it yet".to_owned() } else { message };
     Explanation::unhealthy(pod, format!("{opening}{message}."))
-        .fix("For details, ask a user with permission to list nodes.")
+        .fix("For details, ask a user with permission to list nodes and volumes.")
 }
 
 fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
@@ -301,7 +329,7 @@ fn node_affinity_cause(
     pod: &Object,
     nodes: &[NodeCheck],
 ) -> Option<UnschedulableCause> {
-    let mismatches = nodes.iter().filter(|node| !node.matches_affinity()).count();
+    let mismatches = nodes.iter().filter(|node| node.failures.iter().any(is_affinity_failure)).count();
     (mismatches > 0).then(|| {
         let free = nodes.iter().filter(|node| node.failures.iter().all(is_affinity_failure));
         let free: Vec<&str> = free.map(|node| node.name.as_str()).collect();
@@ -345,6 +373,18 @@ fn inter_pod_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
         found.into_iter().map(|((), names)| {
             UnschedulableCause::new(summary.replace("NODES", &list(&names)), *fix, names.len())
         })
+    });
+    causes.collect()
+}
+
+fn volume_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
+    let found = group_by(nodes, |failure| match failure {
+        FilterFailure::Volume(conflict) => Some(conflict.clone()),
+        _ => None,
+    });
+    let causes = found.into_iter().map(|(conflict, names)| {
+        let (summary, fix) = volume_conflict::describe(&conflict, &list(&names));
+        UnschedulableCause::new(summary, fix, names.len())
     });
     causes.collect()
 }

@@ -115,3 +115,30 @@ fn both_sides_of_a_preemption() {
     facts.set_objects("Event", Situation::default().with(preempted).objects);
     expect!["It was preempted to make room for a pod of higher priority. Add a node, or give the pod a higher priorityClassName."].assert_eq(&explain_missing(&facts, "Pod", "default", "low").concat());
 }
+
+fn claim_user() -> Value {
+    pending(
+        &json!({}),
+        &json!({"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}),
+    )
+}
+
+#[test]
+fn claims_and_volumes_keep_a_pod_from_nodes() {
+    two_nodes().with(claim_user()).check("Pod/big", &expect!["Pod big has been Pending for 10m: its PersistentVolumeClaim data does not exist; create the claim, or correct claimName in the pod's manifest."]);
+    let on_node = |name: &str| {
+        let terms = json!([{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [name]}]}]);
+        two_nodes()
+            .with(claim_user())
+            .with(
+                json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "default"},
+                "spec": {"volumeName": "v"}, "status": {"phase": "Bound"}}),
+            )
+            .with(json!({"kind": "PersistentVolume", "metadata": {"name": "v"},
+                "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": terms}}}}))
+    };
+    on_node("n3").check("Pod/big", &expect!["Pod big has been Pending for 10m: the volume of its claim data cannot be reached from n1 and n2; bring back a node that the volume's nodeAffinity allows, or give the pod another claim."]);
+    let mut cordoned = node("n3", "2", "4Gi");
+    cordoned["spec"] = json!({"unschedulable": true});
+    on_node("n3").with(cordoned).check("Pod/big", &expect!["Pod big has been Pending for 10m: n3 is cordoned; make it schedulable again with `xctl uncordon n3`. The other nodes cannot reach its volumes."]);
+}

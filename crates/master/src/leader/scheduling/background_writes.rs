@@ -1,100 +1,101 @@
-//! Writes the decision for each pod in a task of its own, for clusters in which these writes pass
-//! webhooks. A slow webhook then delays only the pods that it matches.
-//!
-//! Until its task ends, a pod takes part in no pass and keeps its place on the chosen node.
+//! Runs the writes of decisions in tasks. The bindings of a pass share one task and one log entry, unless they
+//! pass a webhook. A slow webhook then delays only the pods that it matches.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::task::{JoinError, JoinSet};
 use xebec_api::object::Object;
-use xebec_scheduler::{NodeInfo, PodInfo, SchedulingDecision, SchedulingOutcome};
+use xebec_scheduler::{SchedulingDecision, SchedulingOutcome};
 use xebec_state::Key;
 
-use super::{DecisionWriter, PassOutcome, WRITE_RETRY_DELAY, has_victims, is_reported};
+use super::decision_writer::{DecisionWriter, WriteReport};
 
-/// The number of concurrent tasks. Further pods wait for the pass that follows the end of one.
-const MAX_TASKS: usize = 1024;
+/// The number of pods whose decisions are written concurrently. Further pods stay in the queue.
+const MAX_PODS_IN_FLIGHT: usize = 1024;
 
 /// The writes in progress. Dropping this ends them.
 #[derive(Default)]
 pub(super) struct BackgroundWrites {
-    tasks: JoinSet<Key>,
-    /// The pods of the tasks, with the node that each is being bound to or nominated for.
-    pods: BTreeMap<Key, Option<(String, Arc<PodInfo>)>>,
+    tasks: JoinSet<Vec<WriteReport>>,
+    reports: Vec<WriteReport>,
+    pods_in_flight: usize,
+    /// The claims, volumes and victims that the tasks change, with the number of tasks for each.
+    changing: BTreeMap<Key, usize>,
 }
 
 impl BackgroundWrites {
-    pub(super) fn contains(&self, pod: &Key) -> bool {
-        self.pods.contains_key(pod)
+    pub(super) fn count_pods(&self) -> usize {
+        self.pods_in_flight
     }
 
-    /// Adds the pods whose binding is not written yet to their nodes, which are ordered by name.
-    pub(super) fn reserve(&self, nodes: &mut [NodeInfo], pending: &BTreeSet<Key>) {
-        let unbound = self.pods.iter().filter(|(key, _)| pending.contains(key));
-        for (name, pod) in unbound.filter_map(|(_, reservation)| reservation.as_ref()) {
-            if let Ok(index) = nodes.binary_search_by(|node| node.name.cmp(name)) {
-                nodes[index].add(pod);
-            }
-        }
+    pub(super) fn free_slots(&self) -> usize {
+        MAX_PODS_IN_FLIGHT.saturating_sub(self.pods_in_flight)
+    }
+
+    /// Whether the cache assumes a version of this object that is still being written.
+    pub(super) fn is_changing(&self, resource: &str, object: &Object) -> bool {
+        !self.changing.is_empty()
+            && self.changing.contains_key(&Key::new(resource, object.namespace(), object.name()))
     }
 
     /// Starts the writes of a pass.
-    pub(super) fn start(
-        &mut self,
-        writer: &DecisionWriter,
-        pods: Vec<Object>,
-        decisions: Vec<SchedulingDecision>,
-        started_at: Instant,
-    ) {
-        let mut pods: BTreeMap<String, Object> =
-            pods.into_iter().map(|pod| (pod.uid().to_owned(), pod)).collect();
+    pub(super) fn start(&mut self, writer: &Arc<DecisionWriter>, decisions: Vec<SchedulingDecision>) {
+        self.pods_in_flight += decisions.len();
+        let has_webhooks = writer.term.context.api.has_webhooks("pods", "binding");
+        let mut batch = Vec::new();
         for decision in decisions {
-            if let Some(pod) = pods.remove(&decision.uid).filter(|_| self.tasks.len() < MAX_TASKS) {
-                self.spawn(writer, pod, decision, started_at);
+            changed_objects(&decision).for_each(|key| *self.changing.entry(key).or_default() += 1);
+            if matches!(decision.outcome, SchedulingOutcome::Bind { .. }) && !has_webhooks {
+                batch.push(decision);
+            } else {
+                let writer = writer.clone();
+                self.tasks.spawn(async move { Box::pin(writer.write(decision)).await });
             }
+        }
+        if !batch.is_empty() {
+            let writer = writer.clone();
+            self.tasks.spawn(async move { Box::pin(writer.bind(batch)).await });
         }
     }
 
-    fn spawn(
-        &mut self,
-        writer: &DecisionWriter,
-        pod: Object,
-        decision: SchedulingDecision,
-        started_at: Instant,
-    ) {
-        let reservation = match &decision.outcome {
-            SchedulingOutcome::Bind { node } => Some((node.clone(), Arc::new(PodInfo::from_object(&pod)))),
-            SchedulingOutcome::Unschedulable { message, nomination }
-                if writer.repeat_events
-                    || has_victims(&decision)
-                    || !is_reported(&pod, message, nomination.as_ref()) =>
-            {
-                let placeholder = || Arc::new(PodInfo::from_object(&pod).into_placeholder());
-                nomination.as_ref().map(|nomination| (nomination.node.clone(), placeholder()))
-            }
-            SchedulingOutcome::Unschedulable { .. } => return,
-        };
-        let (key, writer) = (Key::new("pods", pod.namespace(), pod.name()), writer.clone());
-        self.pods.insert(key.clone(), reservation);
-        self.tasks.spawn(async move {
-            if Box::pin(writer.write(&[pod], &[decision], started_at)).await != PassOutcome::AllBound {
-                // A webhook that has refused the write would refuse it again in the next pass.
-                tokio::time::sleep(WRITE_RETRY_DELAY).await;
-            }
-            key
-        });
-    }
-
-    /// Waits until at least one task has ended. Returns `None` if there is none.
-    pub(super) async fn finish_next(&mut self) -> Option<()> {
-        let mut next = Some(self.tasks.join_next().await?);
-        while let Some(joined) = next {
-            // After a panic the pod would never be scheduled again. Restart the leader's loops instead.
-            self.pods.remove(&joined.expect("the writes of a pod do not panic"));
-            next = self.tasks.try_join_next();
-        }
+    /// Waits until a task has ended. Returns `None` if there is none.
+    pub(super) async fn wait_for_report(&mut self) -> Option<()> {
+        let joined = self.tasks.join_next().await?;
+        self.collect(joined);
         Some(())
     }
+
+    /// The reports of the tasks that have ended since the last call.
+    pub(super) fn take_reports(&mut self) -> Vec<WriteReport> {
+        while let Some(joined) = self.tasks.try_join_next() {
+            self.collect(joined);
+        }
+        self.pods_in_flight -= self.reports.len();
+        std::mem::take(&mut self.reports)
+    }
+
+    fn collect(&mut self, joined: Result<Vec<WriteReport>, JoinError>) {
+        // After a panic the pods would never be scheduled again. Restart the leader's loops instead.
+        self.reports.extend(joined.expect("the writes of a pod do not panic"));
+    }
+
+    /// Notes that a decision changes its objects no more. Returns those that no other task changes.
+    pub(super) fn release_objects(&mut self, decision: &SchedulingDecision) -> Vec<Key> {
+        let mut released = Vec::new();
+        for key in changed_objects(decision) {
+            match self.changing.remove(&key) {
+                Some(tasks @ 2..) => _ = self.changing.insert(key, tasks - 1),
+                _ => released.push(key),
+            }
+        }
+        released
+    }
+}
+
+fn changed_objects(decision: &SchedulingDecision) -> impl Iterator<Item = Key> {
+    let (updates, victims) = (decision.outcome.updates().iter(), decision.outcome.victims().iter());
+    let updated =
+        updates.map(|update| Key::new(update.resource, update.object.namespace(), update.object.name()));
+    updated.chain(victims.map(|victim| Key::new("pods", &victim.namespace, &victim.name)))
 }

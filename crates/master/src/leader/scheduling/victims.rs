@@ -12,8 +12,9 @@ use xebec_controllers::EventType;
 use xebec_scheduler::{Nomination, PodReference};
 use xebec_state::Key;
 
-use super::{COMPONENT, DecisionWriter, event, pod_target};
-use crate::leader::{events, state_changes};
+use super::decision_writer::{DecisionWriter, event, pod_target};
+use super::{COMPONENT, read};
+use crate::leader::events;
 
 const REASON: &str = "PreemptionByScheduler";
 /// The number of one pod's victims that are deleted concurrently.
@@ -28,9 +29,7 @@ impl DecisionWriter {
             let error =
                 results.into_iter().filter_map(Result::err).find(|error| error.reason != Reason::NotFound);
             if let Some(error) = error {
-                let failed =
-                    event(preemptor, EventType::Warning, "FailedScheduling", format!("preemption: {error}"));
-                events::record(&self.term, &self.context, &failed).await;
+                self.record_failure(preemptor, format!("preemption: {error}")).await;
                 return false;
             }
         }
@@ -39,7 +38,7 @@ impl DecisionWriter {
 
     async fn delete_victim(&self, victim: &PodReference, message: &str) -> Result<(), ApiError> {
         let (api, key) = (&self.term.context.api, Key::new("pods", &victim.namespace, &victim.name));
-        let pod = api.state().get(&key).and_then(state_changes::object_from_entry);
+        let pod = read(&api.state(), &key);
         let Some(pod) = pod.filter(|pod| pod.uid() == victim.uid && !pod.is_terminating()) else {
             return Ok(());
         };

@@ -1,0 +1,49 @@
+//! Finds enough feasible nodes for a good choice, without trying every node of a large cluster.
+//!
+//! Each search goes on where the last one ended, so all nodes get their turn.
+
+use crate::filter::PodFilters;
+use crate::{PodInfo, SchedulingCache};
+
+/// The number of feasible nodes at which the search for a pod without preferences ends.
+const SAMPLE_SIZE: usize = 100;
+
+/// The result of a search.
+pub(crate) struct NodeSample {
+    /// The indices of feasible nodes. Empty only if no node is feasible.
+    pub(crate) feasible: Vec<usize>,
+    /// Where the next search starts.
+    pub(crate) next_node: usize,
+}
+
+pub(crate) fn sample_nodes(pod: &PodInfo, cache: &SchedulingCache, filters: &PodFilters<'_>) -> NodeSample {
+    let fits = |index: &usize| filters.check(&cache.nodes[*index]).is_empty();
+    let (count, mut next_node) = (cache.nodes.len(), cache.next_node);
+    if let Some(names) = pod.affinity.names() {
+        let named = names.into_iter().filter_map(|name| cache.node_index(name));
+        return NodeSample { feasible: named.filter(fits).collect(), next_node };
+    }
+    let stride = stride(count);
+    let visited = (0..count).map(|_| {
+        next_node = (next_node + stride) % count;
+        next_node
+    });
+    let feasible = visited.filter(fits).take(sample_size(pod, count)).collect();
+    NodeSample { feasible, next_node }
+}
+
+/// A pod with preferences gets Kubernetes' share of the nodes: 50% of a small cluster, down to 5%.
+fn sample_size(pod: &PodInfo, nodes: usize) -> usize {
+    let percent = 50_usize.saturating_sub(nodes / 125).max(5);
+    if pod.has_preferences { SAMPLE_SIZE.max(nodes * percent / 100) } else { SAMPLE_SIZE }
+}
+
+/// A step that reaches every node and scatters the visits, since neighbors by name often share a zone.
+fn stride(nodes: usize) -> usize {
+    let golden_section = nodes * 618 / 1000;
+    (golden_section..nodes).find(|stride| greatest_common_divisor(*stride, nodes) == 1).unwrap_or(1)
+}
+
+fn greatest_common_divisor(a: usize, b: usize) -> usize {
+    if b == 0 { a } else { greatest_common_divisor(b, a % b) }
+}

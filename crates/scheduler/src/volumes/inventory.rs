@@ -1,0 +1,123 @@
+//! The storage objects of the cluster, updated one at a time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use xebec_api::object::{Object, list};
+
+use super::claim_info::ClaimInfo;
+use super::storage_class::{StorageCapacity, StorageClassInfo};
+use super::volume_info::VolumeInfo;
+use crate::{ClusterEvent, NamespacedName};
+
+pub(super) const CLAIMS: &str = "persistentvolumeclaims";
+pub(super) const VOLUMES: &str = "persistentvolumes";
+const CLASSES: &str = "storage.k8s.io/storageclasses";
+const DRIVERS: &str = "storage.k8s.io/csidrivers";
+const CSI_NODES: &str = "storage.k8s.io/csinodes";
+const CAPACITIES: &str = "storage.k8s.io/csistoragecapacities";
+
+#[derive(Debug, Default)]
+pub(crate) struct StorageInventory {
+    pub(super) claims: BTreeMap<NamespacedName, ClaimInfo>,
+    pub(super) volumes: BTreeMap<String, VolumeInfo>,
+    pub(super) classes: BTreeMap<String, StorageClassInfo>,
+    pub(super) drivers: BTreeMap<String, DriverInfo>,
+    /// By node, the CSI drivers that it runs and how many volumes each can take.
+    pub(super) node_drivers: BTreeMap<String, BTreeMap<String, Option<u64>>>,
+    pub(super) capacities: BTreeMap<NamespacedName, StorageCapacity>,
+    /// The names of the volumes in each group.
+    groups: BTreeSet<(VolumeGroup, String)>,
+}
+
+/// The settings of a CSIDriver that concern scheduling.
+#[derive(Debug)]
+pub(super) struct DriverInfo {
+    pub(super) reports_capacity: bool,
+    pub(super) must_be_installed: bool,
+}
+
+/// The volumes among which a claim looks for its own.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum VolumeGroup {
+    /// Those without a `claimRef`, of one StorageClass.
+    Unclaimed(String),
+    /// Those whose `claimRef` has this name.
+    Claimed(NamespacedName),
+}
+
+impl StorageInventory {
+    pub(crate) const RESOURCES: [&str; 6] = [CLAIMS, VOLUMES, CLASSES, DRIVERS, CSI_NODES, CAPACITIES];
+
+    /// Takes in a change, and returns whom it may help.
+    pub(crate) fn apply(&mut self, resource: &str, object: &Object, deleted: bool) -> Vec<ClusterEvent> {
+        let (name, present) = (object.name().to_owned(), (!deleted).then_some(object));
+        let key = NamespacedName::new(object.namespace(), &name);
+        match resource {
+            CLAIMS => {
+                store(&mut self.claims, key.clone(), present.map(ClaimInfo::from_object));
+                return vec![ClusterEvent::VolumeClaim(key)];
+            }
+            VOLUMES => return self.apply_volume(name, present.map(VolumeInfo::from_object)),
+            CLASSES => store(&mut self.classes, name, present.map(StorageClassInfo::from_object)),
+            DRIVERS => store(&mut self.drivers, name, present.map(driver_info)),
+            CSI_NODES => store(&mut self.node_drivers, name, present.map(volume_limits)),
+            CAPACITIES => store(&mut self.capacities, key, present.map(StorageCapacity::from_object)),
+            _ => return Vec::new(),
+        }
+        vec![ClusterEvent::Storage]
+    }
+
+    fn apply_volume(&mut self, name: String, volume: Option<VolumeInfo>) -> Vec<ClusterEvent> {
+        let (before, after) = (self.volumes.get(&name).map(group_of), volume.as_ref().map(group_of));
+        if let Some(group) = &before {
+            self.groups.remove(&(group.clone(), name.clone()));
+        }
+        self.groups.extend(after.clone().map(|group| (group, name.clone())));
+        store(&mut self.volumes, name, volume);
+        let event = |group| match group {
+            VolumeGroup::Unclaimed(_) => ClusterEvent::Storage,
+            VolumeGroup::Claimed(claim) => ClusterEvent::VolumeClaim(claim),
+        };
+        before.into_iter().chain(after).map(event).collect()
+    }
+
+    pub(super) fn volumes_in(&self, group: VolumeGroup) -> impl Iterator<Item = &VolumeInfo> {
+        let from = self.groups.range((group.clone(), String::new())..);
+        from.take_while(move |(found, _)| *found == group).filter_map(|(_, name)| self.volumes.get(name))
+    }
+
+    /// The CSI driver that serves a claim, or the provisioner that will.
+    pub(super) fn driver_of(&self, claim: &NamespacedName) -> Option<&str> {
+        let claim = self.claims.get(claim)?;
+        match self.volumes.get(&claim.volume_name) {
+            Some(volume) => volume.csi_driver.as_deref(),
+            None => self.classes.get(&claim.terms.class).map(|class| class.provisioner.as_str()),
+        }
+    }
+}
+
+fn store<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+}
+
+fn group_of(volume: &VolumeInfo) -> VolumeGroup {
+    let unclaimed = || VolumeGroup::Unclaimed(volume.terms.class.clone());
+    volume.claim.clone().map_or_else(unclaimed, VolumeGroup::Claimed)
+}
+
+fn driver_info(driver: &Object) -> DriverInfo {
+    let is_set = |field: &str| driver.get(&["spec", field]) == Some(&Value::Bool(true));
+    DriverInfo {
+        reports_capacity: is_set("storageCapacity"),
+        must_be_installed: is_set("preventPodSchedulingIfMissing"),
+    }
+}
+
+fn volume_limits(csi_node: &Object) -> BTreeMap<String, Option<u64>> {
+    let limit = |it: &Value| Some((it["name"].as_str()?.to_owned(), it["allocatable"]["count"].as_u64()));
+    list(csi_node, &["spec", "drivers"]).filter_map(limit).collect()
+}

@@ -1,0 +1,97 @@
+//! A PersistentVolume as the scheduler sees it.
+
+use serde_json::json;
+use xebec_api::node_affinity::NodeAffinity;
+use xebec_api::object::Object;
+
+use super::claim_info::{ClaimInfo, StorageTerms};
+use crate::node_info::NodeInfo;
+use crate::{NamespacedName, node_selector};
+
+/// The labels with a zone or a region, each with the label that has replaced it.
+const TOPOLOGY_LABELS: [(&str, &str); 4] = [
+    ("topology.kubernetes.io/zone", "topology.kubernetes.io/zone"),
+    ("topology.kubernetes.io/region", "topology.kubernetes.io/region"),
+    ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"),
+    ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"),
+];
+
+#[derive(Debug)]
+pub(super) struct VolumeInfo {
+    pub(super) name: String,
+    pub(super) terms: StorageTerms,
+    pub(super) csi_driver: Option<String>,
+    /// `spec.claimRef`.
+    pub(super) claim: Option<NamespacedName>,
+    claim_uid: String,
+    /// The whole object, to update it. `None` unless any claim may take the volume.
+    pub(super) free: Option<Object>,
+    affinity: NodeAffinity,
+    /// The values of [`TOPOLOGY_LABELS`]. Each is a list with `__` between its items.
+    topology: [String; 4],
+    is_terminating: bool,
+}
+
+impl VolumeInfo {
+    pub(super) fn from_object(volume: &Object) -> Self {
+        let reference = |field: &str| volume.text(&["spec", "claimRef", field]);
+        let is_claimed = !reference("name").is_empty();
+        let terms = volume.get(&["spec", "nodeAffinity", "required", "nodeSelectorTerms"]);
+        let driver = volume.text(&["spec", "csi", "driver"]);
+        Self {
+            name: volume.name().to_owned(),
+            terms: StorageTerms::from_object(volume, &["spec", "capacity", "storage"]),
+            csi_driver: (!driver.is_empty()).then(|| driver.to_owned()),
+            claim: is_claimed.then(|| NamespacedName::new(reference("namespace"), reference("name"))),
+            claim_uid: reference("uid").to_owned(),
+            free: (!is_claimed && volume.text(&["status", "phase"]) == "Available").then(|| volume.clone()),
+            affinity: node_selector::from_terms(terms.cloned()),
+            topology: TOPOLOGY_LABELS
+                .map(|(label, _)| volume.text(&["metadata", "labels", label]).to_owned()),
+            is_terminating: volume.is_terminating(),
+        }
+    }
+
+    /// Whether the volume, whose `claimRef` has the claim's name, will be bound to it.
+    pub(super) fn is_reserved_for(&self, claim: &ClaimInfo) -> bool {
+        (self.claim_uid.is_empty() || self.claim_uid == claim.uid) && self.can_hold(claim)
+    }
+
+    /// Whether the volume is free and has all that the claim asks for.
+    pub(super) fn is_free_for(&self, claim: &ClaimInfo) -> bool {
+        self.free.as_ref().is_some_and(|volume| claim.selector.matches(volume))
+            && self.can_hold(claim)
+            && claim.terms.access_modes.iter().all(|mode| self.terms.access_modes.contains(mode))
+    }
+
+    fn can_hold(&self, claim: &ClaimInfo) -> bool {
+        let (offered, wanted) = (&self.terms, &claim.terms);
+        !self.is_terminating
+            && offered.bytes >= wanted.bytes
+            && offered.is_block == wanted.is_block
+            && offered.attributes_class == wanted.attributes_class
+    }
+
+    pub(super) fn is_reachable_from(&self, node: &NodeInfo) -> bool {
+        self.affinity.matches(&node.name, &node.labels)
+    }
+
+    /// A node without topology labels is in every zone, as in Kubernetes.
+    pub(super) fn is_in_zone_of(&self, node: &NodeInfo) -> bool {
+        let mut required = TOPOLOGY_LABELS.iter().zip(&self.topology).filter(|(_, list)| !list.is_empty());
+        required.all(|((label, successor), list)| {
+            let value = node.labels.get(*label).or_else(|| node.labels.get(*successor));
+            value.is_some_and(|value| list.split("__").any(|item| item == value))
+        }) || TOPOLOGY_LABELS.iter().all(|(label, _)| !node.labels.contains_key(*label))
+    }
+
+    /// The object of a free volume, reserved for a claim.
+    pub(super) fn reserved_for(&self, claim: &ClaimInfo) -> Option<Object> {
+        let mut volume = self.free.clone()?;
+        let reference = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "namespace": claim.key.namespace, "name": claim.key.name, "uid": claim.uid});
+        volume.set(&["spec", "claimRef"], reference);
+        volume.set(&["metadata", "annotations", "pv.kubernetes.io/bound-by-controller"], "yes");
+        Some(volume)
+    }
+}
