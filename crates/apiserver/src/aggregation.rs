@@ -8,6 +8,7 @@ mod availability;
 mod cached_answer;
 mod front_proxy;
 mod local_services;
+mod metric_queries;
 mod namespace_sweep;
 mod registration;
 mod remote_api;

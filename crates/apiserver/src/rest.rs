@@ -49,6 +49,7 @@ use axum::routing::{any, get};
 use xebec_api::error::{ApiError, Reason};
 
 pub(crate) use discovery::catalog::ExternalVersion;
+pub(crate) use metrics::pod_metrics_list;
 pub use query::Query;
 pub use reply::Reply;
 

@@ -29,6 +29,7 @@ mod typed;
 
 pub(crate) mod api_service;
 pub(crate) mod attachment;
+pub(crate) mod autoscaler;
 pub(crate) mod claim;
 pub(crate) mod cluster_role;
 pub(crate) mod condition;
@@ -64,7 +65,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 
 pub(crate) use field::Field;
-pub(crate) use typed::{IntOrString, Integer};
+pub(crate) use typed::{IntOrString, Integer, Struct};
 
 #[cfg(test)]
 mod tests;

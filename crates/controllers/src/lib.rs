@@ -13,6 +13,7 @@
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
 mod account_secrets;
+mod autoscaler;
 mod conditions;
 mod controller;
 mod controller_revisions;
@@ -57,6 +58,7 @@ mod tests;
 mod view;
 mod workloads;
 
+pub use autoscaler::{AutoscalerMemory, AutoscalerTask, Measurement, MeasurementRequest, ScalingHistory};
 pub use controller::{Controller, ObjectKey};
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, Plan};
 pub use storage_link::StorageLink;
@@ -80,6 +82,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(replication_controller::ReplicationController),
         Box::new(stateful_set::StatefulSet),
         Box::new(daemon_set::DaemonSet),
+        Box::new(autoscaler::Autoscaler),
         Box::new(endpoint_slice::EndpointSlice),
         Box::new(endpoint_slice::mirroring::EndpointSliceMirroring),
         Box::new(endpoints::Endpoints),

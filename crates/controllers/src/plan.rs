@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
+use crate::autoscaler::AutoscalerTask;
 use crate::fields::{event, object};
 use crate::resources::EVENTS;
 use crate::view::ClusterView;
@@ -19,6 +20,8 @@ pub struct Plan {
     pub actions: Vec<Action>,
     /// Reconcile the key again after this time, even without changes.
     pub requeue_after: Option<Duration>,
+    /// For an autoscaler: what the leader measures or remembers for it.
+    pub autoscaler_task: Option<AutoscalerTask>,
     /// The object, reason and message of stored events by namespace, so that many warnings cost one list.
     recorded_events: BTreeMap<String, BTreeSet<[String; 3]>>,
 }
@@ -26,7 +29,9 @@ pub struct Plan {
 /// Plans are equal if they do the same.
 impl PartialEq for Plan {
     fn eq(&self, other: &Self) -> bool {
-        self.actions == other.actions && self.requeue_after == other.requeue_after
+        self.actions == other.actions
+            && self.requeue_after == other.requeue_after
+            && self.autoscaler_task == other.autoscaler_task
     }
 }
 
@@ -39,6 +44,15 @@ pub enum Action {
     Update(Object),
     /// Replaces a subresource (`status`, `finalize`), if the object still has this resourceVersion.
     UpdateSubresource(&'static str, Object),
+    /// Replaces the Scale of an object, if the object still has this resourceVersion.
+    Scale {
+        /// A version of the object's kind that has the subresource `scale`.
+        api_version: String,
+        /// The object's kind.
+        kind: String,
+        /// An `autoscaling/v1` Scale with the object's name.
+        scale: Object,
+    },
     /// Deletes an object, if it still has this uid.
     Delete {
         /// The storage name.

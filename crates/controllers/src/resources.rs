@@ -1,6 +1,7 @@
 //! The storage names of resources that controllers use.
 
 pub(crate) const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
+pub(crate) const AUTOSCALERS: &str = "autoscaling/horizontalpodautoscalers";
 pub(crate) const CONFIG_MAPS: &str = "configmaps";
 pub(crate) const CONTROLLER_REVISIONS: &str = "apps/controllerrevisions";
 pub(crate) const CRON_JOBS: &str = "batch/cronjobs";

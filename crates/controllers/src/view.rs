@@ -1,5 +1,6 @@
 //! The cluster state that controllers read, and the cluster's settings.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 
+use crate::autoscaler::AutoscalerMemory;
 use crate::controller::ObjectKey;
 use crate::resources::PODS;
 use crate::storage_link::StorageLink;
@@ -31,6 +33,9 @@ pub trait ClusterView {
     /// What aggregated APIs still have in a terminating namespace, or `None` until they have answered.
     /// The first call makes the leader delete those objects, in the background.
     fn aggregated_content(&self, namespace: &Object) -> Option<RemainingContent>;
+
+    /// What this leader has measured and remembered for each autoscaler.
+    fn autoscalers(&self) -> &BTreeMap<ObjectKey, AutoscalerMemory>;
 
     /// All objects, of any resource, with an owner reference to this uid.
     fn owned_by(&self, uid: &str) -> Vec<Object>;

@@ -93,6 +93,8 @@ pub(crate) enum Command {
     PortForward(port_forward::PortForwardArgs),
     /// Set the number of replicas
     Scale(scale::ScaleArgs),
+    /// Let the number of replicas follow the load
+    Autoscale(autoscale::AutoscaleArgs),
     /// Watch, restart or undo a rollout
     #[command(subcommand)]
     Rollout(rollout::RolloutCommand),

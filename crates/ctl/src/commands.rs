@@ -6,6 +6,7 @@ pub(crate) mod api_versions;
 pub(crate) mod apply;
 pub(crate) mod attach;
 pub(crate) mod auth;
+pub(crate) mod autoscale;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
 pub(crate) mod cluster_info;
@@ -99,6 +100,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Describe(args) => Box::pin(describe::run(session, &args, out)).await?,
         Command::Logs(args) => Box::pin(logs::run(session, &args, out)).await?,
         Command::Scale(args) => Box::pin(scale::run(session, &args, out)).await?,
+        Command::Autoscale(args) => Box::pin(autoscale::run(session, &args, out)).await?,
         Command::Rollout(command) => Box::pin(rollout::run(session, &command, out)).await?,
         Command::Label(args) => Box::pin(label::run(session, "labels", &args, out)).await?,
         Command::Annotate(args) => Box::pin(label::run(session, "annotations", &args, out)).await?,

@@ -18,6 +18,7 @@ mod event_expiry;
 mod events;
 mod execute;
 mod hash_check;
+mod metric_fetches;
 mod object_index;
 mod queue_metrics;
 mod scheduler_metrics;

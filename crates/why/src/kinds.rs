@@ -1,6 +1,7 @@
 //! One file for each kind of object. Each finds the first problem of an object, or reports it as healthy.
 
 pub(crate) mod api_service;
+pub(crate) mod autoscaler;
 pub(crate) mod config_map;
 pub(crate) mod cron_job;
 pub(crate) mod definition;

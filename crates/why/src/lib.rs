@@ -24,8 +24,8 @@ pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
 use kinds::generic::built_in_kind;
 use kinds::{
-    api_service, config_map, cron_job, definition, disruption_budget, generic, ingress, job, load_balancer,
-    namespace, node, pod, service, volume_claim, workload,
+    api_service, autoscaler, config_map, cron_job, definition, disruption_budget, generic, ingress, job,
+    load_balancer, namespace, node, pod, service, volume_claim, workload,
 };
 pub use similar::similar_name;
 
@@ -37,6 +37,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "CustomResourceDefinition" => definition::explain(facts, object),
         _ if object.is_terminating() => terminating::explain(facts, object),
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" => workload::explain(facts, object),
+        "HorizontalPodAutoscaler" => autoscaler::explain(facts, object),
         "Job" => job::explain(facts, object),
         "CronJob" => cron_job::explain(facts, object),
         "Service" if object.text(&["spec", "type"]) == "LoadBalancer" => {

@@ -3,6 +3,7 @@
 //! A test of `xebec-ctl` parses every `xctl` command in the expected texts below `tests/`.
 
 mod api_extensions;
+mod autoscalers;
 mod config_maps;
 mod image_pulls;
 mod jobs;

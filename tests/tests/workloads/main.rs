@@ -1,6 +1,7 @@
 //! Workloads on a single-node cluster: the container lifecycle, rollouts, configuration, Secrets and
 //! ServiceAccounts.
 
+mod autoscaling;
 mod configuration;
 mod jobs;
 mod lifecycle;
@@ -42,6 +43,7 @@ fn main() -> ExitCode {
             rollouts::stalled_rollout_exceeds_its_deadline_and_stays_available,
             rollouts::paused_deployment_scales_but_does_not_roll_out,
             rollouts::daemon_set_keeps_its_revisions,
+            autoscaling::deployment_follows_its_load,
             stateful_sets::pods_keep_their_dns_names_through_restart_undo_and_scaling,
             configuration::volumes_belong_to_the_fs_group_and_follow_the_api,
             configuration::immutable_config_map_cannot_be_changed,

@@ -127,7 +127,7 @@ impl RemoteApi {
         Ok(serde_json::from_slice(&body).unwrap_or_default())
     }
 
-    async fn fetch(
+    pub(super) async fn fetch(
         &self,
         server: &ApiServer,
         destination: Destination,

@@ -19,8 +19,8 @@ use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use super::{Reply, RestApi, no_such_resource, resources};
-use crate::RequestContext;
 use crate::metrics::NodeUsage;
+use crate::{ApiServer, RequestContext};
 
 const VERSION: &str = "metrics.k8s.io/v1beta1";
 /// The duration of a measurement by the agent.
@@ -62,12 +62,14 @@ async fn read_metrics(
     let labels = query.get("labelSelector");
     let segments: Vec<&str> = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).collect();
     let value = match segments.get(3..).unwrap_or_default() {
-        ["nodes"] => nodes(api, ctx, "").await?,
-        ["nodes", name] => only_item(nodes(api, ctx, name).await?, "nodes", name)?,
-        ["pods"] => pods(api, ctx, ["", ""], labels).await?,
-        ["namespaces", namespace, "pods"] => pods(api, ctx, [*namespace, ""], labels).await?,
+        ["nodes"] => nodes(&api.server, ctx, "").await?,
+        ["nodes", name] => only_item(nodes(&api.server, ctx, name).await?, "nodes", name)?,
+        ["pods"] => pod_metrics_list(&api.server, ctx, ["", ""], labels).await?,
+        ["namespaces", namespace, "pods"] => {
+            pod_metrics_list(&api.server, ctx, [*namespace, ""], labels).await?
+        }
         ["namespaces", namespace, "pods", name] => {
-            only_item(pods(api, ctx, [*namespace, *name], labels).await?, "pods", name)?
+            only_item(pod_metrics_list(&api.server, ctx, [*namespace, *name], labels).await?, "pods", name)?
         }
         _ => return Err(no_such_resource()),
     };
@@ -86,8 +88,8 @@ fn only_item(mut list: Value, plural: &str, name: &str) -> Result<Value, ApiErro
     Ok(item)
 }
 
-fn agents(api: &RestApi) -> Result<&Arc<dyn NodeUsage>, ApiError> {
-    let agents = api.server.usage_slot().get();
+fn agents(server: &ApiServer) -> Result<&Arc<dyn NodeUsage>, ApiError> {
+    let agents = server.usage_slot().get();
     agents.ok_or_else(|| {
         ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
     })
@@ -97,13 +99,13 @@ fn list(kind: &str, items: Vec<Value>) -> Value {
     json!({"kind": kind, "apiVersion": VERSION, "metadata": {}, "items": items})
 }
 
-fn now(api: &RestApi) -> String {
-    rfc3339(api.server.settings().clock.now())
+fn now(server: &ApiServer) -> String {
+    rfc3339(server.settings().clock.now())
 }
 
-async fn nodes(api: &RestApi, ctx: &RequestContext, name: &str) -> Result<Value, ApiError> {
-    let measured = api.server.node_metrics(ctx, agents(api)?.as_ref(), name).await?;
-    let now = now(api);
+async fn nodes(server: &ApiServer, ctx: &RequestContext, name: &str) -> Result<Value, ApiError> {
+    let measured = server.node_metrics(ctx, agents(server)?.as_ref(), name).await?;
+    let now = now(server);
     let items = measured.iter().filter_map(|node: &node_metrics_response::Node| {
         let usage = amounts(node.usage.as_ref()?);
         Some(json!({"metadata": {"name": node.name, "creationTimestamp": now}, "timestamp": now,
@@ -113,15 +115,15 @@ async fn nodes(api: &RestApi, ctx: &RequestContext, name: &str) -> Result<Value,
 }
 
 /// The usage of pods. An empty namespace or name selects all.
-async fn pods(
-    api: &RestApi,
+pub(crate) async fn pod_metrics_list(
+    server: &ApiServer,
     ctx: &RequestContext,
     [namespace, name]: [&str; 2],
     labels: &str,
 ) -> Result<Value, ApiError> {
-    let agents = agents(api)?.as_ref();
-    let (measured, _) = api.server.pod_metrics(ctx, agents, namespace, name, labels).await?;
-    let now = now(api);
+    let agents = agents(server)?.as_ref();
+    let (measured, _) = server.pod_metrics(ctx, agents, namespace, name, labels).await?;
+    let now = now(server);
     let items = measured.iter().map(|pod: &pod_metrics_response::Pod| {
         let containers = pod.containers.iter().filter_map(|container| {
             Some(json!({"name": container.name, "usage": amounts(container.usage.as_ref()?)}))

@@ -6,7 +6,9 @@ use std::path::Path;
 use serde_json::json;
 use xebec_schema::schema_table::{self, Scalar, Shape};
 
-use super::typed::{Boolean, IntOrText, IntegerList, List, Struct, Text, TextList, TextMap, Time};
+use super::typed::{
+    Amount, AmountMap, Boolean, IntOrText, IntegerList, List, Struct, Text, TextList, TextMap, Time,
+};
 use super::*;
 
 /// Relates the type of a field to the shapes in the schema.
@@ -35,6 +37,18 @@ impl FieldType for Boolean {
 impl FieldType for Time {
     fn matches(shape: &Shape) -> bool {
         *shape == Shape::Type(schema_table::TIME)
+    }
+}
+
+impl FieldType for Amount {
+    fn matches(shape: &Shape) -> bool {
+        *shape == Shape::Type(schema_table::QUANTITY)
+    }
+}
+
+impl FieldType for AmountMap {
+    fn matches(shape: &Shape) -> bool {
+        matches!(shape, Shape::Map(value) if Amount::matches(value))
     }
 }
 

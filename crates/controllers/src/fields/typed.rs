@@ -6,6 +6,7 @@
 
 use jiff::Timestamp;
 use serde_json::{Map, Value};
+use xebec_api::quantity::Quantity;
 use xebec_api::time::rfc3339;
 
 use super::field::{Field, FieldParent, remove_at};
@@ -71,6 +72,29 @@ impl<P: FieldParent> Field<P, Time> {
 
     pub(crate) fn set(&self, parent: &mut P, time: Timestamp) {
         *self.slot(parent) = rfc3339(time).into();
+    }
+}
+
+/// A quantity, such as `500m`.
+pub(crate) enum Amount {}
+
+impl<P: FieldParent> Field<P, Amount> {
+    pub(crate) fn get(&self, parent: &P) -> Option<Quantity> {
+        Quantity::from_json(self.value(parent)?)
+    }
+
+    pub(crate) fn set(&self, parent: &mut P, amount: Quantity) {
+        *self.slot(parent) = amount.to_string().into();
+    }
+}
+
+/// A map from the names of resources to quantities.
+pub(crate) enum AmountMap {}
+
+impl<P: FieldParent> Field<P, AmountMap> {
+    #[allow(clippy::disallowed_methods, reason = "the keys of a map are data, not fields")]
+    pub(crate) fn find(&self, parent: &P, resource: &str) -> Option<Quantity> {
+        Quantity::from_json(self.value(parent)?.get(resource)?)
     }
 }
 

@@ -20,6 +20,7 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
 
+use crate::autoscaler::AutoscalerMemory;
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
@@ -39,7 +40,8 @@ pub(crate) struct TestCluster {
     pub(crate) settings: ClusterSettings,
     pub(crate) masters: Vec<String>,
     pub(crate) aggregated_content: Option<RemainingContent>,
-    /// If set, creates fail with this message.
+    pub(crate) autoscalers: BTreeMap<ObjectKey, AutoscalerMemory>,
+    /// If set, creates and scales fail with this message.
     pub(crate) create_error: Option<String>,
     rejections: BTreeMap<ObjectKey, String>,
     /// Every write and event since the last call of `take_log`, one line each.
@@ -64,6 +66,7 @@ impl TestCluster {
             settings: ClusterSettings { ca_pem: "PEM".to_owned(), ..ClusterSettings::default() },
             masters: vec!["10.99.0.11:6443".to_owned(), "10.99.0.12:6443".to_owned()],
             aggregated_content: Some(RemainingContent::default()),
+            autoscalers: BTreeMap::new(),
             create_error: None,
             rejections: BTreeMap::new(),
             log: Vec::new(),
@@ -265,6 +268,10 @@ impl ClusterView for TestCluster {
 
     fn aggregated_content(&self, _namespace: &Object) -> Option<RemainingContent> {
         self.aggregated_content.clone()
+    }
+
+    fn autoscalers(&self) -> &BTreeMap<ObjectKey, AutoscalerMemory> {
+        &self.autoscalers
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {

@@ -192,7 +192,7 @@ fn positional_values(line: &CommandLine<'_>, last: &str) -> Candidates {
         ["logs" | "exec" | "attach" | "port-forward"] if line.positionals.is_empty() => kind_and_name(last),
         [
             "get" | "describe" | "why" | "delete" | "edit" | "patch" | "label" | "annotate" | "wait"
-            | "scale" | "expose" | "taint",
+            | "scale" | "autoscale" | "expose" | "taint",
         ]
         | ["rollout" | "set", _] => object_args(line, last),
         _ => Candidates::ShellDefault,

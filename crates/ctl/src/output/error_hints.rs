@@ -31,7 +31,6 @@ const KUBECTL_ALTERNATIVES: &[(&str, &str)] = &[
     ("argument '--template'", "only `xctl get` supports it; try -o go-template=…"),
     ("argument '--raw'", "use curl with the kubeconfig's certificate: see `With curl` in docs/api.md"),
     ("argument '--validate'", "omit it: the server always validates objects"),
-    ("subcommand 'autoscale'", "autoscaling is not supported yet: set the replicas with `xctl scale`"),
     (
         "subcommand 'debug'",
         "use `xctl exec` to run a command in a container, or `xctl run` to start a separate pod",

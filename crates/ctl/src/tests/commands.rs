@@ -5,6 +5,7 @@ mod api_versions;
 mod apply;
 mod apply_prune;
 mod auth;
+mod autoscale;
 mod certificate;
 mod cluster_info;
 mod cordon;

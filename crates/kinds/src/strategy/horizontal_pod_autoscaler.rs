@@ -1,5 +1,7 @@
 //! HorizontalPodAutoscalers.
 
+mod scaling_rules;
+
 use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
@@ -36,7 +38,7 @@ impl Strategy for HorizontalPodAutoscaler {
                 errors.push(target.key(field).required(""));
             }
         }
-        spec.key("minReplicas").validate_at_least(1, &mut errors);
+        scaling_rules::validate(&spec, &mut errors);
         let max = spec.key("maxReplicas");
         if max.int().unwrap_or_default() < 1 {
             errors.push(max.invalid("must be greater than 0"));

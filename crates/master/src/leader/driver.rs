@@ -10,10 +10,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_controllers::{ClusterView as _, Controller, ObjectKey, Plan};
+use xebec_controllers::{ClusterView as _, Controller, Measurement, ObjectKey, Plan};
 
 use crate::leader::LeaderTerm;
 use crate::leader::execute::execute;
+use crate::leader::metric_fetches::MetricFetches;
 use crate::leader::object_index::ObjectIndex;
 use crate::leader::queue_metrics::QueueRecorder;
 use crate::leader::state_changes::{self, StateChanges};
@@ -38,6 +39,7 @@ struct ControllerDriver {
     view: StateView,
     queue: WorkQueue<WorkItem, QueueRecorder>,
     plans: JoinSet<(WorkItem, PlanOutcome)>,
+    fetches: MetricFetches,
 }
 
 /// Runs the controllers until the term ends. Plans in progress are dropped then.
@@ -53,12 +55,14 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     let view = StateView {
         controller_index: 0,
         refusals: BTreeMap::new(),
+        autoscalers: BTreeMap::new(),
         index: ObjectIndex::from_state(&state),
         kinds: term.context.api.kinds(&state),
         state,
         term,
     };
-    let mut driver = ControllerDriver { controllers, view, queue, plans: JoinSet::new() };
+    let mut driver =
+        ControllerDriver { controllers, view, queue, plans: JoinSet::new(), fetches: MetricFetches::new() };
     driver.add_all();
     loop {
         revisions.borrow_and_update();
@@ -73,6 +77,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
             () = cancellation.cancelled() => break,
             () = tokio::task::yield_now(), if has_more => {}
             Some(joined) = driver.plans.join_next(), if !driver.plans.is_empty() => driver.finish(joined),
+            Some((work, measurement)) = driver.fetches.next() => driver.keep_measurement(work, measurement),
             changed = revisions.changed() => if changed.is_err() { break },
             Ok(()) = stalled_calls.changed() => {}
             () = node_returned.notified() => driver.add_nodes(),
@@ -141,10 +146,13 @@ impl ControllerDriver {
             let Some(work) = self.queue.pop(now) else { return false };
             self.view.controller_index = work.0;
             let controller = &self.controllers[work.0];
-            let Some(plan) = self.reconcile(controller.as_ref(), &work.1) else {
+            let Some(mut plan) = self.reconcile(controller.as_ref(), &work.1) else {
                 self.queue.finish(work, WorkOutcome::Failed, now);
                 continue;
             };
+            if let Some(task) = plan.autoscaler_task.take() {
+                self.fetches.perform(&self.view.term, &work, task, &mut self.view.autoscalers);
+            }
             if plan.actions.is_empty() {
                 self.view.refusals.remove(&work);
                 self.queue.finish(work, WorkOutcome::Done(plan.requeue_after), now);
@@ -178,6 +186,11 @@ impl ControllerDriver {
             }
             (work, outcome)
         });
+    }
+
+    fn keep_measurement(&mut self, work: WorkItem, measurement: Measurement) {
+        self.view.autoscalers.entry(work.1.clone()).or_default().measurement = Some(measurement);
+        self.queue.add(work);
     }
 
     fn finish(&mut self, joined: Result<(WorkItem, PlanOutcome), tokio::task::JoinError>) {

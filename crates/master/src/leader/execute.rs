@@ -64,6 +64,12 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
             let target = target.subresource(subresource);
             api.update(context, &target, object).await.map(drop)
         }
+        Action::Scale { api_version, kind, scale } => {
+            let kinds = api.kinds(&api.state());
+            let row = kinds.by_kind(&api_version, &kind).ok_or_else(|| unknown_kind_error(&kind))?;
+            let target = Target::object(row, scale.namespace(), scale.name()).subresource("scale");
+            api.update(context, &target, scale).await.map(drop)
+        }
         Action::Delete { resource, namespace, name, uid, grace_seconds, foreground } => {
             let kinds = api.kinds(&api.state());
             let row = kinds.by_storage_name(&resource).ok_or_else(|| unknown_kind_error(&resource))?;

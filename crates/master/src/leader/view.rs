@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_controllers::{ClusterSettings, ClusterView, ObjectKey, StorageLink};
+use xebec_controllers::{AutoscalerMemory, ClusterSettings, ClusterView, ObjectKey, StorageLink};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, State};
@@ -22,6 +22,7 @@ pub(crate) struct StateView {
     /// Why each controller's last plan for a key was refused. A successful plan removes only its
     /// own refusal, not those of other controllers for the same object.
     pub(crate) refusals: BTreeMap<(usize, ObjectKey), String>,
+    pub(crate) autoscalers: BTreeMap<ObjectKey, AutoscalerMemory>,
     pub(crate) term: LeaderTerm,
     pub(crate) state: Arc<State>,
     /// The kinds of `state`.
@@ -57,6 +58,10 @@ impl ClusterView for StateView {
 
     fn aggregated_content(&self, namespace: &Object) -> Option<RemainingContent> {
         self.term.context.api.request_sweep(namespace)
+    }
+
+    fn autoscalers(&self) -> &BTreeMap<ObjectKey, AutoscalerMemory> {
+        &self.autoscalers
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {

@@ -42,7 +42,6 @@ pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
             "Use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must \
              outlive the pod."
         }
-        "HorizontalPodAutoscaler" => "Set the number of replicas with `xctl scale`.",
         _ => "See docs/compatibility.md for the supported features.",
     }))
 }

@@ -1,5 +1,6 @@
 //! Aggregated APIs: registration, availability, discovery, and requests in the user's name.
 
+mod metric_queries;
 mod namespace_deletion;
 
 use axum::Json;

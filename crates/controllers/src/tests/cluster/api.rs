@@ -31,6 +31,15 @@ impl TestCluster {
                     self.check_version(object);
                     self.replace_subresource(subresource, object);
                 }
+                Action::Scale { api_version, kind, scale } => {
+                    self.create_error.clone().map_or(Ok(()), Err)?;
+                    let row = self.kinds().by_kind(api_version, kind).expect("the kind is known").clone();
+                    let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or_default();
+                    self.log.push(format!("scale {kind} {} to {replicas}", scale.name()));
+                    self.edit(&row.storage_name(), scale.namespace(), scale.name(), |target| {
+                        target.set(&xebec_kinds::scale::replicas_path(&row), replicas);
+                    });
+                }
                 Action::Delete { resource, namespace, name, uid, grace_seconds, foreground } => {
                     let stored = self.get(resource, namespace, name).expect("the object exists");
                     assert_eq!(stored.uid(), uid);

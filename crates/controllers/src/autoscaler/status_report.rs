@@ -1,0 +1,82 @@
+//! Collects the status and the warnings of one reconcile of an autoscaler.
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+
+use crate::conditions::{self, Condition};
+use crate::fields::autoscaler;
+use crate::plan::Plan;
+
+pub(super) const COMPONENT: &str = "horizontal-pod-autoscaler";
+
+pub(super) const ABLE_TO_SCALE: &str = "AbleToScale";
+pub(super) const SCALING_ACTIVE: &str = "ScalingActive";
+pub(super) const SCALING_LIMITED: &str = "ScalingLimited";
+/// Tells a target that the autoscaler may wake from one that a user has switched off.
+pub(super) const SCALED_TO_ZERO: &str = "ScaledToZero";
+
+pub(super) struct StatusReport<'a> {
+    /// As it is stored.
+    pub(super) autoscaler: &'a Object,
+    pub(super) updated: Object,
+    pub(super) now: Timestamp,
+    warnings: Vec<(String, String)>,
+}
+
+impl<'a> StatusReport<'a> {
+    pub(super) fn new(stored: &'a Object, now: Timestamp) -> Self {
+        let mut updated = stored.clone();
+        autoscaler::OBSERVED_GENERATION.set(&mut updated, stored.generation());
+        autoscaler::DESIRED_REPLICAS.set(&mut updated, autoscaler::DESIRED_REPLICAS.get(stored));
+        Self { autoscaler: stored, updated, now, warnings: Vec::new() }
+    }
+
+    pub(super) fn set(&mut self, kind: &str, holds: bool, reason: &str, message: impl Into<String>) {
+        let status = if holds { "True" } else { "False" };
+        conditions::replace(
+            &mut self.updated,
+            &Condition { kind, status, reason, message: message.into() },
+            self.now,
+        );
+    }
+
+    pub(super) fn warn(&mut self, reason: &str, message: String) {
+        self.warnings.push((reason.to_owned(), message));
+    }
+
+    pub(super) fn rescale_begins(&mut self, replicas: i64) {
+        autoscaler::DESIRED_REPLICAS.set(&mut self.updated, replicas);
+        autoscaler::LAST_SCALE_TIME.set(&mut self.updated, self.now);
+        if replicas == 0 {
+            self.set(SCALED_TO_ZERO, true, SCALED_TO_ZERO, "the HPA controller scaled the workload to zero");
+        }
+    }
+
+    pub(super) fn rescale_succeeded(&mut self, replicas: i64) {
+        let message = format!("the HPA controller was able to update the target scale to {replicas}");
+        self.set(ABLE_TO_SCALE, true, "SucceededRescale", message);
+        self.note_replicas(replicas);
+    }
+
+    pub(super) fn rescale_failed(&mut self, error: &str) {
+        let replicas = autoscaler::DESIRED_REPLICAS.get(self.autoscaler);
+        self.warn("FailedRescale", format!("New size: {replicas}; error: {error}"));
+        let message = format!("the HPA controller was unable to update the target scale: {error}");
+        self.set(ABLE_TO_SCALE, false, "FailedUpdateScale", message);
+    }
+
+    /// Ends `ScaledToZero` once the target has replicas again.
+    pub(super) fn note_replicas(&mut self, replicas: i64) {
+        if replicas > 0 && conditions::status(&self.updated, SCALED_TO_ZERO) == Some("True") {
+            let message = "the HPA controller did not scale the workload to zero";
+            self.set(SCALED_TO_ZERO, false, "NotScaledToZero", message);
+        }
+    }
+
+    pub(super) fn write(self, plan: &mut Plan) {
+        plan.update_status(self.autoscaler, self.updated);
+        for (reason, message) in self.warnings {
+            plan.warn(COMPONENT, self.autoscaler, &reason, message);
+        }
+    }
+}

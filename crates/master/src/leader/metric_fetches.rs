@@ -1,0 +1,74 @@
+//! Measures for autoscalers in the background, so that a slow metrics API delays no controller.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use xebec_apiserver::RequestContext;
+use xebec_controllers::{AutoscalerMemory, AutoscalerTask, Measurement, MeasurementRequest, ObjectKey};
+
+use crate::leader::LeaderTerm;
+use crate::leader::driver::WorkItem;
+
+/// The number of autoscalers that are measured at a time. A measurement by the agents takes a second.
+const MAX_CONCURRENT_MEASUREMENTS: usize = 128;
+
+type AutoscalerMemories = BTreeMap<ObjectKey, AutoscalerMemory>;
+
+/// The measurements in progress, at most one for each autoscaler. They end when this is dropped.
+pub(super) struct MetricFetches {
+    tasks: JoinSet<(WorkItem, Measurement)>,
+    running: BTreeSet<ObjectKey>,
+    slots: Arc<Semaphore>,
+}
+
+impl MetricFetches {
+    pub(super) fn new() -> Self {
+        let slots = Arc::new(Semaphore::new(MAX_CONCURRENT_MEASUREMENTS));
+        Self { tasks: JoinSet::new(), running: BTreeSet::new(), slots }
+    }
+
+    /// Does what an autoscaler's plan asks of the leader.
+    pub(super) fn perform(
+        &mut self,
+        term: &LeaderTerm,
+        work: &WorkItem,
+        task: AutoscalerTask,
+        memories: &mut AutoscalerMemories,
+    ) {
+        let key = &work.1;
+        match task {
+            AutoscalerTask::Forget => drop(memories.remove(key)),
+            AutoscalerTask::Remember(history) => {
+                memories.entry(key.clone()).or_default().history = Some(history)
+            }
+            AutoscalerTask::Measure(request) if self.running.insert(key.clone()) => {
+                let (term, work, slots) = (term.clone(), work.clone(), self.slots.clone());
+                self.tasks.spawn(async move {
+                    let _slot = slots.acquire().await;
+                    (work, Box::pin(measure(&term, request)).await)
+                });
+            }
+            AutoscalerTask::Measure(_) => {}
+        }
+    }
+
+    /// Waits for the next measurement. `None` if there is none in progress.
+    pub(super) async fn next(&mut self) -> Option<(WorkItem, Measurement)> {
+        let joined = self.tasks.join_next().await?;
+        // The autoscaler would wait forever. End this term's loops instead, so that they restart.
+        let (work, measurement) =
+            joined.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+        self.running.remove(&work.1);
+        Some((work, measurement))
+    }
+}
+
+async fn measure(term: &LeaderTerm, request: MeasurementRequest) -> Measurement {
+    let context = RequestContext::system("horizontal-pod-autoscaler", term.number);
+    let api = &term.context.api;
+    let answers = join_all(request.queries.iter().map(|query| api.query_metric(&context, query))).await;
+    Measurement { request, answers, taken_at: term.context.clock.now() }
+}

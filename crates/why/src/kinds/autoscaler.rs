@@ -1,0 +1,69 @@
+//! Explains a HorizontalPodAutoscaler from its conditions: why it does not scale, or what holds it back.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::condition;
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::json_fields::text;
+use crate::explanation::Explanation;
+use crate::wording::{count, inline_message, kind_and_name};
+
+const METRIC_FAILURE_PREFIX: &str = "the HPA was unable to compute the replica count: ";
+
+/// Explains the state of a HorizontalPodAutoscaler.
+pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation {
+    let [kind, name] = ["kind", "name"].map(|field| autoscaler.text(&["spec", "scaleTargetRef", field]));
+    let (subject, target) = (kind_and_name(autoscaler), format!("{kind} {name}"));
+    let argument = format!("{}/{name}", kind.to_lowercase());
+    let command = |words: String| facts.command(autoscaler.namespace(), words);
+    let problem = |state: String, fix: String| {
+        Explanation::unhealthy(autoscaler, format!("{subject} {state}.")).fix(fix)
+    };
+    let failed = |kind| condition(autoscaler, kind).filter(|found| found["status"] == "False");
+    if let Some(failure) = failed("AbleToScale").or_else(|| failed("ScalingActive")) {
+        let message = text(failure, "/message").trim_start_matches(METRIC_FAILURE_PREFIX);
+        let cause = message.strip_prefix("the HPA controller was").and_then(|rest| rest.split_once(": "));
+        let cause = inline_message(cause.map_or(message, |(_, cause)| cause));
+        let fix = match text(failure, "/reason") {
+            "FailedGetScale" => "Create the target, or correct spec.scaleTargetRef.".to_owned(),
+            "FailedUpdateScale" => "Change the policy or webhook that rejects the new size.".to_owned(),
+            "ScalingDisabled" => {
+                format!("Run {} to switch it on.", command(format!("scale {argument} --replicas 1")))
+            }
+            "AmbiguousSelector" => "Delete one of the two, and put all metrics into the other.".to_owned(),
+            "InvalidSelector" => "Set labelSelectorPath in the definition of the target's kind.".to_owned(),
+            _ if cause.contains("missing request for") => {
+                "Add this request to the target's pod template.".to_owned()
+            }
+            _ if cause.contains("APIService") => {
+                "Check the metrics adapter with `xctl get apiservices`.".to_owned()
+            }
+            _ => {
+                format!("Check the metric's name, and the pods with {}.", command(format!("why {argument}")))
+            }
+        };
+        return problem(format!("does not scale {target}: {cause}"), fix);
+    }
+    let reason = |kind| condition(autoscaler, kind).map_or("", |found| text(found, "/reason"));
+    let desired = autoscaler.get(&["status", "desiredReplicas"]).and_then(Value::as_u64).unwrap_or_default();
+    let replicas = count(usize::try_from(desired).unwrap_or_default(), "replica");
+    let holds = format!("holds {target} at {replicas}");
+    let why = match (reason("ScalingLimited"), reason("AbleToScale")) {
+        (_, "") => {
+            return problem("has not measured its metrics yet".to_owned(), "Wait a few seconds.".to_owned());
+        }
+        ("TooManyReplicas", _) => {
+            return problem(
+                format!("{holds}, although its metrics ask for more"),
+                "Raise its maxReplicas.".to_owned(),
+            );
+        }
+        ("TooFewReplicas", _) => "that is its minReplicas",
+        ("ScaleUpLimit" | "ScaleDownLimit", _) => "its behavior limits how fast the replicas change",
+        (_, "ScaleDownStabilized") => "the load has fallen only within its stabilization window",
+        (_, "ScaleUpStabilized") => "the load has risen only within its stabilization window",
+        _ => "its metrics ask for that",
+    };
+    Explanation::healthy(autoscaler, format!("{subject} is healthy: it {holds}, because {why}."))
+}
