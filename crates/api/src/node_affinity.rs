@@ -59,6 +59,13 @@ impl NodeAffinity {
         }
     }
 
+    /// Parses a `NodeSelector`: `{nodeSelectorTerms}`.
+    #[must_use]
+    pub fn from_node_selector(selector: &Value) -> Self {
+        let terms = selector.get("nodeSelectorTerms").and_then(Value::as_array).into_iter().flatten();
+        Self { terms: Some(terms.map(NodeSelectorTerm::from_json).collect()), ..Self::default() }
+    }
+
     /// The node names that the terms require. `None` if a term does not restrict the name.
     #[must_use]
     pub fn names(&self) -> Option<BTreeSet<&str>> {

@@ -192,6 +192,33 @@ pub fn qos_class(pod: &Object) -> &'static str {
     }
 }
 
+/// An entry of `spec.resourceClaims`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeviceClaimEntry<'a> {
+    /// The name that the pod's containers use.
+    pub name: &'a str,
+    /// The name of the ResourceClaimTemplate, if the claim is generated.
+    pub template: Option<&'a str>,
+    /// The name of the ResourceClaim. `None` until it is generated.
+    pub claim: Option<&'a str>,
+}
+
+/// The entries of `spec.resourceClaims`, without those for which the status says that no claim is needed.
+pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>> {
+    list(pod, &["spec", "resourceClaims"]).filter_map(|entry| {
+        let status = list(pod, &["status", "resourceClaimStatuses"]).find(|it| it["name"] == entry["name"]);
+        let claim = match (entry["resourceClaimName"].as_str(), status) {
+            (None, Some(status)) => Some(status["resourceClaimName"].as_str()?),
+            (named, _) => named,
+        };
+        Some(DeviceClaimEntry {
+            name: entry["name"].as_str()?,
+            template: entry["resourceClaimTemplateName"].as_str(),
+            claim,
+        })
+    })
+}
+
 /// `status.phase`, or `Pending` if it is not set.
 #[must_use]
 pub fn phase(pod: &Object) -> &str {

@@ -24,6 +24,14 @@ pub const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 /// The condition of a Service whose load balancer does not serve all of its ports.
 pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";
 
+/// The label of an IPAddress that names who keeps it.
+pub const IP_MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
+/// Its value for the address of a Service.
+pub const IP_ALLOCATOR: &str = "ipallocator.k8s.io";
+
+/// The finalizer of a ResourceClaim that the scheduler has allocated.
+pub const DEVICE_CLAIM_FINALIZER: &str = "resource.kubernetes.io/delete-protection";
+
 /// The tag of the image that each node makes from its own binary. It stays that of the first release, so that
 /// nodes of every release have the image that the masters ask for.
 pub const SYSTEM_IMAGE_TAG: &str = "0.1.0";

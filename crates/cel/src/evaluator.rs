@@ -8,8 +8,8 @@ use crate::error::{EvalError, EvalResult};
 use crate::functions::{self, conversions};
 use crate::syntax::parser::MAX_NESTING;
 use crate::syntax::{AccessMode, Expr, ExprKind, FunctionCall, LiteralItem};
-use crate::value::Value;
 use crate::value::map::MapValue;
+use crate::value::{Value, device};
 
 /// The cost of allocating a list.
 const LIST_UNITS: usize = 4;
@@ -178,7 +178,12 @@ fn look_up<'a>(
             let found = index.filter(|index| *index < list.len()).map(|index| list.item(index, budget));
             finish_access(found.transpose()?, mode, "index out of bounds", key)
         }
-        Value::Map(map) => finish_access(map.get(key, budget)?, mode, "no such key", key),
+        Value::Map(map) => {
+            let found = map
+                .get(key, budget)?
+                .map_or_else(|| device::unknown_domain(map, budget), |it| Ok(Some(it)))?;
+            finish_access(found, mode, "no such key", key)
+        }
         _ => finish_access(None, mode, "no such key", key),
     }
 }

@@ -4,6 +4,7 @@
 //! each step.
 
 pub(crate) mod comparison;
+pub(crate) mod device;
 mod json;
 pub(crate) mod list;
 pub(crate) mod map;

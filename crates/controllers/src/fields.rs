@@ -55,6 +55,7 @@ pub(crate) mod pod;
 pub(crate) mod pod_template;
 pub(crate) mod port;
 pub(crate) mod replication_controller;
+pub(crate) mod resource_claim;
 pub(crate) mod secret;
 pub(crate) mod service;
 pub(crate) mod stateful_set;

@@ -45,6 +45,7 @@ mod pod_gc;
 mod pods;
 mod replica_set;
 mod replication_controller;
+mod resource_claim;
 mod resource_quota;
 mod resources;
 mod role_aggregation;
@@ -89,6 +90,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(ingress::Ingress),
         Box::new(load_balancer::LoadBalancer),
         Box::new(host_ports::HostPorts),
+        Box::new(resource_claim::ResourceClaim),
         Box::new(disruption_budget::DisruptionBudget),
         Box::new(job::Job),
         Box::new(cron_job::CronJob),

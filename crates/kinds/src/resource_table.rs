@@ -228,7 +228,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
             ["status"],
             PriorityLevelConfiguration
         ),
-        row!(resource::v1::DeviceClass, "deviceclass", [], CLUSTER, []),
+        row!(resource::v1::DeviceClass, "deviceclass", [], CLUSTER, [], DeviceClass),
         row!(resource::v1::DeviceTaintRule, "devicetaintrule", [], CLUSTER, ["status"], DeviceTaintRule),
         row!(resource::v1::ResourceClaim, "resourceclaim", [], NAMESPACED, ["status"], ResourceClaim),
         row!(
@@ -239,7 +239,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
             [],
             ResourceClaimTemplate
         ),
-        row!(resource::v1::ResourceSlice, "resourceslice", [], CLUSTER, []),
+        row!(resource::v1::ResourceSlice, "resourceslice", [], CLUSTER, [], ResourceSlice),
         row!(
             ext::v1::CustomResourceDefinition,
             "customresourcedefinition",

@@ -92,7 +92,7 @@ pub(crate) use pod_template::PodTemplate;
 pub(crate) use priority_class::PriorityClass;
 pub(crate) use replica_set::ReplicaSet;
 pub(crate) use replication_controller::ReplicationController;
-pub(crate) use resource_claim::{ResourceClaim, ResourceClaimTemplate};
+pub(crate) use resource_claim::{DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice};
 pub(crate) use resource_quota::ResourceQuota;
 pub(crate) use role::{ClusterRole, Role};
 pub(crate) use role_binding::{ClusterRoleBinding, RoleBinding};

@@ -9,6 +9,7 @@
 mod cache;
 mod cluster_event;
 mod decision;
+pub mod devices;
 mod disruption_budgets;
 mod filter;
 mod filter_failure;

@@ -16,7 +16,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("admission", &["api", "cel", "schema"]),
     ("kinds", &["api", "cel", "schema"]),
     ("state", &[]),
-    ("scheduler", &["api"]),
+    ("scheduler", &["api", "cel"]),
     ("dataplane", &["api"]),
     ("controllers", &["api", "dataplane", "kinds", "schema"]),
     ("why", &["api", "kinds", "scheduler"]),

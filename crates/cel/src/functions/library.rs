@@ -37,7 +37,7 @@ static LIBRARY: LazyLock<Context<'static>> = LazyLock::new(|| {
     context
 });
 
-pub(super) fn call<'a>(
+pub(crate) fn call<'a>(
     name: &str,
     is_method: bool,
     args: &[Value<'a>],

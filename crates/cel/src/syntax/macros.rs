@@ -33,6 +33,11 @@ pub(super) fn expand_function(name: &str, mut args: Vec<Expr>) -> Expansion {
 
 /// `receiver.name(args)`.
 pub(super) fn expand_method(receiver: Expr, name: &str, mut args: Vec<Expr>) -> Expansion {
+    if receiver.as_ident() == Some("cel") && name == "bind" {
+        return expand_bind(
+            args.try_into().map_err(|_| "cel.bind() takes a name, a value and an expression")?,
+        );
+    }
     if let Some((kind, variables)) = find_macro(name, args.len()) {
         let names = args.drain(..variables).map(|arg| arg.as_ident().map(str::to_owned));
         let names = names.collect::<Option<_>>().ok_or("argument must be a simple name")?;
@@ -51,6 +56,18 @@ pub(super) fn expand_method(receiver: Expr, name: &str, mut args: Vec<Expr>) -> 
     }
     args.insert(0, receiver);
     Ok(ExprKind::Call(FunctionCall { name: name.to_owned(), is_method: true, args }))
+}
+
+/// `cel.bind(name, value, body)` is `optional.of(value).optMap(name, body).value()`.
+fn expand_bind([name, value, body]: [Expr; 3]) -> Expansion {
+    let node = |kind: ExprKind| {
+        let height = kind.children().iter().map(|child| child.height + 1).max().unwrap_or(0);
+        Expr { offset: name.offset, kind: Box::new(kind), height }
+    };
+    let names = vec![name.as_ident().ok_or("argument must be a simple name")?.to_owned()];
+    let range = node(expand_function("optional.of", vec![value])?);
+    let mapped = Comprehension { kind: MacroKind::OptMap, range, names, filter: None, body };
+    expand_method(node(ExprKind::Comprehension(Box::new(mapped))), "value", Vec::new())
 }
 
 /// The macro and the number of its variables.

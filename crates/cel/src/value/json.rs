@@ -20,6 +20,7 @@ impl<'a> Value<'a> {
             Json::Number(number) => Self::from_number(number, ty),
             Json::String(text) => return Self::from_text(text, ty, budget),
             Json::Array(items) => Self::List(ListValue::Json(items, ty)),
+            Json::Object(fields) if ty.is_device_entry() => return super::device::entry(fields, budget),
             Json::Object(fields) => Self::Map(MapValue::Json(fields, ty)),
         })
     }

@@ -1,10 +1,15 @@
-//! Defaults of ResourceClaims and ResourceClaimTemplates.
+//! ResourceClaims and their templates, and the DeviceClasses and ResourceSlices that they draw on.
+
+mod device_requests;
 
 use serde_json::{Map, Value};
+use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 
+use super::columns_only::cell;
 use super::defaults::{items_mut, map_mut, set_default, set_empty_status, spec};
-use crate::resource::Strategy;
+use crate::field_ref::FieldRef;
+use crate::resource::{Column, Strategy};
 
 /// The strategy of ResourceClaims.
 pub(crate) struct ResourceClaim;
@@ -25,6 +30,30 @@ impl Strategy for ResourceClaim {
             items_mut(devices, "results").for_each(default_tolerations);
         }
     }
+
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        device_requests::validate(&FieldRef::field(object, "spec").key("devices"))
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        validate_fixed_spec(new, old)
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        const { &[Column::new("STATE")] }
+    }
+
+    fn cells(&self, claim: &Object, _now: i64) -> Vec<String> {
+        let has = |field| claim.get(&["status", field]).is_some();
+        let states = [
+            ("deleted", claim.is_terminating()),
+            ("allocated", has("allocation")),
+            ("reserved", has("reservedFor")),
+        ];
+        let states: Vec<&str> =
+            states.into_iter().filter_map(|(state, holds)| holds.then_some(state)).collect();
+        vec![if states.is_empty() { "pending".to_owned() } else { states.join(",") }]
+    }
 }
 
 /// The strategy of ResourceClaimTemplates.
@@ -36,6 +65,54 @@ impl Strategy for ResourceClaimTemplate {
             default_spec(spec);
         }
     }
+
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        device_requests::validate(&FieldRef::field(object, "spec").key("spec").key("devices"))
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        validate_fixed_spec(new, old)
+    }
+}
+
+/// The strategy of DeviceClasses.
+pub(crate) struct DeviceClass;
+
+impl Strategy for DeviceClass {
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        device_requests::validate_selectors(&FieldRef::field(object, "spec"), &mut errors);
+        errors
+    }
+}
+
+/// The strategy of ResourceSlices.
+pub(crate) struct ResourceSlice;
+
+impl Strategy for ResourceSlice {
+    fn selectable_field(&self, slice: &Object, field: &str) -> Option<String> {
+        let path: Vec<&str> = field.split('.').collect();
+        matches!(field, "spec.nodeName" | "spec.driver" | "spec.pool.name")
+            .then(|| slice.text(&path).to_owned())
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        const { &[Column::new("NODE"), Column::new("DRIVER"), Column::new("POOL")] }
+    }
+
+    fn cells(&self, slice: &Object, _now: i64) -> Vec<String> {
+        vec![
+            cell(slice, &["spec", "nodeName"]),
+            cell(slice, &["spec", "driver"]),
+            cell(slice, &["spec", "pool", "name"]),
+        ]
+    }
+}
+
+fn validate_fixed_spec(new: &Object, old: &Object) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    FieldRef::field(new, "spec").validate_immutable(&FieldRef::field(old, "spec"), &mut errors);
+    errors
 }
 
 fn default_spec(spec: &mut Map<String, Value>) {

@@ -4,6 +4,7 @@ mod admission_registration;
 mod config_data;
 mod container_restart;
 mod custom_resource_definition;
+mod devices;
 mod empty_strings;
 mod endpoint_slice;
 mod endpoints;

@@ -1,0 +1,108 @@
+//! ResourceClaims: creates those that pods ask for by template, and frees the devices of pods that are
+//! done. The scheduler allocates.
+//!
+//! A device is freed only when its pod has ended or is gone, never while it terminates.
+
+mod generated_claims;
+
+use jiff::Timestamp;
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::{device_claims, node_name};
+use xebec_api::well_known::DEVICE_CLAIM_FINALIZER;
+
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{object, resource_claim};
+use crate::owner::controller_name;
+use crate::plan::Plan;
+use crate::pods;
+use crate::resources::{PODS, RESOURCE_CLAIMS};
+use crate::view::ClusterView;
+
+/// The ResourceClaim controller.
+pub(crate) struct ResourceClaim;
+
+impl Controller for ResourceClaim {
+    fn name(&self) -> &'static str {
+        "resource-claim"
+    }
+
+    fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let key = |resource, name: &str| ObjectKey::new(resource, object.namespace(), name);
+        match resource {
+            PODS if device_claims(object).next().is_some() => {
+                let claims = device_claims(object).filter_map(|entry| entry.claim);
+                claims.map(|name| key(RESOURCE_CLAIMS, name)).chain([key(PODS, object.name())]).collect()
+            }
+            RESOURCE_CLAIMS => {
+                let pod = controller_name(object, "Pod").map(|name| key(PODS, name));
+                pod.into_iter().chain([key(RESOURCE_CLAIMS, object.name())]).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        match view.get(&key.resource, &key.namespace, &key.name) {
+            Some(claim) if key.resource == RESOURCE_CLAIMS => release(view, &claim, &mut plan),
+            Some(pod) if !pod.is_terminating() && !pods::is_terminal(&pod) => {
+                generated_claims::provide(view, key, &pod, &mut plan);
+            }
+            _ => {}
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        let keys_of = |resource| {
+            view.list(resource, None).into_iter().flat_map(move |it| self.keys(view, resource, &it))
+        };
+        keys_of(RESOURCE_CLAIMS).chain(keys_of(PODS)).collect()
+    }
+}
+
+/// Takes the next step of freeing a claim. Each write wakes the claim again.
+fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
+    let reserved = resource_claim::RESERVED_FOR.get(claim);
+    let remaining: Vec<Value> = reserved.iter().filter(|it| is_in_use_by(view, claim, it)).cloned().collect();
+    let has_finalizer = object::FINALIZERS.contains(claim, DEVICE_CLAIM_FINALIZER);
+    let mut new = claim.clone();
+    // Without the finalizer, another than the scheduler has allocated the claim.
+    if remaining.is_empty() && has_finalizer && (!reserved.is_empty() || claim.is_terminating()) {
+        resource_claim::ALLOCATION.remove(&mut new);
+        resource_claim::DEVICE_STATUSES.remove(&mut new);
+    }
+    let is_unused = remaining.is_empty();
+    resource_claim::RESERVED_FOR.set_or_omit(&mut new, remaining);
+    plan.update_status(claim, new.clone());
+    if !plan.actions.is_empty() || !is_unused {
+        return;
+    }
+    if claim.is_terminating() {
+        let others = object::FINALIZERS.iter(claim).filter(|name| *name != DEVICE_CLAIM_FINALIZER);
+        object::FINALIZERS.set_or_omit(&mut new, others.collect());
+        plan.update(claim, new);
+    } else if let Some((name, uid)) = controller_name(claim, "Pod").zip(claim.controller_uid())
+        && !may_still_run(view, claim.namespace(), name, uid)
+    {
+        plan.delete(RESOURCE_CLAIMS, claim);
+    }
+}
+
+/// Consumers other than pods remove their reservations themselves.
+fn is_in_use_by(view: &dyn ClusterView, claim: &Object, consumer: &Value) -> bool {
+    let is_pod = resource_claim::CONSUMER_GROUP.get(consumer).is_empty()
+        && resource_claim::CONSUMER_RESOURCE.get(consumer) == PODS;
+    let (name, uid) =
+        (resource_claim::CONSUMER_NAME.get(consumer), resource_claim::CONSUMER_UID.get(consumer));
+    !is_pod || may_still_run(view, claim.namespace(), name, uid)
+}
+
+fn may_still_run(view: &dyn ClusterView, namespace: &str, name: &str, uid: &str) -> bool {
+    let pod = view.get(PODS, namespace, name).filter(|pod| pod.uid() == uid && !pods::is_terminal(pod));
+    pod.is_some_and(|pod| !pod.is_terminating() || node_name(&pod).is_some())
+}
+
+#[cfg(test)]
+mod tests;

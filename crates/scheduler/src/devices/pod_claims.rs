@@ -1,0 +1,61 @@
+//! The ResourceClaims that a pod needs.
+
+use std::collections::BTreeSet;
+
+use xebec_api::object::{Object, list};
+use xebec_api::pod::device_claims;
+
+use super::RESERVED_FOR;
+
+/// The ResourceClaims of a pod. A pod without any allocates no memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PodDeviceClaims {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) uid: String,
+    /// An entry of `spec.resourceClaims` whose claim does not exist yet.
+    pub(super) awaited: Option<String>,
+    claims: BTreeSet<String>,
+    /// The part of `claims` that comes from templates.
+    generated: BTreeSet<String>,
+}
+
+impl PodDeviceClaims {
+    /// Reads `spec.resourceClaims`, and the names of the generated claims in the status.
+    #[must_use]
+    pub fn from_pod(pod: &Object) -> Self {
+        let mut all = Self::default();
+        for entry in device_claims(pod) {
+            match entry.claim {
+                Some(claim) => {
+                    all.claims.insert(claim.to_owned());
+                    all.generated.extend(entry.template.map(|_| claim.to_owned()));
+                }
+                None => all.awaited = Some(entry.name.to_owned()),
+            }
+        }
+        if all.is_empty() {
+            return all;
+        }
+        Self { namespace: pod.namespace().into(), name: pod.name().into(), uid: pod.uid().into(), ..all }
+    }
+
+    /// Whether the pod needs no claim.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.claims.is_empty() && self.awaited.is_none()
+    }
+
+    /// The names of the claims that are known so far.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.claims.iter().map(String::as_str)
+    }
+
+    pub(super) fn may_use(&self, claim: &Object) -> bool {
+        !self.generated.contains(claim.name()) || claim.controller_uid() == Some(self.uid.as_str())
+    }
+
+    pub(super) fn has_reserved(&self, claim: &Object) -> bool {
+        list(claim, RESERVED_FOR).any(|consumer| consumer["uid"] == self.uid)
+    }
+}
