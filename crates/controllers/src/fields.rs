@@ -58,6 +58,7 @@ pub(crate) mod replication_controller;
 pub(crate) mod resource_claim;
 pub(crate) mod secret;
 pub(crate) mod service;
+pub(crate) mod service_cidr;
 pub(crate) mod stateful_set;
 pub(crate) mod volume;
 pub(crate) mod workload;

@@ -33,6 +33,7 @@ mod garbage_collector;
 mod hash;
 mod host_ports;
 mod ingress;
+mod ip_address;
 mod job;
 mod load_balancer;
 mod namespace;
@@ -50,6 +51,7 @@ mod resource_quota;
 mod resources;
 mod role_aggregation;
 mod service_accounts;
+mod service_cidr;
 mod stateful_set;
 mod storage_link;
 mod system_components;
@@ -90,6 +92,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(ingress::Ingress),
         Box::new(load_balancer::LoadBalancer),
         Box::new(host_ports::HostPorts),
+        Box::new(service_cidr::ServiceCidr),
+        Box::new(ip_address::IpAddress),
         Box::new(resource_claim::ResourceClaim),
         Box::new(disruption_budget::DisruptionBudget),
         Box::new(job::Job),

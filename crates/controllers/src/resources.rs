@@ -12,6 +12,7 @@ pub(crate) const ENDPOINT_SLICES: &str = "discovery.k8s.io/endpointslices";
 pub(crate) const EVENTS: &str = "events";
 pub(crate) const INGRESSES: &str = "networking.k8s.io/ingresses";
 pub(crate) const INGRESS_CLASSES: &str = "networking.k8s.io/ingressclasses";
+pub(crate) const IP_ADDRESSES: &str = "networking.k8s.io/ipaddresses";
 pub(crate) const JOBS: &str = "batch/jobs";
 pub(crate) const NAMESPACES: &str = "namespaces";
 pub(crate) const NODES: &str = "nodes";

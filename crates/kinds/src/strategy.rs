@@ -47,6 +47,7 @@ mod role_binding;
 mod secret;
 mod service;
 mod service_account;
+mod service_cidr;
 mod stateful_set;
 mod storage_class;
 mod storage_version_migration;
@@ -61,7 +62,7 @@ pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;
 pub(crate) use cluster_trust_bundle::ClusterTrustBundle;
 pub(crate) use columns_only::{
-    ControllerRevision, CsiDriver, Lease, PersistentVolume, RuntimeClass, ServiceCidr, VolumeAttachment,
+    ControllerRevision, CsiDriver, Lease, PersistentVolume, RuntimeClass, VolumeAttachment,
 };
 pub(crate) use config_map::ConfigMap;
 pub(crate) use cron_job::CronJob;
@@ -99,6 +100,7 @@ pub(crate) use role_binding::{ClusterRoleBinding, RoleBinding};
 pub(crate) use secret::Secret;
 pub(crate) use service::Service;
 pub(crate) use service_account::ServiceAccount;
+pub(crate) use service_cidr::ServiceCidr;
 pub(crate) use stateful_set::StatefulSet;
 pub(crate) use storage_class::StorageClass;
 pub(crate) use storage_version_migration::StorageVersionMigration;

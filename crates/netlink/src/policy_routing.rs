@@ -1,8 +1,10 @@
 //! The routing rules that deliver packets for Services to this host.
 //!
 //! A rule sends marked packets to a routing table in which every address is local. For clients on
-//! the host itself, the whole Service network is local to `lo`.
+//! the host itself, the whole Service network is local to `lo`. So is each ClusterIP outside that
+//! network.
 
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
@@ -15,6 +17,7 @@ pub const PACKET_MARK: u32 = 0x0010_0000;
 
 const NEW_ROUTE: u16 = 24;
 const DELETE_ROUTE: u16 = 25;
+const GET_ROUTE: u16 = 26;
 const NEW_RULE: u16 = 32;
 const DELETE_RULE: u16 = 33;
 
@@ -41,6 +44,27 @@ pub fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
     ignore_errno(added, nix::libc::EEXIST)
 }
 
+/// Makes exactly these ClusterIPs outside the Service network local. It also removes the routes that an
+/// earlier process left.
+///
+/// # Errors
+/// The kernel refused a request.
+pub fn set_address_routes(addresses: &BTreeSet<Ipv4Addr>) -> Result<(), NetlinkError> {
+    let all = MessageBatch::dump(NETLINK_ROUTE, "list routes", GET_ROUTE, &route(0), &Attributes::default())?;
+    let own = all.iter().filter(|route| route.find_array(6) == Some(TABLE.to_ne_bytes()));
+    let present: BTreeSet<Ipv4Addr> =
+        own.filter_map(|route| route.find_array::<4>(1).map(Ipv4Addr::from)).collect();
+    for address in present.difference(addresses) {
+        ignore_errno(
+            send("delete the route for a Service", DELETE_ROUTE, 0, &address_route(*address)),
+            nix::libc::ESRCH,
+        )?;
+    }
+    addresses.difference(&present).try_for_each(|address| {
+        send("add the route for a Service", NEW_ROUTE, NLM_F_CREATE | NLM_F_REPLACE, &address_route(*address))
+    })
+}
+
 /// Removes the rule and the routes. It is not an error if they do not exist.
 ///
 /// # Errors
@@ -57,7 +81,8 @@ pub fn remove_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
 pub fn remove_mark_routing() -> Result<(), NetlinkError> {
     let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule());
     let route = send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route());
-    ignore_errno(rule, nix::libc::ENOENT).and(ignore_errno(route, nix::libc::ESRCH))
+    let addresses = set_address_routes(&BTreeSet::new());
+    ignore_errno(rule, nix::libc::ENOENT).and(ignore_errno(route, nix::libc::ESRCH)).and(addresses)
 }
 
 fn ignore_errno(result: Result<(), NetlinkError>, errno: i32) -> Result<(), NetlinkError> {
@@ -87,6 +112,12 @@ fn service_route(services: Ipv4Net) -> RouteMessage {
     let attributes = Attributes::default().bytes(1, &services.network().octets()).ne32(4, LOOPBACK);
     let attributes = attributes.bytes(7, &Ipv4Addr::LOCALHOST.octets()).ne32(15, LOCAL_TABLE);
     (route(services.prefix_len()), attributes)
+}
+
+/// Like [`service_route`], with `metric TABLE`, which tells it from the routes of the host.
+fn address_route(address: Ipv4Addr) -> RouteMessage {
+    let (fixed, attributes) = service_route(address.into());
+    (fixed, attributes.ne32(6, TABLE))
 }
 
 /// `struct rtmsg` of a local route. The table is an attribute.

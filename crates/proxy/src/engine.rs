@@ -4,7 +4,9 @@
 //! passes them to [`Engine::apply`]. [`Engine::stop`] removes the engine's state from the kernel;
 //! dropping the engine does not.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
@@ -111,7 +113,8 @@ impl Engine {
         let previous = self.forwarder.routes();
         let routes = Routes::build(&previous, ports).with_nodes(&node.host_addresses());
         let routes = Arc::new(routes.with_pod_range(node.pod_range));
-        let (old, new) = (self.elements.take(), routes.elements());
+        let further = self.further_addresses(ports, node);
+        let (old, new) = (self.elements.take(), SetElements { further, ..routes.elements() });
         // Routes come first, so that the sets never redirect a packet that has no route.
         self.forwarder.set_routes(Arc::clone(&routes));
         self.udp_worker.wake();
@@ -119,6 +122,9 @@ impl Engine {
         let (new_elements, settings) = (new.clone(), self.settings);
         let handle = self.table_handle;
         self.table_handle = run_blocking(move || {
+            if old.as_ref().is_none_or(|old| old.further != new.further) {
+                policy_routing::set_address_routes(&new.further)?;
+            }
             match old.map(|old| nft::update_sets(&old, &new)) {
                 Some(Ok(())) => return Ok(handle),
                 Some(Err(error)) => {
@@ -133,6 +139,15 @@ impl Engine {
         Ok(())
     }
 
+    /// The ClusterIPs outside the Service network. That of a node is left out, so that it stays reachable.
+    fn further_addresses(&self, ports: &[ServicePort], node: &ProxyNode) -> BTreeSet<Ipv4Addr> {
+        let is_host = |address: &Ipv4Addr| {
+            node.own_addresses.contains(address) || node.node_addresses.contains(address)
+        };
+        let addresses = ports.iter().flat_map(|port| &port.addresses).map(|address| *address.ip());
+        addresses.filter(|address| !self.services.contains(address) && !is_host(address)).collect()
+    }
+
     /// Restores kernel state that others removed: a firewall restart flushes every table, and a
     /// network daemon drops rules and routes that it does not know. After a failure, the next
     /// [`Engine::apply`] rebuilds everything.
@@ -142,6 +157,9 @@ impl Engine {
         let handle = self.table_handle;
         self.table_handle = run_blocking(move || {
             policy_routing::install_routes(services)?;
+            if !new_elements.further.is_empty() {
+                policy_routing::set_address_routes(&new_elements.further)?;
+            }
             if nft::is_table_intact(&settings, handle)? {
                 return Ok(handle);
             }

@@ -12,6 +12,7 @@ use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::{self, PROXY_TABLE, Transaction};
 
 const SERVICES: &str = "services";
+const FURTHER: &str = "further";
 const EXTERNAL: &str = "external";
 const INSIDE_ONLY_EXTERNAL: &str = "innerexternal";
 const NODE_PORTS: &str = "nodeports";
@@ -40,6 +41,8 @@ pub(crate) struct TableSettings {
 pub(crate) struct SetElements {
     /// ClusterIPs and their ports.
     pub(crate) services: BTreeSet<(Protocol, SocketAddrV4)>,
+    /// The ClusterIPs outside the Service network, from further ServiceCIDRs.
+    pub(crate) further: BTreeSet<Ipv4Addr>,
     /// External addresses and their ports. On an address of this node, a socket of the host takes
     /// precedence.
     pub(crate) external: BTreeSet<(Protocol, SocketAddrV4)>,
@@ -116,7 +119,7 @@ fn change_sets(transaction: &mut Transaction<'_>, from: &SetElements, to: &SetEl
     let service = |(protocol, address): &(Protocol, SocketAddrV4)| service_key(*protocol, *address);
     let port = |(protocol, port): &(Protocol, u16)| port_key(*protocol, *port);
     let node = |address: &Ipv4Addr| address.octets().to_vec();
-    let sets = |from: &SetElements, to: &SetElements| -> [(&'static str, Vec<Vec<u8>>); 6] {
+    let sets = |from: &SetElements, to: &SetElements| -> [(&'static str, Vec<Vec<u8>>); 7] {
         [
             (SERVICES, from.services.difference(&to.services).map(service).collect()),
             (EXTERNAL, from.external.difference(&to.external).map(service).collect()),
@@ -129,6 +132,7 @@ fn change_sets(transaction: &mut Transaction<'_>, from: &SetElements, to: &SetEl
                 INSIDE_ONLY_NODE_PORTS,
                 from.inside_only_node_ports.difference(&to.inside_only_node_ports).map(port).collect(),
             ),
+            (FURTHER, from.further.difference(&to.further).map(node).collect()),
             (NODES, from.nodes.difference(&to.nodes).map(node).collect()),
         ]
     };

@@ -215,6 +215,7 @@ impl Routes {
             node_ports: self.node_ports.keys().copied().collect(),
             inside_only_node_ports: inside_only_node_ports.map(|(port, _)| *port).collect(),
             nodes: self.nodes.clone(),
+            ..SetElements::default()
         }
     }
 }

@@ -4,6 +4,8 @@
 //! that the key does not exist and creates it. Two masters therefore never allocate the same one,
 //! and no background job has to repair leaks.
 
+mod service_ranges;
+
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
@@ -179,16 +181,27 @@ impl AllocationPlanner<'_> {
         self.errors.push(FieldError::invalid(field, detail));
     }
 
-    /// The first free address after a random offset.
+    /// The first free address after a random offset, in the first range that has one.
     fn free_ip(&self) -> Option<Ipv4Addr> {
-        let cidr = self.settings.service_cidr;
-        let count = cidr.size() - 2;
-        let start = u32::try_from(self.seed % u64::from(count)).expect("below a u32");
-        (0..count)
-            .map(|step| 1 + (start + step) % count)
-            .filter(|offset| RESERVED.iter().all(|(reserved, ..)| reserved != offset))
-            .map(|offset| cidr.at(offset))
-            .find(|ip| self.is_free(&Key::new(CLUSTER_IPS, "", &ip.to_string())))
+        service_ranges::usable(self.state, self.settings).find_map(|cidr| {
+            let count = cidr.size() - 2;
+            let start = u32::try_from(self.seed % u64::from(count)).expect("below a u32");
+            let mut addresses = (0..count).map(|step| cidr.at(1 + (start + step) % count));
+            addresses.find(|ip| self.reserved_for(*ip).is_none() && self.is_free_ip(&ip.to_string()))
+        })
+    }
+
+    fn is_free_ip(&self, ip: &str) -> bool {
+        self.is_free(&Key::new(CLUSTER_IPS, "", ip)) && !service_ranges::is_taken_by_user(self.state, ip)
+    }
+
+    /// The namespace and name of the Service that an address is reserved for.
+    fn reserved_for(&self, ip: Ipv4Addr) -> Option<(&'static str, &'static str)> {
+        let offset = self.settings.service_cidr.offset(ip)?;
+        RESERVED
+            .iter()
+            .find(|(reserved, ..)| *reserved == offset)
+            .map(|(_, namespace, name)| (*namespace, *name))
     }
 
     fn check_requested_ip(&self, requested: &str, service: &Object) -> Result<(), String> {
@@ -200,16 +213,17 @@ impl AllocationPlanner<'_> {
         let ip: Ipv4Addr = requested.parse().map_err(|_| {
             format!("Invalid value: {requested:?}: must be an IPv4 address, \"None\" or empty")
         })?;
-        let offset = cidr.offset(ip).ok_or_else(|| {
-            format!("Invalid value: {requested:?}: failed to allocate IP {requested}: the provided IP is not in the valid range {cidr}")
-        })?;
-        let reserved = RESERVED.iter().find(|(reserved, ..)| *reserved == offset);
-        if let Some((_, namespace, name)) = reserved
-            && (service.namespace(), service.name()) != (*namespace, *name)
+        if service_ranges::usable(self.state, self.settings).all(|range| range.offset(ip).is_none()) {
+            return Err(format!(
+                "Invalid value: {requested:?}: failed to allocate IP {requested}: the provided IP is not in the valid range {cidr}"
+            ));
+        }
+        if let Some((namespace, name)) = self.reserved_for(ip)
+            && (service.namespace(), service.name()) != (namespace, name)
         {
             return Err(format!("Invalid value: {requested:?}: reserved for the Service {namespace}/{name}"));
         }
-        if !self.is_free(&key) {
+        if !self.is_free_ip(requested) {
             return Err(format!(
                 "Invalid value: {requested:?}: failed to allocate IP {requested}: provided IP is already allocated"
             ));

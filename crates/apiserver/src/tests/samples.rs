@@ -107,6 +107,7 @@ fn body(row: &Resource) -> Value {
             "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}}}),
         "Ingress" => json!({"spec": {"defaultBackend": {"service": {"name": "a", "port": {"number": 80}}}}}),
         "IngressClass" => json!({"spec": {"controller": "example.com/controller"}}),
+        "ServiceCIDR" => json!({"spec": {"cidrs": ["10.50.0.0/24"]}}),
         "NetworkPolicy" => json!({"spec": {"podSelector": {}}}),
         "StorageClass" => json!({"provisioner": "example.com/p"}),
         "FlowSchema" => json!({"spec": {"priorityLevelConfiguration": {"name": "catch-all"}}}),

@@ -93,11 +93,6 @@ fn default_driver(object: &mut Object) {
     }
 }
 
-columns_only!(
-    /// The strategy of ServiceCIDRs.
-    ServiceCidr { "CIDRS": ["spec", "cidrs"] }
-);
-
 /// Prints a string, a number or a list of strings; `<none>` if there is no value. In a list of maps,
 /// the path continues in the first item.
 pub(super) fn cell(object: &Object, path: &[&str]) -> String {

@@ -1,4 +1,4 @@
-//! The constant part of the table: six sets, three chains, eighteen rules.
+//! The constant part of the table: seven sets, three chains, twenty rules.
 //!
 //! In nft syntax, with these abbreviations:
 //! - a line with `tproxy` stands for two rules, with `meta l4proto tcp` and `meta l4proto udp`;
@@ -11,6 +11,8 @@
 //!   meta l4proto tcp socket transparent 1 TAKE
 //!   ip daddr SERVICES meta l4proto tcp reject with tcp reset
 //!   ip daddr SERVICES reject
+//!   ip daddr @further meta l4proto tcp reject with tcp reset
+//!   ip daddr @further reject
 //!   udp dport 8472 @th,96,24 NETWORK_ID ip saddr != @nodes fib daddr type local drop
 //!   ip daddr . meta l4proto . th dport @external fib daddr type local socket transparent 0 accept
 //!   ip daddr . meta l4proto . th dport @innerexternal OUTSIDE drop
@@ -55,7 +57,7 @@ use xebec_netlink::nftables::matches::{
 use xebec_netlink::nftables::{Chain, Hook, Set};
 
 use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{TCP, TableSettings, UDP, octets};
+use super::{FURTHER, TCP, TableSettings, UDP, octets};
 
 const ADDRESS: u32 = 7;
 const PROTOCOL: u32 = 12;
@@ -72,14 +74,16 @@ const INSIDE_ONLY_EXTERNAL_SET: Set =
     Set { name: INSIDE_ONLY_EXTERNAL, id: 5, key_type: SERVICE, key_bytes: 12 };
 const INSIDE_ONLY_NODE_PORTS_SET: Set =
     Set { name: INSIDE_ONLY_NODE_PORTS, id: 6, key_type: NODE_PORT, key_bytes: 8 };
+const FURTHER_SET: Set = Set { name: FURTHER, id: 7, key_type: ADDRESS, key_bytes: 4 };
 
-pub(super) const SETS: [&Set; 6] = [
+pub(super) const SETS: [&Set; 7] = [
     &SERVICES_SET,
     &NODE_PORTS_SET,
     &EXTERNAL_SET,
     &NODES_SET,
     &INSIDE_ONLY_EXTERNAL_SET,
     &INSIDE_ONLY_NODE_PORTS_SET,
+    &FURTHER_SET,
 ];
 
 const PREROUTING: &str = "prerouting";
@@ -96,7 +100,7 @@ pub(super) const CHAINS: [Chain; 3] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 18] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 20] {
     let (services, pods) = (settings.services, settings.pods);
     [
         (PREROUTING, redirect(service(&SERVICES_SET), TCP, settings)),
@@ -104,6 +108,8 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 18
         (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(TCP)), settings)),
         (PREROUTING, destination(ipv4_protocol(TCP), services).reject_with_reset().into_attributes()),
         (PREROUTING, destination(ipv4(), services).reject_with_icmp().into_attributes()),
+        (PREROUTING, to_further_address(ipv4_protocol(TCP)).reject_with_reset().into_attributes()),
+        (PREROUTING, to_further_address(ipv4()).reject_with_icmp().into_attributes()),
         (PREROUTING, tunnel_from_unknown_node().drop().into_attributes()),
         (PREROUTING, has_host_socket(to_local_address(service(&EXTERNAL_SET))).accept().into_attributes()),
         (PREROUTING, from_outside(service(&INSIDE_ONLY_EXTERNAL_SET), pods).drop().into_attributes()),
@@ -137,6 +143,10 @@ fn has_host_socket(rule: Expressions) -> Expressions {
 fn service(set: &Set) -> Expressions {
     let key = ipv4().payload(Header::Network, DESTINATION, 4, R0).meta(Meta::Protocol, R1);
     key.payload(Header::Transport, 2, 2, R2).lookup(set.name, set.id, R0)
+}
+
+fn to_further_address(rule: Expressions) -> Expressions {
+    rule.payload(Header::Network, DESTINATION, 4, R0).lookup(FURTHER, FURTHER_SET.id, R0)
 }
 
 fn node_port(set: &Set) -> Expressions {

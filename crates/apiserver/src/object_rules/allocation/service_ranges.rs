@@ -1,0 +1,29 @@
+//! What ServiceCIDRs and IPAddresses mean for the allocation of ClusterIPs.
+
+use xebec_api::object::{Object, list};
+use xebec_api::pod::condition;
+use xebec_api::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
+use xebec_state::State;
+
+use crate::outbound::stored_object;
+use crate::store::codec;
+use crate::{ApiServerSettings, ServiceRange};
+
+/// The configured range, and then those of the ServiceCIDRs that are ready. These are decoded only
+/// when the iterator gets to them.
+pub(super) fn usable(state: &State, settings: &ApiServerSettings) -> impl Iterator<Item = ServiceRange> {
+    let stored = state.list("networking.k8s.io/servicecidrs", None);
+    let further = stored.filter_map(|(_, _, entry)| ready_range(&codec::decode(entry).ok()?));
+    std::iter::once(settings.service_cidr).chain(further)
+}
+
+fn ready_range(cidr: &Object) -> Option<ServiceRange> {
+    let is_ready = !cidr.is_terminating() && condition(cidr, "Ready")?["status"] == "True";
+    list(cidr, &["spec", "cidrs"]).find_map(|text| text.as_str()?.parse().ok()).filter(|_| is_ready)
+}
+
+/// Whether someone has set an address aside with an IPAddress of their own.
+pub(super) fn is_taken_by_user(state: &State, ip: &str) -> bool {
+    stored_object(state, "networking.k8s.io/ipaddresses", "", ip)
+        .is_some_and(|address| address.text(&["metadata", "labels", IP_MANAGED_BY]) != IP_ALLOCATOR)
+}

@@ -1,0 +1,132 @@
+//! Keeps an IPAddress for each ClusterIP, for users to read. The allocation itself is part of the
+//! Service's write, so it does not depend on these objects.
+
+use std::net::Ipv4Addr;
+
+use jiff::Timestamp;
+use serde_json::json;
+use xebec_api::object::Object;
+use xebec_api::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::ensure;
+use crate::fields::{object, service, service_cidr};
+use crate::plan::Plan;
+use crate::resources::{IP_ADDRESSES, SERVICES};
+use crate::view::ClusterView;
+
+/// The IPAddress controller. The key of a Service creates, and the key of an address deletes.
+pub(crate) struct IpAddress;
+
+impl Controller for IpAddress {
+    fn name(&self) -> &'static str {
+        "ip-address"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        match resource {
+            // It may have had an address, which the changed Service no longer names.
+            SERVICES if service::TYPE.get(object) == "ExternalName" => address_keys(view).collect(),
+            SERVICES if cluster_ip(object).is_some() => {
+                vec![
+                    ObjectKey::new(IP_ADDRESSES, "", service::CLUSTER_IP.get(object)),
+                    ObjectKey::from_object(SERVICES, object),
+                ]
+            }
+            IP_ADDRESSES if is_managed(object) => {
+                vec![ObjectKey::from_object(IP_ADDRESSES, object), parent_key(object)]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        match view.get(&key.resource, &key.namespace, &key.name) {
+            Some(service) if key.resource == SERVICES => publish(view, &service, &mut plan),
+            Some(address) if is_stale(view, &address) => plan.delete(IP_ADDRESSES, &address),
+            _ => {}
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        let services = view.list(SERVICES, None);
+        address_keys(view)
+            .chain(services.iter().map(|service| ObjectKey::from_object(SERVICES, service)))
+            .collect()
+    }
+}
+
+pub(crate) fn cluster_ip(service: &Object) -> Option<Ipv4Addr> {
+    service::CLUSTER_IP.get(service).parse().ok()
+}
+
+fn address_keys(view: &dyn ClusterView) -> impl Iterator<Item = ObjectKey> {
+    view.names(IP_ADDRESSES).into_iter().map(|name| ObjectKey::new(IP_ADDRESSES, "", name))
+}
+
+fn is_managed(address: &Object) -> bool {
+    object::LABELS.get(address, IP_MANAGED_BY) == IP_ALLOCATOR
+}
+
+fn parent_key(address: &Object) -> ObjectKey {
+    ObjectKey::new(
+        SERVICES,
+        service_cidr::PARENT_NAMESPACE.get(address),
+        service_cidr::PARENT_NAME.get(address),
+    )
+}
+
+fn is_stale(view: &dyn ClusterView, address: &Object) -> bool {
+    let parent = parent_key(address);
+    let service = view.get(SERVICES, &parent.namespace, &parent.name);
+    is_managed(address) && service.is_none_or(|service| service::CLUSTER_IP.get(&service) != address.name())
+}
+
+fn publish(view: &dyn ClusterView, service: &Object, plan: &mut Plan) {
+    let Some(name) = cluster_ip(service).map(|address| address.to_string()) else { return };
+    match view.get(IP_ADDRESSES, "", &name) {
+        Some(stored) if is_stale(view, &stored) => plan.delete(IP_ADDRESSES, &stored),
+        Some(_) => return,
+        None => {}
+    }
+    let labels = json!({IP_MANAGED_BY: IP_ALLOCATOR, "ipaddress.kubernetes.io/ip-family": "IPv4"});
+    let parent =
+        json!({"group": "", "resource": SERVICES, "namespace": service.namespace(), "name": service.name()});
+    plan.create(ensure::object(json!({"apiVersion": "networking.k8s.io/v1", "kind": "IPAddress",
+        "metadata": {"name": name, "labels": labels}, "spec": {"parentRef": parent}})));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::TestCluster;
+
+    #[test]
+    fn addresses_follow_their_services() {
+        let mut cluster = TestCluster::new();
+        let service = |name: &str, address: &str| {
+            json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "default", "name": name},
+                "spec": {"clusterIP": address}})
+        };
+        let parents = |cluster: &mut TestCluster| {
+            cluster.run_by_events(&[Box::new(IpAddress)]);
+            let all = cluster.list(IP_ADDRESSES, None);
+            all.iter()
+                .map(|address| format!("{}={}", address.name(), parent_key(address).name))
+                .collect::<Vec<_>>()
+        };
+        cluster.put(json!({"apiVersion": "networking.k8s.io/v1", "kind": "IPAddress", "metadata": {"name": "10.43.0.2"}}));
+        cluster.put(service("headless", "None"));
+        cluster.put(service("old", "10.43.0.7"));
+        assert_eq!(parents(&mut cluster), ["10.43.0.2=", "10.43.0.7=old"]);
+        cluster.delete(SERVICES, "default", "old", None);
+        cluster.put(service("new", "10.43.0.7"));
+        assert_eq!(parents(&mut cluster), ["10.43.0.2=", "10.43.0.7=new"]);
+        cluster.edit_unchecked(SERVICES, "default", "new", |it| {
+            it.set(&["spec"], json!({"type": "ExternalName"}))
+        });
+        assert_eq!(parents(&mut cluster), ["10.43.0.2="]);
+    }
+}

@@ -1,0 +1,52 @@
+//! ServiceCIDRs: one range, or one of each family. A range never changes.
+
+use ipnet::IpNet;
+use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
+use xebec_api::object::Object;
+
+use super::columns_only::cell;
+use crate::field_ref::FieldRef;
+use crate::resource::{Column, Strategy};
+
+/// The strategy of ServiceCIDRs.
+pub(crate) struct ServiceCidr;
+
+impl Strategy for ServiceCidr {
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        let field = FieldRef::field(object, "spec").key("cidrs");
+        let (ranges, mut errors) = (field.elements(), Vec::new());
+        ranges.iter().for_each(|range| range.validate(network, &mut errors));
+        match ranges.as_slice() {
+            [] => errors.push(field.required("at least one CIDR required")),
+            [_] => {}
+            [one, other] if one.text().contains(':') != other.text().contains(':') => {}
+            _ => errors.push(field.invalid("may specify no more than one IP for each IP family")),
+        }
+        errors
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        let [new, old] = [new, old].map(|object| FieldRef::field(object, "spec").key("cidrs"));
+        let (now, before) = (new.elements(), old.elements());
+        let is_kept =
+            before.len() <= now.len() && before.iter().zip(&now).all(|(old, new)| old.text() == new.text());
+        if is_kept { Vec::new() } else { vec![new.invalid("field is immutable")] }
+    }
+
+    fn columns(&self) -> &'static [Column] {
+        const { &[Column::new("CIDRS")] }
+    }
+
+    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+        vec![cell(object, &["spec", "cidrs"])]
+    }
+}
+
+fn network(text: &str) -> RuleResult {
+    match text.parse::<IpNet>() {
+        Ok(range) if range == range.trunc() => Ok(()),
+        Ok(range) => Err(format!("must not have bits set beyond the prefix length: write {}", range.trunc())),
+        Err(_) => Err("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)".to_owned()),
+    }
+}
