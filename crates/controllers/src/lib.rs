@@ -54,6 +54,7 @@ mod service_accounts;
 mod service_cidr;
 mod stateful_set;
 mod storage_link;
+mod storage_migration;
 mod system_components;
 mod taint_eviction;
 #[cfg(test)]
@@ -95,6 +96,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(service_cidr::ServiceCidr),
         Box::new(ip_address::IpAddress),
         Box::new(resource_claim::ResourceClaim),
+        Box::new(storage_migration::StorageMigration),
         Box::new(disruption_budget::DisruptionBudget),
         Box::new(job::Job),
         Box::new(cron_job::CronJob),

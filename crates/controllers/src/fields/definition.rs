@@ -6,6 +6,7 @@ fields! {
         SCOPE: Text = spec.scope;
         NAMES: Struct = spec.names;
         ACCEPTED_NAMES: Struct = status.acceptedNames;
+        STORED_VERSIONS: TextList = status.storedVersions;
     }
     Value ["apiextensions.v1.CustomResourceDefinitionNames"] {
         PLURAL: Text = plural;

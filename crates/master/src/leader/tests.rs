@@ -2,6 +2,7 @@
 //! nothing.
 
 mod preemption;
+mod reconciled_kinds;
 mod slow_webhooks;
 mod volume_scheduling;
 
