@@ -5,6 +5,10 @@
 //!   logs/POD_UID/CONTAINER/ATTEMPT.log           the log of a run
 //!   logs/POD_UID/CONTAINER/ATTEMPT.termination   its termination message
 //!   volumes/POD_UID/VOLUME                       the contents of a volume
+//!   volume-records/POD_UID/                      the claims and CSI volumes that are set up for a pod
+//!   kubelet/                                     the sockets and mounts of plugins, and mounted shares
+//!   local-path/VOLUME                            the data of a claim; only its reclaim policy removes it
+//!   local-path-created/VOLUME                    the mark that this folder has existed
 //!   seccomp/                                     profiles that the administrator provides
 //!   drained                                      the boot ID during which `xebec drain` ran
 //!   pki/ca.crt                                   the cluster's CA certificate
@@ -14,6 +18,11 @@ pub(crate) mod lock;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+use crate::plugins::kubelet_dir::KubeletDir;
+
+/// The name of the folder that plugins know as `/var/lib/kubelet`.
+pub(crate) const KUBELET_DIR: &str = "kubelet";
 
 /// The node's data folder.
 #[derive(Clone, Debug)]
@@ -46,6 +55,22 @@ impl DataDir {
 
     pub(crate) fn volume(&self, uid: &str, name: &str) -> PathBuf {
         self.pod_volumes(uid).join(name)
+    }
+
+    pub(crate) fn volume_records(&self) -> PathBuf {
+        self.0.join("volume-records")
+    }
+
+    pub(crate) fn kubelet_dir(&self) -> KubeletDir {
+        KubeletDir::new(self.0.join(KUBELET_DIR))
+    }
+
+    pub(crate) fn local_path_root(&self) -> PathBuf {
+        self.0.join("local-path")
+    }
+
+    pub(crate) fn local_path_marks(&self) -> PathBuf {
+        self.0.join("local-path-created")
     }
 
     pub(crate) fn seccomp_profiles(&self) -> PathBuf {

@@ -1,15 +1,17 @@
-//! Unmounts what pods have on the host. No removal of files may descend into a mount: its data is not the
-//! pod's. Mounts are found in the mount table, since a bind mount can have the device of its parent.
+//! Shares and unmounts what pods have on the host. No removal of files may descend into a mount: its data is
+//! not the pod's. Mounts are found in the mount table, since a bind mount can have the device of its parent.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 const MOUNT_TABLE: &str = "/proc/thread-self/mounts";
+const MOUNT_DETAILS: &str = "/proc/thread-self/mountinfo";
 
 /// Removes a folder, if it exists, but not the data that is mounted in it.
 ///
@@ -36,6 +38,35 @@ pub(crate) fn unmount_all(is_selected: impl Fn(&Path) -> bool) -> io::Result<()>
             .map_err(|errno| io::Error::other(format!("cannot unmount {}: {errno}", path.display())))?;
     }
     Ok(())
+}
+
+/// Whether something is mounted at a path without symbolic links.
+pub(crate) fn is_mount_point(path: &Path) -> io::Result<bool> {
+    Ok(!mount_points(&|mounted| mounted == path)?.is_empty())
+}
+
+/// Puts a folder on a shared mount, unless it is on one, as it is under systemd.
+pub(crate) fn share(folder: &Path) -> io::Result<()> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    if is_shared(&fs::read(MOUNT_DETAILS)?, folder) {
+        return Ok(());
+    }
+    if !is_mount_point(folder)? {
+        mount(Some(folder), folder, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?;
+    }
+    Ok(mount(None::<&str>, folder, None::<&str>, MsFlags::MS_SHARED | MsFlags::MS_REC, None::<&str>)?)
+}
+
+/// Whether the deepest and newest mount that contains the folder has a peer group.
+fn is_shared(details: &[u8], folder: &Path) -> bool {
+    let mounts = details.split(|byte| *byte == b'\n').filter_map(|line| {
+        let mut fields = line.split(|byte| *byte == b' ').take_while(|field| *field != b"-");
+        let path = unescape(fields.nth(4)?);
+        let is_shared = fields.any(|field| field.starts_with(b"shared:"));
+        folder.starts_with(&path).then(|| (path.components().count(), is_shared))
+    });
+    mounts.max_by_key(|(depth, _)| *depth).is_some_and(|(_, is_shared)| is_shared)
 }
 
 /// The selected mount points, parents first.
@@ -80,6 +111,13 @@ mod tests {
     use xebec_tests::skips::root_or_skip;
 
     use super::*;
+
+    #[test]
+    fn folder_is_shared_if_its_nearest_mount_is() {
+        let details = b"1 0 8:1 / / rw shared:1 - ext4 /dev/a rw\n2 1 8:2 / /my\\040disk rw master:1 - ext4 shared:2 rw\n";
+        assert!(is_shared(details, Path::new("/var/lib")));
+        assert!(!is_shared(details, Path::new("/my disk/node")));
+    }
 
     /// The test's thread gets its own namespace, so that no mount is left behind.
     #[test]

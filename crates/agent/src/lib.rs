@@ -7,7 +7,7 @@
 //! ```
 //!
 //! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
-//! point one way: `session`, `drain` and `eviction` use `pod`, and `pod` uses `node` and `events`.
+//! point one way: `session`, `drain` and `eviction` use `pod`, and `pod` uses `node`, `plugins` and `events`.
 
 mod clock;
 mod config;
@@ -22,6 +22,7 @@ mod kubelet_port;
 mod logs;
 mod metrics;
 mod node;
+mod plugins;
 mod pod;
 mod pod_removal;
 mod registries;

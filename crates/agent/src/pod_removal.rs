@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
-use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
+use crate::data_dir::{DataDir, KUBELET_DIR};
 use crate::error::AgentError;
 use crate::host_mounts;
 use crate::runtime::{CGROUP_PARENT, RUN_DIR};
@@ -14,7 +14,7 @@ use crate::runtime::{CGROUP_PARENT, RUN_DIR};
 const POD_FOLDERS: [&str; 4] = ["logs", "pods", RUN_DIR, "volumes"];
 
 /// Kills all pods of a data folder without grace, and removes their shims, mounts, cgroups, links and
-/// run-time files. Succeeds if the folder does not exist.
+/// run-time files. The data of claims stays. Succeeds if the folder does not exist.
 ///
 /// # Errors
 /// [`AgentError::InUse`] if an agent runs; nothing has changed then. After any error, the folder is not
@@ -31,7 +31,8 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
     let _lock = DataDirLock::acquire(&data_dir).await?;
     // Mounts go first, so that no removal of files can descend into one.
     let folders = POD_FOLDERS.map(|name| data_dir.join(name));
-    host_mounts::unmount_all(|path| folders.iter().any(|folder| path.starts_with(folder) && path != folder))
+    let is_of_pods = |path: &Path| folders.iter().any(|folder| path.starts_with(folder) && path != folder);
+    host_mounts::unmount_all(|path| is_of_pods(path) || path.starts_with(data_dir.join(KUBELET_DIR)))
         .map_err(|source| AgentError::Io { path: data_dir.clone(), source })?;
     xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
     // Like a reboot, this ends a drain.
@@ -74,13 +75,18 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let (data_dir, outside) = (dir.path().join("my node"), dir.path().join("outside"));
         fs::create_dir_all(outside.join("kept")).expect("mkdir");
-        for name in ["images", "volumes/u1/a", "volumes/u1/a", "volumes/u1/a/kept", "run/u1/v"] {
+        for name in
+            ["images", "volumes/u1/a", "volumes/u1/a", "volumes/u1/a/kept", "run/u1/v", "kubelet/pods/u1"]
+        {
             let target = data_dir.join(name);
             fs::create_dir_all(&target).expect("mkdir");
             mount(Some(&outside), &target, None::<&str>, MsFlags::MS_BIND, None::<&str>).expect("mounts");
         }
+        let claim = DataDir::new(&data_dir).local_path_root().join("pvc-1");
+        fs::create_dir_all(&claim).expect("mkdir");
+        DataDir::new(&data_dir).kubelet_dir().prepare().expect("shared");
         remove_pods_below(&data_dir, NO_CGROUP).await.expect("removes");
-        assert!(!data_dir.join("run/u1").exists());
+        assert!(!data_dir.join("run/u1").exists() && claim.exists());
         umount2(&data_dir.join("images"), MntFlags::MNT_DETACH).expect("the administrator's mount stays");
         fs::remove_dir_all(&data_dir).expect("nothing is mounted");
         assert!(outside.join("kept").exists());

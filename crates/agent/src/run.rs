@@ -36,13 +36,14 @@ use crate::node::network::NetworkSync;
 use crate::node::pressure::NodePressure;
 use crate::node::reporter::NodeReporter;
 use crate::node::system_pods;
+use crate::plugins::PluginWatcher;
 use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::supervisor::PodSupervisor;
-use crate::pod::volumes::VolumeStore;
+use crate::pod::volumes::{ExternalVolumes, VolumeStore};
 use crate::pod::worker::factory::WorkerFactory;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
@@ -78,8 +79,9 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
-    let PodTasks { mut tasks, pressure, drains, drain_orders } =
+    let PodTasks { mut tasks, pressure, drains, drain_orders, volumes } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
+    spawn_storage_tasks(&mut tasks, &config, &volumes, &stop);
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
@@ -135,6 +137,7 @@ pub(crate) struct PodTasks {
     pub(crate) pressure: watch::Receiver<NodePressure>,
     pub(crate) drains: DrainRequests,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
+    pub(crate) volumes: Arc<ExternalVolumes>,
 }
 
 pub(crate) fn spawn_pod_tasks(
@@ -170,6 +173,7 @@ pub(crate) fn spawn_pod_tasks(
         services: services.clone(),
     };
     let container_specs = container_spec_builder(config, client, runtime, clock, host, services);
+    let volumes = container_specs.volumes.external.clone();
     let sandbox_specs = SandboxSpecBuilder {
         data_dir: data_dir.clone(),
         services: services.clone(),
@@ -197,13 +201,28 @@ pub(crate) fn spawn_pod_tasks(
     let caches = [pods.clone(), services.clone()];
     let (victims, evictions) = mpsc::channel(1);
     let image_collection = garbage_collection::run(runtime.clone(), pods.clone(), stop.clone());
+    let volume_upkeep = volumes.clone().maintain(pods.clone(), runtime.clone(), stop.clone());
     let mut tasks = JoinSet::new();
+    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), Box::pin(volume_upkeep)));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), image_collection));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
     tasks.spawn(drain_loop.run(stop.clone()));
-    PodTasks { tasks, pressure, drains, drain_orders }
+    PodTasks { tasks, pressure, drains, drain_orders, volumes }
+}
+
+/// Starts the tasks that register plugins, report the CSI drivers and delete released local-path volumes.
+pub(crate) fn spawn_storage_tasks(
+    tasks: &mut JoinSet<()>,
+    config: &AgentConfig,
+    volumes: &Arc<ExternalVolumes>,
+    stop: &CancellationToken,
+) {
+    let kubelet_dir = DataDir::new(&config.data_dir).kubelet_dir();
+    tasks.spawn(PluginWatcher::new(kubelet_dir, vec![volumes.csi_handler()]).run(stop.clone()));
+    tasks.spawn(volumes.clone().report_to_node(stop.clone()));
+    tasks.spawn(volumes.clone().reclaim_local_paths(stop.clone()));
 }
 
 /// Runs a task once each cache has its first complete list, unless the agent stops before that.
@@ -235,6 +254,7 @@ fn container_spec_builder(
         resources: resources.clone(),
     };
     let volumes = VolumeStore::new(
+        &config.name,
         data_dir.clone(),
         client.clone(),
         runtime.clone(),

@@ -1,6 +1,8 @@
 //! Tests of whole pods, from the object to the status, with a runtime and an API in memory. Time is paused,
 //! and advances when every task waits.
 
+mod claims;
+mod csi;
 mod drains;
 mod events;
 mod eviction;

@@ -1,28 +1,36 @@
 //! A pod's volumes: folders and files in the data folder, which are mounted into its containers. Each kind of
-//! volume has its own file. [`refresh`] updates those whose contents come from the API.
+//! volume has its own file. [`refresh`] updates those whose contents come from the API, and [`external`] has
+//! those whose data outlives the pod.
 
 mod api_contents;
 mod atomic_writer;
+mod csi;
 mod empty_dir;
 mod empty_dir_usage;
+mod external;
 mod fs_group;
 mod host_path;
 mod mounts;
+mod ownership;
 mod refresh;
 mod sandbox_writer;
 mod secret_memory;
 mod service_account;
 mod token;
+mod unsupported;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Container, Volume};
+use xebec_api::object::list;
 use xebec_api::well_known::TOKEN_MOUNT_PATH;
 use xebec_client::Client;
-use xebec_runtime::{Mount, Runtime};
+use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
+pub(crate) use self::external::ExternalVolumes;
+use self::mounts::ContainerVolumes;
 use self::sandbox_writer::SandboxWriter;
 pub(crate) use self::secret_memory::memory_dirs;
 use self::service_account::ServiceAccountVolume;
@@ -40,10 +48,12 @@ pub(crate) struct VolumeStore {
     contents: ApiContents,
     service_account: ServiceAccountVolume,
     writer: Arc<SandboxWriter>,
+    pub(crate) external: Arc<ExternalVolumes>,
 }
 
 impl VolumeStore {
     pub(crate) fn new(
+        node_name: &str,
         data_dir: DataDir,
         client: Client,
         runtime: Arc<dyn Runtime>,
@@ -53,10 +63,11 @@ impl VolumeStore {
     ) -> Self {
         let tokens = Arc::new(TokenCache::new(client.clone(), clock.clone()));
         let writer = Arc::new(SandboxWriter::new(data_dir.clone(), runtime, clock));
+        let external = Arc::new(ExternalVolumes::new(node_name, &data_dir, client.clone(), tokens.clone()));
         let service_account =
             ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens.clone(), writer.clone());
         let contents = ApiContents { sources, tokens, resources, ca_certificate: data_dir.ca_certificate() };
-        Self { data_dir, contents, service_account, writer }
+        Self { data_dir, contents, service_account, writer, external }
     }
 
     /// Creates what must exist before the sandbox.
@@ -65,10 +76,14 @@ impl VolumeStore {
     /// A folder or a mount cannot be created.
     pub(crate) fn prepare_sandbox(&self, bound: &BoundPod) -> std::io::Result<()> {
         secret_memory::create_dirs(&self.data_dir, bound)?;
+        if bound.volumes().any(external::is_external) {
+            // The host may have restarted since they were set up.
+            self.external.records.clear_ready(bound.object.uid()).map_err(std::io::Error::other)?;
+        }
         for volume in bound.volumes() {
             if let Some(source) = volume.empty_dir.as_ref().filter(|source| empty_dir::is_memory(source)) {
                 let path = self.data_dir.volume(bound.object.uid(), &volume.name);
-                empty_dir::mount_memory(&path, source)?;
+                empty_dir::mount_memory(&path, source, &bound.object)?;
                 fs_group::assign_folder(&path, fs_group::fs_group(&bound.pod))?;
             }
         }
@@ -84,10 +99,11 @@ impl VolumeStore {
         bound: &BoundPod,
         container: &Container,
     ) -> Result<(), String> {
-        for mount in container.volume_mounts.iter().flatten() {
-            let volume = bound.volumes().find(|volume| volume.name == mount.name);
-            let volume =
-                volume.ok_or_else(|| format!("volume {:?} is not in the pod's volumes", mount.name))?;
+        let mounted = container.volume_mounts.iter().flatten().map(|mount| &mount.name);
+        let devices = container.volume_devices.iter().flatten().map(|device| &device.name);
+        let names: Vec<&String> = mounted.chain(devices).collect();
+        for name in names {
+            let volume = mounts::find_volume(bound, name)?;
             let outcome = self.set_up_volume(bound, volume).await;
             outcome.map_err(|cause| {
                 format!("MountVolume.SetUp failed for volume {:?} : {cause}", volume.name)
@@ -106,36 +122,81 @@ impl VolumeStore {
                 Ok(())
             } else {
                 let path = self.data_dir.volume(bound.object.uid(), &volume.name);
-                empty_dir::create_folder(&path)
+                empty_dir::create_folder(&path, source)
                     .and_then(|()| fs_group::assign_folder(&path, fs_group::fs_group(&bound.pod)))
             };
             return created.map_err(|error| error.to_string());
         }
         if let Some(host) = &volume.host_path {
-            return host_path::set_up(&host.path, host.type_.as_deref().unwrap_or_default());
+            return self.set_up_host_path(&host.path, host.type_.as_deref().unwrap_or_default());
+        }
+        if volume.image.is_some() {
+            // The worker pulls it with the container's image.
+            return Ok(());
+        }
+        if external::is_external(volume) {
+            // Boxed, so that the workers of pods without such volumes stay small.
+            return Box::pin(self.external.set_up(bound, &volume.name)).await;
         }
         match self.contents.volume_files(bound, volume, SourceFreshness::Fresh).await? {
             Some(files) => self.writer.write(bound, &volume.name, &files),
-            None => Err("this volume type is not supported yet".to_owned()),
+            None => Err(unsupported::explain(
+                list(&bound.object, &["spec", "volumes"]).find(|source| source["name"] == volume.name),
+            )),
         }
+    }
+
+    fn set_up_host_path(&self, path: &str, kind: &str) -> Result<(), String> {
+        let kubelet_dir = self.data_dir.kubelet_dir();
+        let Some(moved) = kubelet_dir.to_host(Path::new(path)) else { return host_path::set_up(path, kind) };
+        kubelet_dir.prepare()?;
+        host_path::set_up(&moved.to_string_lossy(), kind)
     }
 
     /// The mounts of a container: its own, then the ServiceAccount folder. The volumes must be set up.
     ///
     /// # Errors
-    /// A mount names a volume that the pod does not have.
+    /// A mount names a volume that the pod does not have, or a block volume.
     pub(crate) fn mounts(
         &self,
         bound: &BoundPod,
         container: &Container,
         env: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Vec<Mount>, String> {
-        let mut mounts = mounts::volume_mounts(&self.data_dir, bound, container, env)?;
+        let mut mounts = self.container_volumes(bound, container).mounts(env)?;
         if self.service_account.is_mounted(bound, container) {
             let source = self.data_dir.volume(bound.object.uid(), service_account::VOLUME_NAME);
             mounts.push(Mount::bind(source, TOKEN_MOUNT_PATH, true));
         }
         Ok(mounts)
+    }
+
+    /// The block devices of a container. The volumes must be set up.
+    ///
+    /// # Errors
+    /// A device names a volume that is no block volume.
+    pub(crate) fn devices(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+    ) -> Result<Vec<BlockDevice>, String> {
+        self.container_volumes(bound, container).devices()
+    }
+
+    fn container_volumes<'a>(
+        &'a self,
+        bound: &'a BoundPod,
+        container: &'a Container,
+    ) -> ContainerVolumes<'a> {
+        ContainerVolumes { data_dir: &self.data_dir, records: &self.external.records, bound, container }
+    }
+
+    /// Unmounts the external volumes of a pod that has no sandbox. Their data stays.
+    ///
+    /// # Errors
+    /// Which volume is still mounted, and why. The call can be repeated.
+    pub(crate) async fn release(&self, uid: &str) -> Result<(), String> {
+        Box::pin(self.external.release(uid)).await
     }
 
     /// Removes a pod's volumes and logs from the node's disk.
@@ -158,11 +219,12 @@ fn remove_folder(folder: &Path) {
     }
 }
 
-/// The folders of a pod's volumes on the node's disk, without `hostPath` volumes.
+/// The folders of a pod's volumes on the node's disk, without `hostPath` and external volumes.
 pub(crate) fn disk_folders(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> {
     let is_memory = |volume: &Volume| {
         secret_memory::is_secret(volume) || volume.empty_dir.as_ref().is_some_and(empty_dir::is_memory)
     };
-    let on_disk = bound.volumes().filter(|volume| volume.host_path.is_none() && !is_memory(volume));
+    let is_own = |volume: &Volume| volume.host_path.is_none() && !external::is_external(volume);
+    let on_disk = bound.volumes().filter(|volume| is_own(volume) && !is_memory(volume));
     on_disk.map(|volume| data_dir.volume(bound.object.uid(), &volume.name)).collect()
 }

@@ -131,6 +131,12 @@ impl TestCluster {
         tokio::spawn(reporter.run(self.stop.clone()))
     }
 
+    /// Starts the tasks for plugins and local-path volumes. They end with the agent.
+    pub(super) fn spawn_storage_tasks(&mut self) {
+        let PodTasks { tasks, volumes, .. } = &mut self.pod_tasks;
+        run::spawn_storage_tasks(tasks, &self.config, volumes, &self.stop);
+    }
+
     pub(super) fn drains(&self) -> &DrainRequests {
         &self.pod_tasks.drains
     }

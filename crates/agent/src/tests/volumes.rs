@@ -14,7 +14,7 @@ use super::test_cluster::TestCluster;
 const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// A pod with one volume, mounted at `/v`.
-fn spec_with_volume(volume: Value) -> Value {
+pub(super) fn spec_with_volume(volume: Value) -> Value {
     let mut volume = volume;
     volume["name"] = "v".into();
     let mounts = json!([{"name": "v", "mountPath": "/v"}]);
@@ -25,12 +25,12 @@ fn config_map(data: Value) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "paint", "namespace": "default"}, "data": data})
 }
 
-fn mounts(cluster: &TestCluster, uid: &str) -> Vec<Mount> {
+pub(super) fn mounts(cluster: &TestCluster, uid: &str) -> Vec<Mount> {
     cluster.runtime.container_spec(uid, "web.0").expect("the runtime has the spec").mounts
 }
 
 /// The source of the mount at a path of the container.
-fn source(cluster: &TestCluster, uid: &str, target: &str) -> PathBuf {
+pub(super) fn source(cluster: &TestCluster, uid: &str, target: &str) -> PathBuf {
     let mounts = mounts(cluster, uid);
     let mount = mounts.into_iter().find(|mount| mount.target == Path::new(target)).expect("it is mounted");
     match mount.source {
@@ -55,7 +55,7 @@ fn listing(folder: &Path) -> Vec<String> {
     lines
 }
 
-async fn run_pod(cluster: &TestCluster, spec: Value) -> String {
+pub(super) async fn run_pod(cluster: &TestCluster, spec: Value) -> String {
     cluster.runtime.add_image("nginx", Behavior::Run);
     let uid = cluster.bind("a", spec);
     cluster.until_running("a").await;
@@ -282,5 +282,30 @@ async fn secret_volumes_are_kept_in_memory() {
     cluster.runtime.lose_sandbox(&uid);
     cluster.until_state("a", "waiting", "ContainerCreating").await;
     assert_eq!(fs::read_dir(folder.join("v")).expect("a folder").count(), 0);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn image_volume_is_a_read_only_mount_of_its_image() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("model", Behavior::Run);
+    let mut spec = spec_with_volume(json!({"image": {"reference": "model", "pullPolicy": "IfNotPresent"}}));
+    spec["containers"][0]["volumeMounts"][0]["subPath"] = "weights".into();
+    let uid = run_pod(&cluster, spec).await;
+    let source = MountSource::Image { image: "model".into(), sub_path: Some("weights".into()) };
+    assert_eq!(mounts(&cluster, &uid)[0], Mount::from_source(source, "/v", true));
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn volume_without_a_driver_is_refused_in_the_status() {
+    let cluster = TestCluster::start().await;
+    for (kind, message) in [
+        ("rbd", "Kubernetes has removed rbd volumes: use a CSI driver for this storage"),
+        ("iscsi", "Xebec has no built-in driver for iscsi volumes: use a CSI driver for this storage"),
+    ] {
+        cluster.bind(kind, spec_with_volume(json!({kind: {}})));
+        super::claims::until_refused(&cluster, kind, message).await;
+    }
     cluster.stop().await;
 }

@@ -59,6 +59,7 @@ impl ContainerSpecBuilder {
             args: expand_all(&container.args),
             working_dir: container.working_dir.clone(),
             mounts,
+            devices: self.volumes.devices(bound, container).map_err(StartError::invalid_config)?,
             resources: limits_with_oom_score(bound, container),
             security,
             log_path: self.data_dir.run_log(object.uid(), name, attempt),

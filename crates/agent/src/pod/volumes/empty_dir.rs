@@ -1,8 +1,9 @@
-//! `emptyDir` volumes: folders on the node's disk, or a tmpfs in memory. They live as long as their pod.
+//! `emptyDir` volumes: folders on the node's disk, in memory or in huge pages. They live as long as their pod.
 //!
-//! A tmpfs is mounted before the pod's sandbox is created, and the sandbox inherits it. All containers of the
+//! Memory is mounted before the pod's sandbox is created, and the sandbox inherits it. All containers of the
 //! pod share it, even those that start after the agent has restarted.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -10,39 +11,82 @@ use std::path::Path;
 
 use k8s_openapi::api::core::v1::EmptyDirVolumeSource;
 use nix::mount::{MsFlags, mount};
+use xebec_api::object::{Object, list};
 use xebec_api::quantity::Quantity;
 
-/// Creates the folder, writable by all users.
-pub(super) fn create_folder(path: &Path) -> io::Result<()> {
+/// Every user may write, unless the volume has a `mode`.
+const DEFAULT_MODE: u32 = 0o777;
+const HUGE_PAGES: &str = "HugePages";
+
+fn mode(volume: &EmptyDirVolumeSource) -> u32 {
+    volume.mode.map_or(DEFAULT_MODE, |mode| mode.cast_unsigned() & 0o1777)
+}
+
+/// Creates the folder, unless it exists.
+pub(super) fn create_folder(path: &Path, volume: &EmptyDirVolumeSource) -> io::Result<()> {
+    if let Some(medium) = volume.medium.as_deref().filter(|medium| !medium.is_empty() && !is_memory(volume)) {
+        return Err(io::Error::other(format!("unknown medium {medium:?}: use Memory, HugePages or none")));
+    }
     if path.is_dir() {
         return Ok(());
     }
     fs::create_dir_all(path)?;
-    fs::set_permissions(path, fs::Permissions::from_mode(0o777))
+    fs::set_permissions(path, fs::Permissions::from_mode(mode(volume)))
 }
 
+/// Whether the volume is in ordinary memory or in huge pages.
 pub(super) fn is_memory(volume: &EmptyDirVolumeSource) -> bool {
-    volume.medium.as_deref() == Some("Memory")
+    volume.medium.as_deref().is_some_and(|medium| medium == "Memory" || medium.starts_with(HUGE_PAGES))
 }
 
-/// Mounts a tmpfs, unless it is mounted already.
-pub(super) fn mount_memory(path: &Path, volume: &EmptyDirVolumeSource) -> io::Result<()> {
-    create_folder(path)?;
+/// Mounts a tmpfs or a hugetlbfs, unless it is mounted already.
+pub(super) fn mount_memory(path: &Path, volume: &EmptyDirVolumeSource, pod: &Object) -> io::Result<()> {
+    create_folder(path, volume)?;
     if is_mounted(path)? {
         return Ok(());
     }
-    let options = options(volume)?;
+    let (kind, options) = options(volume, pod).map_err(io::Error::other)?;
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
-    Ok(mount(Some("tmpfs"), path, Some("tmpfs"), flags, Some(options.as_str()))?)
+    Ok(mount(Some(kind), path, Some(kind), flags, Some(options.as_str()))?)
 }
 
-fn options(volume: &EmptyDirVolumeSource) -> io::Result<String> {
-    let Some(limit) = &volume.size_limit else { return Ok("mode=0777".to_owned()) };
-    let bytes = Quantity::parse(&limit.0).map_err(io::Error::other)?.value();
-    if bytes <= 0 {
-        return Err(io::Error::other(format!("sizeLimit {:?} must be positive", limit.0)));
+/// The file system and its options.
+fn options(volume: &EmptyDirVolumeSource, pod: &Object) -> Result<(&'static str, String), String> {
+    let mut options = format!("mode={:04o}", mode(volume));
+    if let Some(limit) = &volume.size_limit {
+        match Quantity::parse(&limit.0).map_err(|error| error.to_string())?.value() {
+            ..=0 => return Err(format!("sizeLimit {:?} must be positive", limit.0)),
+            bytes => options += &format!(",size={bytes}"),
+        }
     }
-    Ok(format!("mode=0777,size={bytes}"))
+    match volume.medium.as_deref().filter(|medium| medium.starts_with(HUGE_PAGES)) {
+        Some(medium) => Ok(("hugetlbfs", format!("{options},pagesize={}", page_size_bytes(medium, pod)?))),
+        None => Ok(("tmpfs", options)),
+    }
+}
+
+/// The size in `HugePages-2Mi`, or the only one that the pod has a limit for. A pod gets no pages of other sizes.
+fn page_size_bytes(medium: &str, pod: &Object) -> Result<i128, String> {
+    let parse = |size: &str| Quantity::parse(size).ok().map(|size| size.value());
+    let containers = list(pod, &["spec", "containers"]).chain(list(pod, &["spec", "initContainers"]));
+    let limits =
+        containers.chain(pod.get(&["spec"])).filter_map(|part| part["resources"]["limits"].as_object());
+    let mut sizes: BTreeSet<i128> =
+        limits.flatten().filter_map(|(name, _)| parse(name.strip_prefix("hugepages-")?)).collect();
+    if medium != HUGE_PAGES {
+        let named = medium.strip_prefix("HugePages-").and_then(parse);
+        sizes.retain(|size| Some(*size) == named);
+    }
+    match (sizes.first(), sizes.len()) {
+        (Some(size), 1) => Ok(*size),
+        (None, _) => Err(format!(
+            "medium {medium} needs a limit of such pages, like hugepages-2Mi, in the pod's resources"
+        )),
+        _ => {
+            Err("the pod has huge pages of several sizes: name one in the medium, like HugePages-2Mi"
+                .to_owned())
+        }
+    }
 }
 
 /// A mount point is on another device than its parent.
@@ -68,9 +112,38 @@ mod tests {
 
     #[test]
     fn size_limit_is_a_mount_option() {
-        assert_eq!(options(&in_memory(None)).expect("options"), "mode=0777");
-        assert_eq!(options(&in_memory(Some("1Mi"))).expect("options"), "mode=0777,size=1048576");
-        assert!(options(&in_memory(Some("0"))).is_err());
+        let options = |volume| options(&volume, &Object::default()).map(|(_, options)| options);
+        assert_eq!(options(in_memory(None)).expect("options"), "mode=0777");
+        assert_eq!(options(in_memory(Some("1Mi"))).expect("options"), "mode=0777,size=1048576");
+        assert!(options(in_memory(Some("0"))).is_err());
+    }
+
+    fn pod_with_limits(limits: serde_json::Value) -> Object {
+        let mut pod = Object::default();
+        pod.set(&["spec", "containers"], serde_json::json!([{"resources": {"limits": limits}}]));
+        pod
+    }
+
+    #[test]
+    fn page_size_is_one_that_the_pod_has() {
+        let one = pod_with_limits(serde_json::json!({"cpu": "1", "hugepages-2Mi": "4Mi"}));
+        let two = pod_with_limits(serde_json::json!({"hugepages-1Gi": "1Gi", "hugepages-2Mi": "4Mi"}));
+        assert_eq!(page_size_bytes("HugePages", &one), Ok(2 << 20));
+        assert_eq!(page_size_bytes("HugePages-1Gi", &two), Ok(1 << 30));
+        assert!(
+            page_size_bytes("HugePages", &two).is_err() && page_size_bytes("HugePages-1Gi", &one).is_err()
+        );
+    }
+
+    #[test]
+    fn folder_gets_its_mode_and_unknown_medium_is_refused() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let (path, mut volume) =
+            (dir.path().join("v"), EmptyDirVolumeSource { mode: Some(0o1750), ..Default::default() });
+        create_folder(&path, &volume).expect("created");
+        assert_eq!(fs::metadata(&path).expect("a folder").mode() & 0o7777, 0o1750);
+        volume.medium = Some("Tape".into());
+        assert!(create_folder(&path, &volume).is_err());
     }
 
     /// Runs in its own mount namespace, so that no mount is left behind.
@@ -85,14 +158,20 @@ mod tests {
             mount(None::<&str>, "/", None::<&str>, private, None::<&str>).expect("its own mounts");
             let dir = tempfile::tempdir().expect("a folder");
             let path = dir.path().join("cache");
-            mount_memory(&path, &in_memory(Some("64Ki"))).expect("mounted");
+            mount_memory(&path, &in_memory(Some("64Ki")), &Object::default()).expect("mounted");
             fs::write(path.join("kept"), "x").expect("there is room");
-            mount_memory(&path, &in_memory(Some("64Ki"))).expect("mounted already");
+            mount_memory(&path, &in_memory(Some("64Ki")), &Object::default()).expect("mounted already");
             assert!(path.join("kept").exists() && is_mounted(&path).expect("a folder"));
             let full = fs::write(path.join("large"), vec![0; 1 << 20]).expect_err("it is too large");
             assert_eq!(full.kind(), io::ErrorKind::StorageFull);
             crate::host_mounts::unmount_and_remove(&path).expect("unmounted");
             assert!(!path.exists());
+
+            let pages = EmptyDirVolumeSource { medium: Some(HUGE_PAGES.into()), ..Default::default() };
+            let pod = pod_with_limits(serde_json::json!({"hugepages-2Mi": "4Mi"}));
+            mount_memory(&path, &pages, &pod).expect("mounted");
+            assert_eq!(nix::sys::statfs::statfs(&path).expect("a mount").block_size(), 2 << 20);
+            crate::host_mounts::unmount_and_remove(&path).expect("unmounted");
         };
         std::thread::spawn(test).join().expect("the test passes");
     }

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 use super::atomic_writer::VolumeFiles;
 
 /// The mode bits that a folder gets. New files in it inherit the group.
-const FOLDER_BITS: u32 = 0o2770;
+pub(super) const FOLDER_BITS: u32 = 0o2770;
 /// The mode bits that a file from the API gets.
 const FILE_BITS: u32 = 0o440;
 

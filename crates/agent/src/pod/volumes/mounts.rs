@@ -1,52 +1,105 @@
-//! Builds the mounts of a container for the runtime. The volumes must exist.
+//! Builds the mounts and block devices of a container for the runtime. The volumes must exist.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use k8s_openapi::api::core::v1::{Container, Volume, VolumeMount};
-use xebec_runtime::{Mount, MountSource};
+use k8s_openapi::api::core::v1::{Container, Volume, VolumeDevice, VolumeMount};
+use xebec_runtime::{BlockDevice, Mount, MountSource};
 
+use super::external;
+use super::external::records::{VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
 use crate::pod::references::environment::expand;
 
-/// The mounts of a container, in their order.
-///
-/// # Errors
-/// A mount names a volume that the pod does not have.
-pub(super) fn volume_mounts(
-    data_dir: &DataDir,
-    bound: &BoundPod,
-    container: &Container,
-    env: &dyn Fn(&str) -> Option<String>,
-) -> Result<Vec<Mount>, String> {
-    let mut mounts = Vec::new();
-    for mount in container.volume_mounts.iter().flatten() {
-        let volume = bound.volumes().find(|volume| volume.name == mount.name);
-        let volume = volume.ok_or_else(|| format!("volume {:?} is not in the pod's volumes", mount.name))?;
-        let folder = match &volume.host_path {
-            Some(host) => PathBuf::from(&host.path),
-            None => data_dir.volume(bound.object.uid(), &volume.name),
-        };
-        let source = match sub_path(mount, env) {
-            Some((path, written)) => MountSource::Below { volume: folder, path, written },
-            None => MountSource::Bind(folder),
-        };
-        let read_only = mount.read_only.unwrap_or(false) || has_api_contents(volume);
-        let propagate =
-            matches!(mount.mount_propagation.as_deref(), Some("HostToContainer" | "Bidirectional"));
-        let recursive_read_only =
-            read_only && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"));
-        let target = (&mount.mount_path).into();
-        mounts.push(Mount {
-            source,
-            target,
-            read_only,
-            propagate,
-            bidirectional: false,
-            recursive_read_only,
-        });
+/// The volumes of one container.
+pub(super) struct ContainerVolumes<'a> {
+    pub(super) data_dir: &'a DataDir,
+    pub(super) records: &'a VolumeRecords,
+    pub(super) bound: &'a BoundPod,
+    pub(super) container: &'a Container,
+}
+
+impl ContainerVolumes<'_> {
+    /// The mounts, in their order.
+    pub(super) fn mounts(&self, env: &dyn Fn(&str) -> Option<String>) -> Result<Vec<Mount>, String> {
+        self.container.volume_mounts.iter().flatten().map(|mount| self.mount(mount, env)).collect()
     }
-    Ok(mounts)
+
+    pub(super) fn devices(&self) -> Result<Vec<BlockDevice>, String> {
+        self.container.volume_devices.iter().flatten().map(|device| self.device(device)).collect()
+    }
+
+    fn mount(&self, mount: &VolumeMount, env: &dyn Fn(&str) -> Option<String>) -> Result<Mount, String> {
+        let volume = find_volume(self.bound, &mount.name)?;
+        let (source, is_always_read_only) = self.source(volume, sub_path(mount, env))?;
+        let read_only = mount.read_only.unwrap_or(false) || is_always_read_only;
+        let propagation = mount.mount_propagation.as_deref();
+        Ok(Mount {
+            propagate: matches!(propagation, Some("HostToContainer" | "Bidirectional")),
+            bidirectional: propagation == Some("Bidirectional"),
+            recursive_read_only: read_only
+                && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible")),
+            ..Mount::from_source(source, &mount.mount_path, read_only)
+        })
+    }
+
+    /// The source of a mount, and whether the volume allows only reading.
+    fn source(
+        &self,
+        volume: &Volume,
+        part: Option<(PathBuf, String)>,
+    ) -> Result<(MountSource, bool), String> {
+        if let Some(source) = &volume.image {
+            let image = source.reference.clone().unwrap_or_default();
+            return Ok((MountSource::Image { image, sub_path: part.map(|(path, _)| path) }, true));
+        }
+        let (folder, read_only) = match (self.record(volume)?, &volume.host_path) {
+            (Some(record), _) if record.is_block => {
+                return Err(format!(
+                    "volume {:?} has volumeMode Block: list it in volumeDevices, not in volumeMounts",
+                    volume.name
+                ));
+            }
+            (Some(record), _) => (record.path, record.read_only),
+            (None, Some(host)) => {
+                let path = Path::new(&host.path);
+                (self.data_dir.kubelet_dir().to_host(path).unwrap_or_else(|| path.to_owned()), false)
+            }
+            (None, None) => {
+                (self.data_dir.volume(self.bound.object.uid(), &volume.name), has_api_contents(volume))
+            }
+        };
+        Ok(match part {
+            Some((path, written)) => (MountSource::Below { volume: folder, path, written }, read_only),
+            None => (MountSource::Bind(folder), read_only),
+        })
+    }
+
+    fn device(&self, device: &VolumeDevice) -> Result<BlockDevice, String> {
+        match self.record(find_volume(self.bound, &device.name)?)? {
+            Some(VolumeRecord { path, is_block: true, read_only, .. }) => {
+                Ok(BlockDevice { host_path: path, container_path: (&device.device_path).into(), read_only })
+            }
+            _ => Err(format!(
+                "volume {:?} has volumeMode Filesystem: list it in volumeMounts, not in volumeDevices",
+                device.name
+            )),
+        }
+    }
+
+    /// The record of an external volume; `None` for any other.
+    fn record(&self, volume: &Volume) -> Result<Option<VolumeRecord>, String> {
+        if !external::is_external(volume) {
+            return Ok(None);
+        }
+        let record = self.records.get_ready(self.bound.object.uid(), &volume.name)?;
+        record.map(Some).ok_or_else(|| format!("volume {:?} is not set up", volume.name))
+    }
+}
+
+pub(super) fn find_volume<'a>(bound: &'a BoundPod, name: &str) -> Result<&'a Volume, String> {
+    let volume = bound.volumes().find(|volume| volume.name == name);
+    volume.ok_or_else(|| format!("volume {name:?} is not in the pod's volumes"))
 }
 
 /// Whether the contents come from the API: such volumes are read-only.

@@ -1,0 +1,12 @@
+//! Compiles the protocols of plugins in `proto/`. Only tests serve them.
+
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    println!("cargo:rerun-if-changed=proto");
+    let descriptors = protox::compile(["csi.proto", "plugin_registration.proto"], ["proto"])?;
+    tonic_prost_build::configure()
+        .btree_map(".")
+        .build_transport(false)
+        .server_mod_attribute(".", "#[cfg(test)]")
+        .compile_fds(descriptors)?;
+    Ok(())
+}

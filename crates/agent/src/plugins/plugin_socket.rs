@@ -1,0 +1,52 @@
+//! Calls a plugin over its Unix socket. Every call has a time limit.
+
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::time::Duration;
+
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Response, Status};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A connection for a few calls. A plugin that restarts has a new socket, so connections are not kept.
+pub(crate) struct PluginConnection {
+    channel: Channel,
+    /// The channel's address names this descriptor, because the address of a socket has at most 108 bytes.
+    _socket: File,
+}
+
+impl PluginConnection {
+    pub(crate) async fn open(path: &Path) -> Result<Self, String> {
+        let describe =
+            |cause: &dyn std::fmt::Display| format!("cannot connect to {}: {cause}", path.display());
+        let socket = File::options().read(true).custom_flags(libc::O_PATH).open(path);
+        let socket = socket.map_err(|error| describe(&error))?;
+        let endpoint = Endpoint::from_shared(format!("unix:///proc/self/fd/{}", socket.as_raw_fd()));
+        let endpoint = endpoint.map_err(|error| describe(&error))?;
+        match tokio::time::timeout(CONNECT_TIMEOUT, endpoint.connect()).await {
+            Ok(Ok(channel)) => Ok(Self { channel, _socket: socket }),
+            _ => Err(describe(&"no plugin answers there")),
+        }
+    }
+
+    /// The channel for a generated client. It must not outlive the connection.
+    pub(crate) fn channel(&self) -> Channel {
+        self.channel.clone()
+    }
+}
+
+/// Awaits the answer to a call. Errors start with the name of the method.
+pub(crate) async fn call_plugin<T>(
+    method: &str,
+    limit: Duration,
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, String> {
+    match tokio::time::timeout(limit, call).await {
+        Ok(Ok(response)) => Ok(response.into_inner()),
+        Ok(Err(status)) => Err(format!("{method} failed with {:?}: {}", status.code(), status.message())),
+        Err(_) => Err(format!("{method} had no answer within {limit:?}")),
+    }
+}

@@ -1,0 +1,208 @@
+//! The node's side of the Container Storage Interface. The controller's side belongs to a driver's sidecars.
+//!
+//! ```text
+//!   set up    record ─► Node lists it in use ─► attached? ─► NodeStage ─► NodePublish
+//!   release   NodeUnpublish ─► NodeUnstage, for the last pod ─► no record ─► Node no longer lists it
+//! ```
+//!
+//! Drivers must accept a call twice, so every attempt starts at the beginning. Calls for one volume never overlap.
+
+mod attachment;
+pub(super) mod csi_node;
+mod driver_client;
+pub(super) mod drivers;
+mod expansion;
+mod publication;
+mod volume_context;
+mod volume_locks;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use tokio::sync::watch;
+use xebec_client::Client;
+
+use self::drivers::CsiDrivers;
+use self::publication::CsiPublication;
+use self::volume_locks::VolumeLocks;
+use super::external::records::{VolumeBackend, VolumeRecord, VolumeRecords};
+use super::external::request::VolumeRequest;
+use super::token::TokenCache;
+use crate::host_mounts;
+use crate::plugins::kubelet_dir::KubeletDir;
+use crate::plugins::proto::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
+
+/// What a record holds about a volume of a CSI driver.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CsiVolume {
+    driver: String,
+    handle: String,
+    /// Where the driver stages the volume, if it does.
+    staging_path: Option<PathBuf>,
+    /// The volume needs a VolumeAttachment.
+    pub(super) is_attached: bool,
+    /// The driver expands the volume on the node, or wants it published again from time to time.
+    pub(super) needs_refresh: bool,
+}
+
+impl CsiVolume {
+    /// The name in the Node's `volumesInUse`.
+    pub(super) fn unique_name(&self) -> String {
+        format!("kubernetes.io/csi/{}^{}", self.driver, self.handle)
+    }
+}
+
+/// Has drivers mount and unmount the volumes of this node's pods.
+pub(super) struct CsiVolumes {
+    node_name: String,
+    client: Client,
+    kubelet_dir: KubeletDir,
+    records: Arc<VolumeRecords>,
+    tokens: Arc<TokenCache>,
+    locks: VolumeLocks,
+    pub(super) drivers: Arc<CsiDrivers>,
+    /// The Node's `volumesInUse`, as the API has them.
+    pub(super) reported_in_use: watch::Sender<Vec<String>>,
+}
+
+impl CsiVolumes {
+    pub(super) fn new(
+        node_name: &str,
+        client: Client,
+        kubelet_dir: KubeletDir,
+        records: Arc<VolumeRecords>,
+        tokens: Arc<TokenCache>,
+    ) -> Self {
+        let (locks, drivers, reported_in_use) = Default::default();
+        Self {
+            node_name: node_name.to_owned(),
+            client,
+            kubelet_dir,
+            records,
+            tokens,
+            locks,
+            drivers,
+            reported_in_use,
+        }
+    }
+
+    /// Returns the record, and whether the agent must apply the pod's `fsGroup`.
+    pub(super) async fn set_up(&self, request: &VolumeRequest) -> Result<(VolumeRecord, bool), String> {
+        let publication = self.plan_publication(request).await?;
+        let _turn = self.locks.lock(publication.volume.unique_name()).await;
+        let record = publication.record();
+        self.records.put(request.pod.uid(), &request.name, &record)?;
+        self.publish(&publication, true).await?;
+        // The volume works at its old size. The claim shows the error, and the next refresh tries again.
+        if let Err(error) = self.expand_if_pending(&publication).await {
+            tracing::warn!(volume = request.volume.name(), error, "failed to expand volume");
+        }
+        Ok((record, publication.needs_group_from_agent()))
+    }
+
+    /// Expands the volume of a running pod, and publishes it again if the driver asks for that.
+    pub(super) async fn refresh(&self, request: &VolumeRequest) -> Result<(), String> {
+        let publication = self.plan_publication(request).await?;
+        let _turn = self.locks.lock(publication.volume.unique_name()).await;
+        let record = self.records.get_ready(request.pod.uid(), &request.name)?;
+        if record.is_none_or(|record| record.volume_uid != request.volume.uid()) {
+            return Ok(());
+        }
+        if publication.driver_sets("requiresRepublish") {
+            self.publish(&publication, false).await?;
+        }
+        self.expand_if_pending(&publication).await
+    }
+
+    async fn publish(&self, publication: &CsiPublication<'_>, is_first: bool) -> Result<(), String> {
+        let CsiPublication { request, volume, driver, target, .. } = publication;
+        let publish_context = self.wait_for_attachment(volume).await?;
+        if let Some(staging_path) = volume.staging_path.as_ref().filter(|_| is_first) {
+            create_folder(staging_path)?;
+            let stage = NodeStageVolumeRequest {
+                volume_id: volume.handle.clone(),
+                publish_context: publish_context.clone(),
+                staging_target_path: self.staging_path(volume),
+                volume_capability: Some(publication.capability()),
+                secrets: self.secrets(request, "nodeStageSecretRef").await?,
+                volume_context: volume_context::attributes(request),
+            };
+            driver.stage(stage).await?;
+        }
+        // The driver creates the target itself.
+        target.parent().map_or(Ok(()), create_folder)?;
+        let (volume_context, secrets) = self.publish_inputs(publication).await?;
+        let publish = NodePublishVolumeRequest {
+            volume_id: volume.handle.clone(),
+            publish_context,
+            staging_target_path: self.staging_path(volume),
+            target_path: self.kubelet_dir.to_plugin(target),
+            volume_capability: Some(publication.capability()),
+            readonly: request.read_only,
+            secrets,
+            volume_context,
+        };
+        driver.publish(publish).await?;
+        if !publication.record().is_in_place() {
+            let advice =
+                "its pod must mount /var/lib/kubelet/pods from the host, with mountPropagation Bidirectional";
+            return Err(format!(
+                "CSI driver {:?} has mounted nothing that the node can see: {advice}",
+                volume.driver
+            ));
+        }
+        Ok(())
+    }
+
+    /// Unpublishes a pod's volume and removes its record. Needs no master.
+    pub(super) async fn release(
+        &self,
+        uid: &str,
+        name: &str,
+        target: &Path,
+        volume: &CsiVolume,
+    ) -> Result<(), String> {
+        let _turn = self.locks.lock(volume.unique_name()).await;
+        // The pod's worker and the cleanup may both have read the record.
+        if self.records.get(uid, name)?.is_none() {
+            return Ok(());
+        }
+        let driver = self.drivers.connect(&volume.driver).await?;
+        driver.unpublish(&volume.handle, self.kubelet_dir.to_plugin(target)).await?;
+        self.remove_mount_point(target)?;
+        let is_user = |record: &&VolumeRecord| matches!(&record.backend, VolumeBackend::Csi(other) if other.unique_name() == volume.unique_name());
+        if let Some(staging_path) = &volume.staging_path
+            && self.records.list()?.iter().filter(is_user).count() == 1
+        {
+            driver.unstage(&volume.handle, self.staging_path(volume)).await?;
+            self.remove_mount_point(staging_path)?;
+        }
+        self.records.remove(uid, name)
+    }
+
+    /// A volume that is still mounted must stay in use, or it would be detached.
+    fn remove_mount_point(&self, path: &Path) -> Result<(), String> {
+        if host_mounts::is_mount_point(path).map_err(|error| error.to_string())? {
+            return Err(format!("the CSI driver has left {} mounted", path.display()));
+        }
+        self.kubelet_dir.remove_if_empty(path);
+        Ok(())
+    }
+
+    /// The staging path for a call; empty if the driver does not stage.
+    fn staging_path(&self, volume: &CsiVolume) -> String {
+        volume.staging_path.as_deref().map(|path| self.kubelet_dir.to_plugin(path)).unwrap_or_default()
+    }
+}
+
+fn create_folder(path: &Path) -> Result<(), String> {
+    fs::create_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))
+}
+
+/// The hash of the joined parts, from which Kubernetes derives the names of volumes and attachments.
+fn sha256_hex(parts: &[&str]) -> String {
+    format!("{:x}", Sha256::digest(parts.concat()))
+}

@@ -1,0 +1,60 @@
+//! Waits until a volume is attached to this node. The Node lists the volume as in use before the attachment is
+//! read, so that the leader cannot detach it between that check and the mount.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout_at};
+use xebec_api::object::Object;
+use xebec_client::Reason;
+
+use super::volume_context::TextMap;
+use super::{CsiVolume, CsiVolumes, sha256_hex};
+
+/// How long one attempt waits. The pod's worker is busy meanwhile.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+/// A node may not watch attachments.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+impl CsiVolumes {
+    /// Returns what the driver's controller has to tell its node service.
+    pub(super) async fn wait_for_attachment(&self, volume: &CsiVolume) -> Result<TextMap, String> {
+        if !volume.is_attached {
+            return Ok(TextMap::new());
+        }
+        let (deadline, unique_name) = (Instant::now() + MAX_WAIT, volume.unique_name());
+        let mut in_use = self.reported_in_use.subscribe();
+        if timeout_at(deadline, in_use.wait_for(|names| names.contains(&unique_name))).await.is_err() {
+            return Err("the Node's status.volumesInUse does not list the volume yet".to_owned());
+        }
+        let name = format!("csi-{}", sha256_hex(&[&volume.handle, &volume.driver, &self.node_name]));
+        loop {
+            let outcome = match self.client.get(("storage.k8s.io", "volumeattachments"), "", &name).await {
+                Ok(attachment) => publish_context(&attachment),
+                // A node is told of no attachment but its own.
+                Err(error) if matches!(error.reason, Reason::NotFound | Reason::Forbidden) => Err(format!(
+                    "VolumeAttachment {name} does not exist yet: another node may still use the volume"
+                )),
+                Err(error) => Err(error.message),
+            };
+            if outcome.is_ok() || Instant::now() >= deadline {
+                return outcome;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+fn publish_context(attachment: &Object) -> Result<TextMap, String> {
+    let name = attachment.name();
+    if attachment.is_terminating() {
+        return Err(format!("VolumeAttachment {name} is being detached"));
+    }
+    if attachment.get(&["status", "attached"]).is_some_and(|attached| attached == true) {
+        let metadata = attachment.text_map(&["status", "attachmentMetadata"]);
+        return Ok(metadata.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
+    }
+    Err(match attachment.text(&["status", "attachError", "message"]) {
+        "" => format!("VolumeAttachment {name} is not attached yet: check that the driver's attacher runs"),
+        error => format!("VolumeAttachment {name} is not attached: {error}"),
+    })
+}

@@ -1,0 +1,82 @@
+//! The node's step in the expansion of a claim: after the driver's resizer has grown the volume, the driver grows
+//! the file system, and the claim gets its new capacity.
+
+use serde_json::{Value, json};
+use xebec_api::object::{Object, list};
+use xebec_api::quantity::Quantity;
+use xebec_client::Patch;
+
+use super::CsiVolumes;
+use super::driver_client::DriverCapability;
+use super::publication::CsiPublication;
+use crate::plugins::proto::csi::{CapacityRange, NodeExpandVolumeRequest};
+
+const PENDING: &str = "FileSystemResizePending";
+const FAILED: &str = "NodeResizeError";
+/// The conditions that end with the expansion.
+const RESIZE_CONDITIONS: [&str; 4] = ["Resizing", "ControllerResizeError", PENDING, FAILED];
+
+impl CsiVolumes {
+    pub(super) async fn expand_if_pending(&self, publication: &CsiPublication<'_>) -> Result<(), String> {
+        let request = publication.request;
+        let can_expand = publication.capabilities.contains(&DriverCapability::ExpandVolume);
+        let Some(claim) = request.claim.as_ref().filter(|claim| can_expand && is_pending(claim)) else {
+            return Ok(());
+        };
+        let size = request.volume.text(&["spec", "capacity", "storage"]);
+        let outcome = self.expand(publication, size).await;
+        // With the version, so that the status of a later expansion is not overwritten.
+        let metadata = json!({"resourceVersion": claim.resource_version()});
+        let patch =
+            Patch::Merge(json!({"metadata": metadata, "status": status_after(claim, size, &outcome)}));
+        let claims = ("", "persistentvolumeclaims");
+        let patched =
+            self.client.patch_subresource(claims, claim.namespace(), claim.name(), "status", &patch).await;
+        outcome.and(patched.map(drop).map_err(|error| error.message))
+    }
+
+    async fn expand(&self, publication: &CsiPublication<'_>, size: &str) -> Result<(), String> {
+        let bytes = Quantity::parse(size).map_err(|error| error.to_string())?.value();
+        let request = NodeExpandVolumeRequest {
+            volume_id: publication.volume.handle.clone(),
+            volume_path: self.kubelet_dir.to_plugin(&publication.target),
+            capacity_range: Some(CapacityRange { required_bytes: i64::try_from(bytes).unwrap_or(i64::MAX) }),
+            staging_target_path: self.staging_path(&publication.volume),
+            volume_capability: Some(publication.capability()),
+            secrets: self.secrets(publication.request, "nodeExpandSecretRef").await?,
+        };
+        publication.driver.expand(request).await
+    }
+}
+
+fn conditions(claim: &Object) -> impl Iterator<Item = &Value> {
+    list(claim, &["status", "conditions"])
+}
+
+fn is_pending(claim: &Object) -> bool {
+    let state = claim.text(&["status", "allocatedResourceStatuses", "storage"]);
+    matches!(state, "NodeResizePending" | "NodeResizeInProgress")
+        || conditions(claim).any(|condition| condition["type"] == PENDING)
+}
+
+/// A merge patch of the claim's status.
+fn status_after(claim: &Object, size: &str, outcome: &Result<(), String>) -> Value {
+    let without = |kinds: &[&str]| -> Vec<Value> {
+        conditions(claim)
+            .filter(|condition| !kinds.iter().any(|kind| condition["type"] == *kind))
+            .cloned()
+            .collect()
+    };
+    match outcome {
+        Ok(()) => json!({
+            "capacity": {"storage": size},
+            "allocatedResourceStatuses": {"storage": null},
+            "conditions": without(&RESIZE_CONDITIONS),
+        }),
+        Err(message) => {
+            let mut conditions = without(&[FAILED]);
+            conditions.push(json!({"type": FAILED, "status": "True", "message": message}));
+            json!({"conditions": conditions})
+        }
+    }
+}

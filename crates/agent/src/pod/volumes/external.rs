@@ -1,0 +1,117 @@
+//! Volumes whose data is not the pod's own: claims, NFS shares and the volumes of CSI drivers.
+//!
+//! A volume is set up once for each sandbox, when the first container needs it. From then on its record says
+//! all that is needed, so containers restart without a master. These volumes are never mounted below the
+//! pod's own folder, and releasing one removes no file.
+
+mod cleanup;
+mod host_volume;
+mod local_path;
+mod local_path_reclaim;
+mod mount_program;
+mod node_fields;
+pub(super) mod records;
+pub(super) mod request;
+
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::Volume;
+use xebec_client::Client;
+
+use self::local_path::LocalPathRoot;
+use self::records::{VolumeBackend, VolumeRecord, VolumeRecords};
+use self::request::VolumeRequest;
+use super::csi::CsiVolumes;
+use super::ownership;
+use super::token::TokenCache;
+use crate::data_dir::DataDir;
+use crate::plugins::PluginHandler;
+use crate::plugins::kubelet_dir::KubeletDir;
+use crate::pod::model::BoundPod;
+
+pub(super) fn is_external(volume: &Volume) -> bool {
+    volume.persistent_volume_claim.is_some()
+        || volume.ephemeral.is_some()
+        || volume.nfs.is_some()
+        || volume.csi.is_some()
+}
+
+/// Sets up and releases the external volumes of this node's pods.
+pub(crate) struct ExternalVolumes {
+    node_name: String,
+    client: Client,
+    kubelet_dir: KubeletDir,
+    local_path: LocalPathRoot,
+    pub(super) records: Arc<VolumeRecords>,
+    csi: CsiVolumes,
+}
+
+impl ExternalVolumes {
+    pub(super) fn new(node_name: &str, data_dir: &DataDir, client: Client, tokens: Arc<TokenCache>) -> Self {
+        let records = Arc::new(VolumeRecords::new(data_dir.volume_records()));
+        let kubelet_dir = data_dir.kubelet_dir();
+        let csi = CsiVolumes::new(node_name, client.clone(), kubelet_dir.clone(), records.clone(), tokens);
+        let local_path = LocalPathRoot::new(data_dir);
+        Self { node_name: node_name.to_owned(), client, kubelet_dir, local_path, records, csi }
+    }
+
+    /// The handler that registers CSI drivers.
+    pub(crate) fn csi_handler(&self) -> Arc<dyn PluginHandler> {
+        self.csi.drivers.clone()
+    }
+
+    /// Makes a volume available at the path of its record. May be repeated after a failure or a cancellation.
+    pub(super) async fn set_up(&self, bound: &BoundPod, name: &str) -> Result<(), String> {
+        let uid = bound.object.uid();
+        if self.records.get_ready(uid, name)?.is_some_and(|record| record.is_in_place()) {
+            return Ok(());
+        }
+        let request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
+        request.check_node(&self.client, &self.node_name).await?;
+        self.release_if_replaced(&request).await?;
+        let (record, gets_group) = match request.csi_driver() {
+            Some(_) => self.csi.set_up(&request).await?,
+            None => self.set_up_on_host(&request).await?,
+        };
+        if gets_group && !record.read_only && !record.is_block {
+            ownership::assign_volume(&record.path, &bound.pod).await?;
+        }
+        self.records.mark_ready(uid, name)
+    }
+
+    /// A claim whose finalizer was removed by hand can return with another volume.
+    async fn release_if_replaced(&self, request: &VolumeRequest) -> Result<(), String> {
+        let (uid, name) = (request.pod.uid(), request.name.as_str());
+        match self.records.get(uid, name)? {
+            Some(record) if record.volume_uid != request.volume.uid() => {
+                self.release_volume(uid, name, record).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Unmounts all volumes of a pod whose containers have ended. One failure does not hold up the others.
+    pub(super) async fn release(&self, uid: &str) -> Result<(), String> {
+        self.records.clear_ready(uid)?;
+        let mut outcome = Ok(());
+        for (name, record) in self.records.list_pod(uid)? {
+            let released = self.release_volume(uid, &name, record).await;
+            let describe = |cause| format!("UnmountVolume.TearDown failed for volume {name:?} : {cause}");
+            outcome = outcome.and(released.map_err(describe));
+        }
+        self.records.remove_pod_if_empty(uid);
+        outcome
+    }
+
+    async fn release_volume(&self, uid: &str, name: &str, record: VolumeRecord) -> Result<(), String> {
+        match &record.backend {
+            VolumeBackend::Csi(volume) => return self.csi.release(uid, name, &record.path, volume).await,
+            VolumeBackend::MountProgram { .. } => {
+                mount_program::unmount(&record.path).await?;
+                self.kubelet_dir.remove_if_empty(&record.path);
+            }
+            VolumeBackend::HostPath => {}
+        }
+        self.records.remove(uid, name)
+    }
+}

@@ -1,0 +1,105 @@
+//! The external volumes that need no driver: `local`, `hostPath` and `nfs`.
+
+use std::fs;
+use std::os::unix::fs::FileTypeExt;
+use std::path::Path;
+
+use super::ExternalVolumes;
+use super::mount_program::HostMount;
+use super::records::{VolumeBackend, VolumeRecord};
+use super::request::VolumeRequest;
+use crate::pod::volumes::{host_path, unsupported};
+
+/// What a volume is on this host.
+enum HostSource<'a> {
+    /// A folder, or the device of a block volume.
+    Path(&'a str),
+    Mount(HostMount),
+}
+
+impl ExternalVolumes {
+    /// Returns the record, and whether the pod's `fsGroup` applies.
+    pub(super) async fn set_up_on_host(
+        &self,
+        request: &VolumeRequest,
+    ) -> Result<(VolumeRecord, bool), String> {
+        let (uid, name, volume) = (request.pod.uid(), request.name.as_str(), &request.volume);
+        let is_local = volume.get(&["spec", "local"]).is_some();
+        let source = self.find_source(request)?;
+        let (path, backend) = match &source {
+            HostSource::Path(path) => (path.into(), VolumeBackend::HostPath),
+            HostSource::Mount(mount) => {
+                let kind = if mount.fs_type == "nfs" { "nfs" } else { "local-volume" };
+                let backend = VolumeBackend::MountProgram { source: mount.source.clone() };
+                (self.kubelet_dir.pod_volume(uid, kind, name), backend)
+            }
+        };
+        let (is_block, read_only) = (request.is_block(), request.read_only);
+        let record = VolumeRecord { volume_uid: volume.uid().to_owned(), path, is_block, read_only, backend };
+        self.records.put(uid, name, &record)?;
+        if let HostSource::Mount(mount) = source {
+            self.kubelet_dir.prepare()?;
+            mount.mount_at(&record.path).await?;
+        }
+        // As in Kubernetes, a second pod does not take the files from the group of the first.
+        let gets_group = is_local && !self.is_ready_elsewhere(&record)?;
+        Ok((record, gets_group))
+    }
+
+    fn is_ready_elsewhere(&self, record: &VolumeRecord) -> Result<bool, String> {
+        for uid in self.records.pods()? {
+            for (name, other) in self.records.list_pod(&uid)? {
+                let is_writer = other.volume_uid == record.volume_uid && !other.read_only;
+                if is_writer && self.records.get_ready(&uid, &name)?.is_some() {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    fn find_source<'a>(&self, request: &'a VolumeRequest) -> Result<HostSource<'a>, String> {
+        let volume = &request.volume;
+        let field =
+            |kind: &str, name: &str| volume.get(&["spec", kind, name]).and_then(|value| value.as_str());
+        if let Some(path) = field("local", "path") {
+            self.local_path.provide(volume)?;
+            return path_source(request, path, field("local", "fsType").unwrap_or("auto"));
+        }
+        if let Some(path) = field("hostPath", "path") {
+            host_path::set_up(path, field("hostPath", "type").unwrap_or_default())?;
+            return path_source(request, path, "auto");
+        }
+        match (field("nfs", "server"), field("nfs", "path")) {
+            (Some(_), _) if request.is_block() => Err("an NFS share cannot have volumeMode Block".to_owned()),
+            (Some(server), Some(path)) => {
+                Ok(HostSource::Mount(HostMount::nfs(server, path, options(request))))
+            }
+            _ => Err(unsupported::explain(volume.get(&["spec"]))),
+        }
+    }
+}
+
+fn path_source<'a>(request: &VolumeRequest, path: &'a str, fs_type: &str) -> Result<HostSource<'a>, String> {
+    let describe =
+        |problem: String| format!("path {path:?} of PersistentVolume {:?} {problem}", request.volume.name());
+    let found =
+        fs::metadata(Path::new(path)).map_err(|error| describe(format!("cannot be used: {error}")))?;
+    let mount =
+        |fs_type: &str, options| HostMount { fs_type: fs_type.to_owned(), source: path.to_owned(), options };
+    match (request.is_block(), found.file_type().is_block_device()) {
+        (true, true) => Ok(HostSource::Path(path)),
+        (true, false) => Err(describe("is no block device, but its volumeMode is Block".to_owned())),
+        (false, true) => Ok(HostSource::Mount(mount(fs_type, options(request)))),
+        (false, false) if request.spec_list("mountOptions").is_empty() => Ok(HostSource::Path(path)),
+        (false, false) => {
+            Ok(HostSource::Mount(mount("none", [vec!["bind".to_owned()], options(request)].concat())))
+        }
+    }
+}
+
+fn options(request: &VolumeRequest) -> Vec<String> {
+    let mut options = request.spec_list("mountOptions");
+    options.extend(request.read_only.then(|| "ro".to_owned()));
+    options
+}

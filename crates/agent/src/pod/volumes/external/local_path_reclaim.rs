@@ -1,0 +1,87 @@
+//! Deletes this node's local-path volumes that are released and have the policy `Delete`: first the folder,
+//! then the PersistentVolume. This is the only place where the agent removes the data of a claim.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
+use xebec_api::storage::{LOCAL_PATH_NODE, local_path_node_label};
+use xebec_client::{Cache, CacheSelection, DeleteParams, ListParams, Reason};
+
+use super::ExternalVolumes;
+use super::records::{VolumeBackend, VolumeRecord};
+
+const VOLUMES: (&str, &str) = ("", "persistentvolumes");
+/// The pause before the next attempt at a volume that is still there.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+impl ExternalVolumes {
+    /// Runs until the agent stops.
+    pub(crate) async fn reclaim_local_paths(self: Arc<Self>, stop: CancellationToken) {
+        let selector = format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&self.node_name));
+        let selection = CacheSelection { label_selector: selector.clone(), ..CacheSelection::all(VOLUMES) };
+        let extract = |volume: Object| is_to_be_deleted(&volume).then_some(volume);
+        let (cache, mut changes) = Cache::start_with(self.client.clone(), selection, extract);
+        let is_due =
+            |volume: &Option<Object>| volume.iter().any(|volume| self.local_path.folder(volume).is_some());
+        let reclaim = async {
+            loop {
+                if cache.list().iter().any(|volume| is_due(volume))
+                    && let Err(error) = self.reclaim_released(&selector).await
+                {
+                    tracing::warn!(error, "failed to delete a released volume; retrying");
+                }
+                // A change, missed changes and the end of the pause all lead to another look.
+                let _ = timeout(RETRY_INTERVAL, changes.recv()).await;
+                changes = changes.resubscribe();
+            }
+        };
+        stop.run_until_cancelled(reclaim).await;
+    }
+
+    /// Reads the volumes anew, since the cache may have missed that a user has changed a policy to `Retain`.
+    async fn reclaim_released(&self, selector: &str) -> Result<(), String> {
+        let params = ListParams { label_selector: selector.to_owned(), ..ListParams::default() };
+        let volumes = self.client.list(VOLUMES, "", &params).await.map_err(|error| error.message)?;
+        let mut outcome = Ok(());
+        for volume in volumes.items.into_iter().filter(is_to_be_deleted) {
+            let name = volume.name().to_owned();
+            outcome = outcome.and(self.reclaim(volume).await.map_err(|cause| format!("{name}: {cause}")));
+        }
+        outcome
+    }
+
+    async fn reclaim(&self, volume: Object) -> Result<(), String> {
+        let Some(folder) = self.local_path.folder(&volume) else { return Ok(()) };
+        // A pod that was deleted by force may outlive its claim.
+        if self.records.list()?.iter().any(|record| uses_folder(record, &folder)) {
+            return Ok(());
+        }
+        let (name, uid, root) = (volume.name().to_owned(), volume.uid().to_owned(), self.local_path.clone());
+        let removed = tokio::task::spawn_blocking(move || root.remove(&volume)).await;
+        removed.map_err(io::Error::other).flatten().map_err(|error| error.to_string())?;
+        match self.client.delete(VOLUMES, "", &name, &DeleteParams { uid, ..DeleteParams::default() }).await {
+            Err(error) if error.reason != Reason::NotFound => return Err(error.message),
+            _ => tracing::info!(volume = name, "deleted a released volume and its folder"),
+        }
+        Ok(())
+    }
+}
+
+fn is_to_be_deleted(volume: &Object) -> bool {
+    volume.text(&["status", "phase"]) == "Released"
+        && volume.text(&["spec", "persistentVolumeReclaimPolicy"]) == "Delete"
+        // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
+        && !volume.text(&["spec", "claimRef", "uid"]).is_empty()
+}
+
+fn uses_folder(record: &VolumeRecord, folder: &Path) -> bool {
+    match &record.backend {
+        VolumeBackend::MountProgram { source } => Path::new(source).starts_with(folder),
+        VolumeBackend::HostPath | VolumeBackend::Csi(_) => record.path.starts_with(folder),
+    }
+}

@@ -1,0 +1,102 @@
+//! Tells the cluster about this node's CSI drivers, and about the attached volumes that are in use.
+//! It compares the Node with these facts on every change of either, and writes only what differs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Map, Value, json};
+use tokio_util::sync::CancellationToken;
+use xebec_api::object::{Object, list};
+use xebec_client::{Cache, CacheSelection, Patch};
+
+use super::ExternalVolumes;
+use super::records::VolumeBackend;
+use crate::pod::volumes::csi::csi_node::{self, NODE_ID_ANNOTATION};
+use crate::pod::volumes::csi::drivers::DriverTable;
+
+const NODES: (&str, &str) = ("", "nodes");
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+impl ExternalVolumes {
+    /// Runs until the agent stops.
+    pub(crate) async fn report_to_node(self: Arc<Self>, stop: CancellationToken) {
+        let field_selector = format!("metadata.name={}", self.node_name);
+        let selection = CacheSelection { field_selector, ..CacheSelection::all(NODES) };
+        let (cache, mut node_changes) = Cache::start(self.client.clone(), selection);
+        let (mut drivers, mut records) = (self.csi.drivers.subscribe(), self.records.subscribe());
+        let report = async {
+            let mut written = None;
+            loop {
+                records.mark_unchanged();
+                let table = drivers.borrow_and_update().clone();
+                if let Some(node) = cache.get("", &self.node_name)
+                    && let Err(error) = self.report(&node, table, &mut written).await
+                {
+                    tracing::warn!(error, "failed to report the node's storage; retrying");
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                    continue;
+                }
+                tokio::select! {
+                    _ = node_changes.recv() => {}
+                    _ = drivers.changed() => {}
+                    _ = records.changed() => {}
+                }
+            }
+        };
+        stop.run_until_cancelled(report).await;
+    }
+
+    /// `written` has the Node's UID and the drivers that the CSINode was last written for.
+    async fn report(
+        &self,
+        node: &Object,
+        drivers: DriverTable,
+        written: &mut Option<(String, DriverTable)>,
+    ) -> Result<(), String> {
+        self.report_volumes_in_use(node).await?;
+        // The annotation is the sign that an earlier agent had drivers, so it changes after the CSINode.
+        let has_csi_node =
+            written.is_some() || !drivers.is_empty() || node.annotation(NODE_ID_ANNOTATION).is_some();
+        let wanted = Some((node.uid().to_owned(), drivers.clone()));
+        if has_csi_node && *written != wanted {
+            csi_node::write(&self.client, node, &drivers).await?;
+            *written = wanted;
+        }
+        let Some(patch) = metadata_patch(node, &drivers) else { return Ok(()) };
+        self.client
+            .patch(NODES, "", node.name(), &Patch::Merge(patch))
+            .await
+            .map(drop)
+            .map_err(|error| error.message)
+    }
+
+    async fn report_volumes_in_use(&self, node: &Object) -> Result<(), String> {
+        let attached = self.records.list()?.into_iter().filter_map(|record| match record.backend {
+            VolumeBackend::Csi(volume) if volume.is_attached => Some(volume.unique_name()),
+            _ => None,
+        });
+        let mut in_use: Vec<String> = attached.collect();
+        in_use.sort();
+        in_use.dedup();
+        if !list(node, &["status", "volumesInUse"]).eq(&in_use) {
+            let patch =
+                Patch::Merge(json!({"status": {"volumesInUse": (!in_use.is_empty()).then_some(&in_use)}}));
+            let patched = self.client.patch_subresource(NODES, "", node.name(), "status", &patch).await;
+            patched.map_err(|error| error.message)?;
+        }
+        self.csi.reported_in_use.send_replace(in_use);
+        Ok(())
+    }
+}
+
+/// The IDs of the node, and the topology labels that are missing. A label with another value stays,
+/// because volumes and pods may depend on it.
+fn metadata_patch(node: &Object, drivers: &DriverTable) -> Option<Value> {
+    let node_ids = csi_node::node_ids(drivers);
+    let topology = drivers.values().flat_map(|driver| &driver.topology);
+    let missing = topology.filter(|(key, _)| node.get(&["metadata", "labels", key]).is_none());
+    let labels: Map<_, _> = missing.map(|(key, value)| (key.clone(), json!(value))).collect();
+    let is_outdated = node.annotation(NODE_ID_ANNOTATION) != node_ids.as_deref() || !labels.is_empty();
+    is_outdated
+        .then(|| json!({"metadata": {"annotations": {NODE_ID_ANNOTATION: node_ids}, "labels": labels}}))
+}

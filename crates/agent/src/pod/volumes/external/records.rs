@@ -1,0 +1,169 @@
+//! What the node remembers about the external volumes of its pods. A record is on the disk before anything is
+//! mounted, and is removed after everything is unmounted, so an agent that restarts can release a volume
+//! whose pod, claim and PersistentVolume are gone.
+//!
+//! ```text
+//!   POD_UID/VOLUME.json    the record
+//!   POD_UID/VOLUME.ready   the volume is set up for the pod's current sandbox
+//! ```
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use xebec_runtime::write_durably;
+
+use crate::host_mounts;
+use crate::pod::volumes::csi::CsiVolume;
+
+/// One external volume of a pod.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VolumeRecord {
+    /// The UID of the PersistentVolume; empty for a volume that the pod describes itself.
+    pub(crate) volume_uid: String,
+    /// The folder or device that containers get.
+    pub(crate) path: PathBuf,
+    pub(crate) is_block: bool,
+    pub(crate) read_only: bool,
+    pub(crate) backend: VolumeBackend,
+}
+
+impl VolumeRecord {
+    /// Whether the path leads to the volume. In a bare mount point, a claim's data would end up on the node.
+    pub(crate) fn is_in_place(&self) -> bool {
+        let Ok(found) = fs::symlink_metadata(&self.path) else { return false };
+        let may_be_unmounted = match self.backend {
+            VolumeBackend::HostPath => true,
+            VolumeBackend::MountProgram { .. } => false,
+            VolumeBackend::Csi(_) => self.volume_uid.is_empty() || !(found.is_dir() || found.is_file()),
+        };
+        may_be_unmounted || host_mounts::is_mount_point(&self.path).unwrap_or(false)
+    }
+}
+
+/// What provides the path of a volume.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum VolumeBackend {
+    /// The host has it anyway.
+    HostPath,
+    /// The host's `mount` has mounted a share, a device or a folder there.
+    MountProgram {
+        source: String,
+    },
+    Csi(CsiVolume),
+}
+
+/// The records of all pods. Errors are never taken for missing records: those permit an unmount or a removal.
+pub(crate) struct VolumeRecords {
+    root: PathBuf,
+    changes: watch::Sender<()>,
+}
+
+impl VolumeRecords {
+    pub(super) fn new(root: PathBuf) -> Self {
+        Self { root, changes: watch::Sender::default() }
+    }
+
+    /// Signals that a record was written or removed.
+    pub(super) fn subscribe(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    fn file(&self, uid: &str, name: &str, extension: &str) -> PathBuf {
+        self.root.join(uid).join(format!("{name}.{extension}"))
+    }
+
+    pub(crate) fn get(&self, uid: &str, name: &str) -> Result<Option<VolumeRecord>, String> {
+        let path = self.file(uid, name, "json");
+        let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes).map_err(io::Error::other);
+        unless_missing(&path, fs::read(&path).and_then(parse))
+    }
+
+    /// The record of a volume that is set up.
+    pub(crate) fn get_ready(&self, uid: &str, name: &str) -> Result<Option<VolumeRecord>, String> {
+        if self.file(uid, name, "ready").exists() { self.get(uid, name) } else { Ok(None) }
+    }
+
+    pub(crate) fn put(&self, uid: &str, name: &str, record: &VolumeRecord) -> Result<(), String> {
+        if self.get(uid, name)?.as_ref() == Some(record) {
+            return Ok(());
+        }
+        let path = self.file(uid, name, "json");
+        let write = || {
+            fs::create_dir_all(self.root.join(uid))?;
+            write_durably(&path, &serde_json::to_vec(record)?)
+        };
+        write().map_err(|error| describe(&path, &error))?;
+        self.changes.send_replace(());
+        Ok(())
+    }
+
+    /// The mark need not survive a power failure, since the sandbox does not.
+    pub(super) fn mark_ready(&self, uid: &str, name: &str) -> Result<(), String> {
+        let path = self.file(uid, name, "ready");
+        fs::write(&path, "").map_err(|error| describe(&path, &error))
+    }
+
+    /// Has all volumes of a pod set up again before their next use.
+    pub(crate) fn clear_ready(&self, uid: &str) -> Result<(), String> {
+        let names = list_folder(&self.root.join(uid))?;
+        let mut marks = names.iter().filter_map(|file| file.strip_suffix(".ready"));
+        marks.try_for_each(|name| remove_file(&self.file(uid, name, "ready")))
+    }
+
+    pub(crate) fn remove(&self, uid: &str, name: &str) -> Result<(), String> {
+        remove_file(&self.file(uid, name, "json"))?;
+        self.changes.send_replace(());
+        Ok(())
+    }
+
+    pub(super) fn remove_pod_if_empty(&self, uid: &str) {
+        // An error means that a record is left, or that the pod has none.
+        let _ = fs::remove_dir(self.root.join(uid));
+    }
+
+    /// The UIDs of the pods that have records.
+    pub(super) fn pods(&self) -> Result<Vec<String>, String> {
+        list_folder(&self.root)
+    }
+
+    /// The records of a pod, with the names of their volumes.
+    pub(super) fn list_pod(&self, uid: &str) -> Result<Vec<(String, VolumeRecord)>, String> {
+        let mut records = Vec::new();
+        for name in list_folder(&self.root.join(uid))?.iter().filter_map(|file| file.strip_suffix(".json")) {
+            records.extend(self.get(uid, name)?.map(|record| (name.to_owned(), record)));
+        }
+        Ok(records)
+    }
+
+    /// The records of all pods.
+    pub(crate) fn list(&self) -> Result<Vec<VolumeRecord>, String> {
+        let mut records = Vec::new();
+        for uid in self.pods()? {
+            records.extend(self.list_pod(&uid)?.into_iter().map(|(_, record)| record));
+        }
+        Ok(records)
+    }
+}
+
+fn list_folder(path: &Path) -> Result<Vec<String>, String> {
+    let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
+    let names = fs::read_dir(path).and_then(|entries| entries.map(name).collect());
+    Ok(unless_missing(path, names)?.unwrap_or_default())
+}
+
+fn remove_file(path: &Path) -> Result<(), String> {
+    unless_missing(path, fs::remove_file(path)).map(drop)
+}
+
+fn unless_missing<T>(path: &Path, outcome: io::Result<T>) -> Result<Option<T>, String> {
+    match outcome {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        outcome => outcome.map(Some).map_err(|error| describe(path, &error)),
+    }
+}
+
+fn describe(path: &Path, error: &io::Error) -> String {
+    format!("{}: {error}", path.display())
+}
