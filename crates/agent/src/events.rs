@@ -6,7 +6,7 @@ pub(crate) mod sender;
 
 use jiff::Timestamp;
 use tokio::sync::mpsc;
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 
 use crate::clock::Clock;
 
@@ -83,9 +83,9 @@ fn field_path(pod: &Object, container: &str) -> String {
     if container.is_empty() {
         return String::new();
     }
-    let init = pod.get(&["spec", "initContainers"]).and_then(|list| list.as_array());
-    let init = init.into_iter().flatten().any(|init_container| init_container["name"] == container);
-    format!("spec.{}{{{container}}}", if init { "initContainers" } else { "containers" })
+    let has_container = |field: &&str| list(pod, &["spec", field]).any(|other| other["name"] == container);
+    let field = ["initContainers", "ephemeralContainers"].into_iter().find(has_container);
+    format!("spec.{}{{{container}}}", field.unwrap_or("containers"))
 }
 
 #[cfg(test)]

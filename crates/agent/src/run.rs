@@ -249,6 +249,7 @@ fn container_spec_builder(
     let environment = EnvResolver {
         node_name: config.name.clone(),
         node_address: config.address,
+        data_dir: data_dir.clone(),
         services: services.clone(),
         sources: sources.clone(),
         resources: resources.clone(),

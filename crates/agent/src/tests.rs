@@ -2,8 +2,10 @@
 //! and advances when every task waits.
 
 mod claims;
+mod container_options;
 mod csi;
 mod drains;
+mod ephemeral;
 mod events;
 mod eviction;
 mod failures;
@@ -15,7 +17,6 @@ mod node;
 mod probes;
 mod sandboxes;
 mod sidecars;
-mod spec_changes;
 mod startup;
 mod status_writes;
 mod streams;

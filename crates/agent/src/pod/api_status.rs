@@ -13,11 +13,12 @@ pub(crate) fn has_final_phase(pod: &Pod) -> bool {
     pod.status.as_ref().and_then(|status| status.phase.as_deref()).is_some_and(is_final)
 }
 
-/// The container statuses that the API has, init containers first.
+/// The container statuses that the API has, init containers first and ephemeral ones last.
 pub(crate) fn container_statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
     pod.status.iter().flat_map(|status| {
         let init = status.init_container_statuses.iter().flatten();
-        init.chain(status.container_statuses.iter().flatten())
+        let ephemeral = status.ephemeral_container_statuses.iter().flatten();
+        init.chain(status.container_statuses.iter().flatten()).chain(ephemeral)
     })
 }
 

@@ -44,6 +44,8 @@
 //! - Sidecars restart while a main container has work left, and stop after the last one.
 //! - A container restarts by its exit-code rules, then its own policy, then its pod's ([`restart_policy`]).
 //!   The pause before a restart grows from 0 to 5 minutes.
+//! - A rule can also restart all containers, from the first init container on ([`restart_all`]).
+//! - An ephemeral container starts as soon as the sandbox exists, and only once.
 //! - A container whose image changes restarts at once, whatever its policy.
 //! - A run gets SIGTERM after its `preStop` hook, and SIGKILL after the grace period. A hook that outlasts the
 //!   grace period is aborted ([`PodStep::SkipPreStop`]), and the run gets SIGTERM and 2 more seconds.
@@ -58,6 +60,7 @@ pub(crate) mod history;
 pub(crate) mod lost_sandbox;
 pub(crate) mod plan;
 mod pod_drain;
+pub(crate) mod restart_all;
 pub(crate) mod restart_policy;
 mod stop_order;
 
@@ -75,7 +78,8 @@ use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
 use super::api_status::{has_final_phase, is_final_status_stored};
 use super::container_run::{exit_code, has_running_containers, is_running, newest_run};
-use super::model::{is_sidecar, pod_restart_policy};
+use super::ephemeral::{earlier_run, ephemeral_containers};
+use super::model::{is_sidecar, pod_restart_policy, regular_containers};
 
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
@@ -144,6 +148,9 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
     let Some(sandbox) = sandbox.filter(|sandbox| sandbox.alive) else {
         return plan_without_sandbox(pod, sandbox, history, now);
     };
+    if let Some(kills) = restart_all::plan_kills(sandbox, history, now) {
+        return kills;
+    }
     let context = ContainerContext {
         pod,
         policy: pod_restart_policy(pod),
@@ -157,6 +164,7 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
     if let Some(end) = active_deadline(pod) {
         plan.wake_by(end);
     }
+    plan_ephemeral_containers(&context, &mut plan);
     let main_containers_finished = spec.containers.iter().all(|container| is_finished(container, &context));
     if !plan_init_containers(spec, &context, main_containers_finished, &mut plan) {
         return plan;
@@ -216,6 +224,14 @@ fn plan_init_containers(
     true
 }
 
+fn plan_ephemeral_containers(context: &ContainerContext<'_>, plan: &mut PodPlan) {
+    for container in ephemeral_containers(context.pod) {
+        if earlier_run(context.pod, Some(context.sandbox), &container.name).is_none() {
+            plan_container(&container, &ContainerContext { policy: "Never", ..*context }, plan);
+        }
+    }
+}
+
 /// When a pod with `activeDeadlineSeconds` must end.
 pub(crate) fn active_deadline(pod: &Pod) -> Option<Timestamp> {
     let seconds = pod.spec.as_ref()?.active_deadline_seconds?;
@@ -232,17 +248,16 @@ pub(crate) fn is_init_done(
     sandbox: &Sandbox,
     history: &PodHistory,
 ) -> bool {
-    let run = newest_run(Some(sandbox), &container.name);
+    let current_run = |name: &str| {
+        newest_run(Some(sandbox), name).filter(|(_, state)| !history.restarting.contains(&state.id))
+    };
+    let run = current_run(&container.name);
     if !is_sidecar(container) {
         return run.is_some_and(|(_, state)| exit_code(state) == Some(0));
     }
     let is_started = run.is_some_and(|(_, state)| is_running(state) && history.started.contains(&state.id));
-    let spec = pod.spec.iter();
-    let mut later = spec
-        .flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
-        .skip_while(|other| other.name != container.name)
-        .skip(1);
-    is_started || later.any(|other| newest_run(Some(sandbox), &other.name).is_some())
+    let mut later = regular_containers(pod).skip_while(|other| other.name != container.name).skip(1);
+    is_started || later.any(|other| current_run(&other.name).is_some())
 }
 
 /// Plans for a finished pod: stops what still runs. When the API has the final status, the node keeps only

@@ -1,9 +1,12 @@
 //! The data types that the parts of a pod share, and accessors for its spec.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
 use xebec_api::object::Object;
+
+use super::ephemeral::find_ephemeral;
 
 /// The pod as the API wants it on this node.
 #[derive(Clone, Debug)]
@@ -31,6 +34,12 @@ impl BoundPod {
                 None
             }
         }
+    }
+
+    /// Finds a container of any kind by name, also an ephemeral one.
+    pub(crate) fn container(&self, name: &str) -> Option<Cow<'_, Container>> {
+        let regular = find_container(&self.pod, name).map(Cow::Borrowed);
+        regular.or_else(|| find_ephemeral(&self.pod, name).map(Cow::Owned))
     }
 
     /// The volumes in the pod's spec.
@@ -69,8 +78,12 @@ pub(crate) struct EvictionVictim {
 
 /// Finds an init container or a main container by name.
 pub(crate) fn find_container<'a>(pod: &'a Pod, name: &str) -> Option<&'a Container> {
-    let spec = pod.spec.as_ref()?;
-    spec.init_containers.iter().flatten().chain(&spec.containers).find(|container| container.name == name)
+    regular_containers(pod).find(|container| container.name == name)
+}
+
+/// The init containers, then the main containers.
+pub(crate) fn regular_containers(pod: &Pod) -> impl Iterator<Item = &Container> {
+    pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
 }
 
 /// Whether an init container keeps running beside the main containers.

@@ -4,6 +4,7 @@ mod attempt;
 mod grpc;
 mod http;
 mod schedule;
+mod tls;
 
 use std::collections::BTreeMap;
 

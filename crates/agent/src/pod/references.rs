@@ -2,4 +2,5 @@
 
 pub(crate) mod config_sources;
 pub(crate) mod downward_api;
+mod env_file;
 pub(crate) mod environment;

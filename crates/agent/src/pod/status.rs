@@ -11,10 +11,11 @@ pub(crate) mod reporter;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use self::container::{ContainerSummary, container_status};
+use self::container::{ContainerSummary, container_status, ephemeral_status};
 use self::input::StatusInput;
 pub(crate) use self::merge::{is_equivalent, merge};
 use super::api_status::container_statuses;
+use super::ephemeral::ephemeral_containers;
 
 /// Builds every field that the agent owns. The conditions have no times yet.
 pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
@@ -52,6 +53,11 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
         status["containerStatuses"] = values(&containers);
         if !init.is_empty() {
             status["initContainerStatuses"] = values(&init);
+        }
+        let ephemeral: Vec<Value> =
+            ephemeral_containers(input.pod).map(|c| ephemeral_status(input, &c)).collect();
+        if !ephemeral.is_empty() {
+            status["ephemeralContainerStatuses"] = ephemeral.into();
         }
     }
     if let Some(ip) = ips.first() {
@@ -102,7 +108,9 @@ fn phase(
     let has_stopped = is_terminating && !init.iter().chain(containers).any(ContainerSummary::is_running);
     let unstarted = if has_stopped { "Failed" } else { "Pending" };
     if init.iter().any(|status| !status.is_init_done) {
-        return unstarted;
+        // A pod whose containers all restart does not go back to `Pending`.
+        let has_run = containers.iter().any(ContainerSummary::is_restarting);
+        return if has_run { "Running" } else { unstarted };
     }
     let codes: Vec<Option<i32>> = containers.iter().map(ContainerSummary::exit_code).collect();
     let all_finished = containers.iter().all(is_finished);

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
 use super::container_run::parse_run_id;
-use super::model::{BoundPod, find_container};
+use super::model::BoundPod;
 use crate::data_dir::DataDir;
 use crate::logs;
 
@@ -46,7 +46,7 @@ pub(super) fn prepare_message_file(
 /// Reads the termination message of a run; empty if there is none.
 pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &ContainerState) -> String {
     let Some((name, attempt)) = parse_run_id(&state.id) else { return String::new() };
-    let Some(container) = find_container(&bound.pod, name) else { return String::new() };
+    let Some(container) = bound.container(name) else { return String::new() };
     let mut message = Vec::new();
     if let Ok(file) = fs::File::open(data_dir.termination_message(bound.object.uid(), name, attempt)) {
         // An unreadable file counts as empty.
@@ -61,11 +61,13 @@ pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &Contain
     String::from_utf8_lossy(&message).into_owned()
 }
 
-/// Removes the message and the log of an old run.
-pub(super) fn remove_run_files(data_dir: &DataDir, bound: &BoundPod, container: &str, attempt: u32) {
-    let log = data_dir.run_log(bound.object.uid(), container, attempt);
-    for path in [data_dir.termination_message(bound.object.uid(), container, attempt), log] {
-        // The file may not exist.
-        let _ = fs::remove_file(path);
+/// Removes the messages and logs, rotated ones too, of a container's runs before `first_kept`. The runtime
+/// does not know them all: some never started, and some ran in a sandbox that was lost.
+pub(super) fn remove_run_files(data_dir: &DataDir, bound: &BoundPod, container: &str, first_kept: u32) {
+    let Ok(files) = fs::read_dir(data_dir.container_logs(bound.object.uid(), container)) else { return };
+    let attempt = |file: &fs::DirEntry| file.file_name().to_str()?.split('.').next()?.parse::<u32>().ok();
+    for file in files.flatten().filter(|file| attempt(file).is_some_and(|attempt| attempt < first_kept)) {
+        // A file that stays is removed with the pod.
+        let _ = fs::remove_file(file.path());
     }
 }

@@ -167,6 +167,7 @@ impl PodWorker {
             self.sync_probes(bound, sandbox.as_ref());
             self.record_exits(bound, sandbox.as_ref());
             self.follow_drain(bound, sandbox.as_ref());
+            self.apply_restart_rules(bound, sandbox.as_ref());
             self.replace_outdated_runs(bound, sandbox.as_ref());
             let now = self.clock.now();
             self.reject_under_pressure(bound, sandbox.as_ref());
@@ -243,7 +244,7 @@ impl PodWorker {
     }
 
     fn record_backoffs(&mut self, bound: &BoundPod, status: &Value) {
-        for container in ["initContainerStatuses", "containerStatuses"]
+        for container in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"]
             .iter()
             .flat_map(|list| status[list].as_array().into_iter().flatten())
         {

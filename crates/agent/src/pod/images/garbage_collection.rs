@@ -30,7 +30,7 @@ async fn collect(runtime: &dyn Runtime, pods: &Cache) {
 }
 
 fn image_names(pod: &Object) -> impl Iterator<Item = String> {
-    let lists = ["initContainers", "containers"].into_iter();
+    let lists = ["initContainers", "containers", "ephemeralContainers"].into_iter();
     let containers = lists.filter_map(|list| pod.get(&["spec", list])?.as_array()).flatten();
     containers.filter_map(|container| container["image"].as_str().map(str::to_owned))
 }

@@ -55,7 +55,7 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
     };
     if context.history.replaced.contains(&state.id) {
         plan.steps.push(start(attempt + 1));
-    } else if restarts(*code) {
+    } else if restarts(*code) || context.history.restarting.contains(&state.id) {
         let pause = backoff(context.history.backoff_count(&container.name));
         plan.push_at(time_after(*finished_at, pause), context.now, start(attempt + 1));
     }
@@ -96,7 +96,7 @@ pub(super) fn is_finished(container: &Container, context: &ContainerContext<'_>)
     let failed = context.history.unresolved_start_failure(Some(context.sandbox), &container.name);
     let code = match failed {
         Some(failed) => failed.exit_code,
-        None if run.is_some_and(|(_, state)| context.history.replaced.contains(&state.id)) => None,
+        None if run.is_some_and(|(_, state)| context.history.has_successor(&state.id)) => None,
         None => match run {
             Some((_, state)) => exit_code(state),
             None => reported_exit_code(context.pod, &container.name),

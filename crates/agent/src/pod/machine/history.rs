@@ -25,10 +25,12 @@ pub(crate) struct PodHistory {
     /// Runs that stop because their container changed. The next run starts at once, whatever the restart
     /// policy.
     pub(crate) replaced: BTreeSet<String>,
+    /// Runs that end, or have ended, because all containers restart.
+    pub(crate) restarting: BTreeSet<String>,
     /// Failed starts, by container.
     pub(crate) failed_starts: BTreeMap<String, FailedStart>,
-    /// The pull for the next run, by container.
-    pub(crate) pulls: BTreeMap<String, ImagePull>,
+    /// The pulls for each container's next run: of its image and its image volumes, one at a time.
+    pub(crate) pulls: Vec<ImagePull>,
     /// The latest attempt of each container, also from earlier sandboxes.
     pub(crate) newest_attempts: BTreeMap<String, u32>,
     /// Runs that are up: they run, and their startup probe has succeeded.
@@ -92,12 +94,25 @@ impl PodHistory {
             .filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt))
     }
 
+    /// Whether another run follows this one, whatever its exit code and its restart policy.
+    pub(super) fn has_successor(&self, run: &str) -> bool {
+        self.replaced.contains(run) || self.restarting.contains(run)
+    }
+
     pub(crate) fn is_pulling(&self, container: &str) -> bool {
-        self.pulls.get(container).is_some_and(|pull| pull.state == PullState::InProgress)
+        self.pulls.iter().any(|pull| pull.is_in_progress(container))
+    }
+
+    pub(crate) fn last_pull(&self, container: &str, image: &str) -> Option<&ImagePull> {
+        self.pulls.iter().find(|pull| pull.is_for(container, image))
+    }
+
+    pub(crate) fn forget_pulls(&mut self, container: &str) {
+        self.pulls.retain(|pull| pull.container != container);
     }
 
     pub(crate) fn record_pull_start(&mut self, container: &str, image: &str) {
-        let previous = self.pulls.get(container);
+        let previous = self.pulls.extract_if(.., |pull| pull.is_for(container, image)).next();
         // A retry keeps showing the last error. Before the first pull, it is about an input that has arrived.
         if previous.is_none()
             && let Some(failed) = self.failed_starts.get_mut(container)
@@ -107,8 +122,8 @@ impl PodHistory {
             failed.message = format!("Pulling image {image:?}");
         }
         let failure_count = previous.map_or(0, |pull| pull.failure_count);
-        let pull = ImagePull { image: image.to_owned(), state: PullState::InProgress, failure_count };
-        self.pulls.insert(container.to_owned(), pull);
+        let (container, image) = (container.to_owned(), image.to_owned());
+        self.pulls.push(ImagePull { container, image, state: PullState::InProgress, failure_count });
     }
 
     pub(crate) fn record_pull_outcome(
@@ -117,15 +132,21 @@ impl PodHistory {
         outcome: Result<(), String>,
         now: Timestamp,
     ) {
-        let Some(pull) = self.pulls.get_mut(container) else { return };
+        let Some(pull) = self.pulls.iter_mut().find(|pull| pull.is_in_progress(container)) else { return };
         (pull.state, pull.failure_count) = match outcome {
             Ok(()) => (PullState::Succeeded { at: now }, 0),
             Err(cause) => (PullState::Failed { cause }, pull.failure_count.saturating_add(1)),
         };
     }
 
-    pub(crate) fn record_pull_backoff(&mut self, container: &str, cause: String, now: Timestamp) {
-        let Some(pull) = self.pulls.get_mut(container) else { return };
+    pub(crate) fn record_pull_backoff(
+        &mut self,
+        container: &str,
+        image: &str,
+        cause: String,
+        now: Timestamp,
+    ) {
+        let Some(pull) = self.pulls.iter_mut().find(|pull| pull.is_for(container, image)) else { return };
         pull.state = PullState::BackingOff { cause, until: time_after(now, backoff(pull.failure_count)) };
     }
 
@@ -140,13 +161,24 @@ impl PodHistory {
     }
 }
 
-/// The latest pull of a container's image.
+/// The latest pull of an image that a container needs.
 #[derive(Clone, Debug)]
 pub(crate) struct ImagePull {
+    pub(crate) container: String,
     pub(crate) image: String,
     pub(crate) state: PullState,
     /// Consecutive failures.
     failure_count: u32,
+}
+
+impl ImagePull {
+    fn is_for(&self, container: &str, image: &str) -> bool {
+        self.container == container && self.image == image
+    }
+
+    fn is_in_progress(&self, container: &str) -> bool {
+        self.container == container && self.state == PullState::InProgress
+    }
 }
 
 /// The progress of a pull. A failure moves on to `BackingOff` once it is reported as `ErrImagePull`.

@@ -20,12 +20,17 @@ pub(crate) fn effective_restart_policy<'a>(
 
 /// Whether a container with this effective `policy` restarts after this exit code.
 pub(crate) fn restarts_after(container: &Container, policy: &str, code: i32) -> bool {
-    let mut rules = container.restart_policy_rules.iter().flatten();
-    rules.any(|rule| rule_restarts(rule, code)) || policy == "Always" || (policy == "OnFailure" && code != 0)
+    matching_action(container, code).is_some() || policy == "Always" || (policy == "OnFailure" && code != 0)
 }
 
-fn rule_restarts(rule: &ContainerRestartRule, code: i32) -> bool {
-    let Some(codes) = rule.exit_codes.as_ref().filter(|_| rule.action == "Restart") else { return false };
+/// The action of the first rule for this exit code. Every action restarts at least this container.
+pub(super) fn matching_action(container: &Container, code: i32) -> Option<&str> {
+    let mut rules = container.restart_policy_rules.iter().flatten();
+    rules.find(|rule| rule_matches(rule, code)).map(|rule| rule.action.as_str())
+}
+
+fn rule_matches(rule: &ContainerRestartRule, code: i32) -> bool {
+    let Some(codes) = &rule.exit_codes else { return false };
     let is_listed = codes.values.iter().flatten().any(|listed| *listed == code);
     match codes.operator.as_str() {
         "In" => is_listed,

@@ -48,12 +48,7 @@ async fn probe_network(target: &ProbeTarget, container: &Container, probe: &Prob
     }
     if let Some(action) = &probe.grpc {
         let port = resolve_port(container, &IntOrString::Int(action.port))?;
-        return grpc::probe_grpc(
-            &resolve_host(None, target.ip)?,
-            port,
-            action.service.as_deref().unwrap_or_default(),
-        )
-        .await;
+        return grpc::probe_grpc(&resolve_host(None, target.ip)?, port, action).await;
     }
     // An unknown kind of probe must not keep a pod from being ready.
     Ok(())

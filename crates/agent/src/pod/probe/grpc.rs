@@ -1,17 +1,30 @@
-//! Probes with the gRPC health protocol.
+//! Probes with the gRPC health protocol. With TLS, certificates are not verified, as in the kubelet.
 
+use hyper_util::rt::TokioIo;
+use k8s_openapi::api::core::v1::GRPCAction;
 use tonic::transport::Endpoint;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
-pub(super) async fn probe_grpc(host: &str, port: u16, service: &str) -> Result<(), String> {
+use super::tls;
+
+pub(super) async fn probe_grpc(host: &str, port: u16, action: &GRPCAction) -> Result<(), String> {
+    let server = host.to_owned();
     let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
     let endpoint =
         Endpoint::from_shared(format!("http://{host}:{port}")).map_err(|error| error.to_string())?;
-    let channel = endpoint.connect().await;
+    let channel = if action.mode.as_deref() == Some("TLS") {
+        let connect = move |_: hyper::Uri| {
+            let server = server.clone();
+            async move { tls::connect(&server, port, &[b"h2"]).await.map(TokioIo::new) }
+        };
+        endpoint.connect_with_connector(tower::service_fn(connect)).await
+    } else {
+        endpoint.connect().await
+    };
     let channel = channel.map_err(|error| format!("cannot connect to {host}:{port}: {error}"))?;
-    let request = HealthCheckRequest { service: service.to_owned() };
+    let request = HealthCheckRequest { service: action.service.clone().unwrap_or_default() };
     let response = HealthClient::new(channel).check(request).await;
     let response = response.map_err(|status| format!("health check: {}", status.message()))?.into_inner();
     match response.status() {

@@ -1,30 +1,29 @@
-//! Probes with HTTP or HTTPS. Certificates are not verified, as in the kubelet.
-
-use std::sync::{Arc, OnceLock};
+//! Probes with HTTP/1.1, with or without TLS, or with HTTP/2 in clear text.
 
 use http_body_util::Empty;
-use hyper::Request;
-use hyper::client::conn::http1;
+use hyper::body::Incoming;
+use hyper::client::conn::{http1, http2};
 use hyper::header::{ACCEPT, HOST, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
-use hyper_util::rt::TokioIo;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use k8s_openapi::api::core::v1::HTTPGetAction;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use super::tls;
+
 pub(super) async fn probe_http(action: &HTTPGetAction, host: &str, port: u16) -> Result<(), String> {
     let request = build_request(action, host, port)?;
-    let stream = TcpStream::connect((host, port)).await;
-    let stream = stream.map_err(|error| format!("Get {host}:{port}: {error}"))?;
-    if action.scheme.as_deref() != Some("HTTPS") {
-        return send_request(stream, request).await;
+    let unreachable = |error| format!("Get {host}:{port}: {error}");
+    if action.scheme.as_deref() == Some("HTTPS") {
+        return send_http1(tls::connect(host, port, &[]).await.map_err(unreachable)?, request).await;
     }
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| format!("{host:?}: {error}"))?;
-    let stream = tokio_rustls::TlsConnector::from(tls_config()).connect(name, stream).await;
-    send_request(stream.map_err(|error| format!("Get {host}:{port}: {error}"))?, request).await
+    let stream = TcpStream::connect((host, port)).await.map_err(unreachable)?;
+    if action.protocol.as_deref() == Some("HTTP2") {
+        send_http2(stream, request).await
+    } else {
+        send_http1(stream, request).await
+    }
 }
 
 fn build_request(
@@ -55,20 +54,38 @@ fn build_request(
     Ok(request)
 }
 
-/// Sends the request. The connection ends with it.
-async fn send_request(
+async fn send_http1(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     request: Request<Empty<bytes::Bytes>>,
 ) -> Result<(), String> {
     let connected = http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = connected.map_err(|error| error.to_string())?;
+    check_response(sender.send_request(request), connection).await
+}
+
+/// Sends HTTP/2 without TLS and without an upgrade. It has the host in the URL, not in a header.
+async fn send_http2(stream: TcpStream, mut request: Request<Empty<bytes::Bytes>>) -> Result<(), String> {
+    let host = request.headers_mut().remove(HOST);
+    let host = host.as_ref().and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let url = format!("http://{host}{}", request.uri());
+    *request.uri_mut() = url.parse().map_err(|error| format!("httpGet: {url:?}: {error}"))?;
+    let connected = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
+    let (mut sender, connection) = connected.map_err(|error| error.to_string())?;
+    check_response(sender.send_request(request), connection).await
+}
+
+/// Drives the connection until the response arrives. The connection ends with it.
+async fn check_response(
+    response: impl Future<Output = hyper::Result<Response<Incoming>>>,
+    connection: impl Future<Output = hyper::Result<()>>,
+) -> Result<(), String> {
     let connection = async {
         // The request returns the error.
         let _ = connection.await;
         std::future::pending::<()>().await;
     };
     let response = tokio::select! {
-        response = sender.send_request(request) => response,
+        response = response => response,
         () = connection => unreachable!("the future never completes"),
     };
     let code = response.map_err(|error| error.to_string())?.status().as_u16();
@@ -76,57 +93,6 @@ async fn send_request(
         Ok(())
     } else {
         Err(format!("HTTP probe failed with statuscode: {code}"))
-    }
-}
-
-fn tls_config() -> Arc<ClientConfig> {
-    static CONFIG: OnceLock<Arc<ClientConfig>> = OnceLock::new();
-    let config = CONFIG.get_or_init(|| {
-        let provider = Arc::new(ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider.clone());
-        let config = config.with_safe_default_protocol_versions().expect("ring has the default versions");
-        let verifier = Arc::new(AcceptAnyCertificate(provider));
-        Arc::new(config.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth())
-    });
-    config.clone()
-}
-
-/// Accepts any certificate, but checks the handshake signatures.
-#[derive(Debug)]
-struct AcceptAnyCertificate(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for AcceptAnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
     }
 }
 

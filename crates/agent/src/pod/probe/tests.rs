@@ -73,8 +73,7 @@ async fn http_probe_sends_headers_and_checks_the_status() {
     assert!(refused.contains("Connection refused"), "{refused}");
 }
 
-#[tokio::test]
-async fn https_probe_accepts_any_certificate() {
+fn self_signed_acceptor() -> tokio_rustls::TlsAcceptor {
     let generated = rcgen::generate_simple_self_signed(["nobody".to_owned()]).expect("a certificate");
     let key =
         rustls::pki_types::PrivateKeyDer::try_from(generated.signing_key.serialize_der()).expect("a key");
@@ -85,7 +84,12 @@ async fn https_probe_accepts_any_certificate() {
             .with_no_client_auth()
             .with_single_cert(vec![generated.cert.der().clone()], key)
             .expect("a certificate");
-    let (port, server) = http_server(Some(Arc::new(config).into())).await;
+    Arc::new(config).into()
+}
+
+#[tokio::test]
+async fn https_probe_accepts_any_certificate() {
+    let (port, server) = http_server(Some(self_signed_acceptor())).await;
     assert_eq!(probe(json!({"httpGet": {"port": port, "path": "/ok?x=1", "scheme": "HTTPS"}})).await, Ok(()));
     server.abort();
 }
@@ -104,6 +108,43 @@ async fn grpc_probe_checks_one_service() {
     assert_eq!(probe(json!({"grpc": {"port": port, "service": "shop"}})).await, Ok(()));
     let bank = probe(json!({"grpc": {"port": port, "service": "bank"}})).await;
     assert_eq!(bank, Err("service unhealthy (responded with \"NOT_SERVING\")".into()));
+    server.abort();
+}
+
+/// Serves the gRPC health service, which speaks only HTTP/2.
+async fn health_server() -> (u16, JoinHandle<Result<(), tonic::transport::Error>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a port");
+    let port = listener.local_addr().expect("an address").port();
+    let (_, service) = tonic_health::server::health_reporter();
+    let incoming = tokio_stream::wrappers::TcpListenerStream::new(listener);
+    (
+        port,
+        tokio::spawn(tonic::transport::Server::builder().add_service(service).serve_with_incoming(incoming)),
+    )
+}
+
+#[tokio::test]
+async fn http_probe_speaks_http2_on_request() {
+    let (port, server) = health_server().await;
+    assert_eq!(probe(json!({"httpGet": {"port": port, "protocol": "HTTP2"}})).await, Ok(()));
+    assert!(probe(json!({"httpGet": {"port": port, "protocol": "HTTP1"}})).await.is_err());
+    server.abort();
+}
+
+#[tokio::test]
+async fn grpc_probe_speaks_tls_on_request() {
+    let (plain_port, server) = health_server().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a port");
+    let port = listener.local_addr().expect("an address").port();
+    let terminator = tokio::spawn(async move {
+        let (stream, _) = listener.accept().await?;
+        let mut client = self_signed_acceptor().accept(stream).await?;
+        let mut backend = tokio::net::TcpStream::connect(("127.0.0.1", plain_port)).await?;
+        tokio::io::copy_bidirectional(&mut client, &mut backend).await
+    });
+    assert_eq!(probe(json!({"grpc": {"port": port, "mode": "TLS"}})).await, Ok(()));
+    assert!(probe(json!({"grpc": {"port": plain_port, "mode": "TLS"}})).await.is_err());
+    terminator.abort();
     server.abort();
 }
 

@@ -11,7 +11,8 @@ use xebec_client::Cache;
 use xebec_kinds::resource_table;
 
 use super::config_sources::{SourceCache, SourceFreshness, SourceRef};
-use super::downward_api;
+use super::{downward_api, env_file};
+use crate::data_dir::DataDir;
 use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
 
@@ -19,6 +20,7 @@ use crate::pod::model::BoundPod;
 pub(crate) struct EnvResolver {
     pub(crate) node_name: String,
     pub(crate) node_address: IpAddr,
+    pub(crate) data_dir: DataDir,
     /// All Services of the cluster.
     pub(crate) services: Arc<Cache>,
     pub(crate) sources: Arc<SourceCache>,
@@ -89,6 +91,8 @@ impl EnvResolver {
             ("configmaps", &reference.name, &reference.key, reference.optional)
         } else if let Some(reference) = &source.secret_key_ref {
             ("secrets", &reference.name, &reference.key, reference.optional)
+        } else if let Some(selector) = &source.file_key_ref {
+            return env_file::read_variable(&self.data_dir, bound, selector);
         } else if let Some(field) = &source.field_ref {
             return self.field_value(&bound.object, &field.field_path, pod_ip).map(Some);
         } else if let Some(field) = &source.resource_field_ref {

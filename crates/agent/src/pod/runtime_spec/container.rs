@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Container;
-use xebec_runtime::{ContainerSpec, Resources};
+use xebec_runtime::{ContainerSpec, Resources, Sandbox, parse_signal};
 
 use super::start_error::StartError;
 use super::{oom, resources, security_context};
 use crate::data_dir::DataDir;
 use crate::node::meminfo::total_memory_bytes;
 use crate::pod::container_run::run_id;
-use crate::pod::model::{BoundPod, find_container};
+use crate::pod::model::BoundPod;
 use crate::pod::references::environment::{EnvResolver, expand, find_variable};
-use crate::pod::termination_message;
 use crate::pod::volumes::VolumeStore;
+use crate::pod::{ephemeral, termination_message};
 
 /// Builds the specs of container runs on this node.
 pub(crate) struct ContainerSpecBuilder {
@@ -33,15 +33,19 @@ impl ContainerSpecBuilder {
         bound: &BoundPod,
         name: &str,
         attempt: u32,
-        pod_ip: String,
+        sandbox: Option<&Sandbox>,
     ) -> Result<ContainerSpec, StartError> {
         let (object, pod) = (&bound.object, &bound.pod);
-        let container = find_container(pod, name)
-            .ok_or_else(|| StartError::invalid_config("no such container".into()))?;
+        let container =
+            &*bound.container(name).ok_or_else(|| StartError::invalid_config("no such container".into()))?;
+        let pid_namespace_of =
+            ephemeral::target_run(pod, sandbox, name).map_err(StartError::invalid_config)?;
         resources::check_memory_limits(object, container).map_err(StartError::invalid_config)?;
         let security = security_context::resolve(&self.node_name, &self.data_dir, pod, container)
             .map_err(StartError::cannot_create)?;
         self.volumes.set_up_container(bound, container).await.map_err(StartError::volume_not_ready)?;
+        let pod_ip =
+            sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
         let env = self.environment.resolve(bound, container, &pod_ip).await;
         let env = env.map_err(StartError::invalid_config)?;
         let lookup = |name: &str| find_variable(&env, name);
@@ -63,6 +67,8 @@ impl ContainerSpecBuilder {
             resources: limits_with_oom_score(bound, container),
             security,
             log_path: self.data_dir.run_log(object.uid(), name, attempt),
+            pid_namespace_of,
+            stop_signal: stop_signal(container).map_err(StartError::invalid_config)?,
             tty: container.tty.unwrap_or(false),
             stdin: container.stdin.unwrap_or(false),
             stdin_once: container.stdin_once.unwrap_or(false),
@@ -70,6 +76,13 @@ impl ContainerSpecBuilder {
             ..ContainerSpec::default()
         })
     }
+}
+
+fn stop_signal(container: &Container) -> Result<Option<i32>, String> {
+    let name = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.stop_signal.as_deref());
+    let unknown =
+        |name: &str| format!("lifecycle.stopSignal {name:?} is not a signal: use one such as SIGQUIT");
+    name.map(|name| parse_signal(name).ok_or_else(|| unknown(name))).transpose()
 }
 
 fn limits_with_oom_score(bound: &BoundPod, container: &Container) -> Resources {

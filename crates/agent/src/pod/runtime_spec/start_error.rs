@@ -3,7 +3,7 @@
 use xebec_runtime::RuntimeError;
 use xebec_runtime::image::NameError;
 
-use crate::pod::model::{BoundPod, find_container};
+use crate::pod::model::BoundPod;
 
 /// Why a run did not start, as the pod's status shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl StartError {
             RuntimeError::Invalid(_) => ("CreateContainerConfigError", None),
             _ => ("CreateContainerError", None),
         };
-        let image = find_container(&bound.pod, container).and_then(|container| container.image.clone());
+        let image = bound.container(container).and_then(|container| container.image.clone());
         let message = match (error, &image) {
             (RuntimeError::Start { command, message, .. }, _) => {
                 format!("cannot start {:?}: {message}", unexpanded_command(bound, container, command))
@@ -114,11 +114,11 @@ impl StartError {
 }
 
 /// The command's first word before variables are expanded: their values may be secret.
-fn unexpanded_command<'a>(bound: &'a BoundPod, container: &str, expanded: &'a str) -> &'a str {
-    let Some(container) = find_container(&bound.pod, container) else { return expanded };
+fn unexpanded_command(bound: &BoundPod, container: &str, expanded: &str) -> String {
+    let Some(container) = bound.container(container) else { return expanded.to_owned() };
     if let Some(first) = container.command.as_ref().and_then(|words| words.first()) {
-        return first;
+        return first.clone();
     }
     let first = container.args.as_ref().and_then(|words| words.first());
-    first.filter(|first| first.contains("$(")).map_or(expanded, String::as_str)
+    first.filter(|first| first.contains("$(")).map_or(expanded, String::as_str).to_owned()
 }

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::container::ContainerSummary;
 use super::input::StatusInput;
+use crate::pod::machine::restart_all::has_restart_all_rule;
 
 const FINISHED_REASONS: [(&str, &str); 2] = [("Succeeded", "PodCompleted"), ("Failed", "PodFailed")];
 
@@ -24,7 +25,16 @@ pub(super) fn pod_conditions(
         condition("PodScheduled", true, None),
     ];
     all.extend(disruption(input));
+    all.extend(has_restart_all_rule(input.pod).then(|| all_containers_restarting(input)));
     all
+}
+
+/// True from the exit that matched a restart rule until the other containers have ended.
+fn all_containers_restarting(input: &StatusInput<'_>) -> Value {
+    let is_killing =
+        input.sandbox.is_some_and(|sandbox| input.history.runs_to_kill(sandbox).next().is_some());
+    let cause = || ("RestartAllContainersStarted", "container exited with restart policy rule".to_owned());
+    condition("AllContainersRestarting", is_killing, is_killing.then(cause))
 }
 
 /// The condition of a pod that ended because its node was under pressure or shut down.

@@ -9,9 +9,11 @@ use super::input::StatusInput;
 use crate::node::drain_order::SHUTDOWN_REASON;
 use crate::pod::api_status::{container_id, container_statuses, has_final_phase};
 use crate::pod::container_run::{find_run, is_running, newest_run};
+use crate::pod::ephemeral::earlier_run;
 use crate::pod::machine::backoff::backoff;
 use crate::pod::machine::history::FailedStart;
 use crate::pod::machine::lost_sandbox::LastRun;
+use crate::pod::machine::restart_all::RESTARTING_REASON;
 use crate::pod::machine::restart_policy::{self, effective_restart_policy};
 use crate::pod::machine::{self, is_init_done};
 use crate::pod::model::{is_sidecar, pod_restart_policy};
@@ -43,6 +45,11 @@ impl ContainerSummary {
         self.value["state"].get("running").is_some()
     }
 
+    /// The container has run, and waits because all containers restart.
+    pub(super) fn is_restarting(&self) -> bool {
+        self.value["state"]["waiting"]["reason"] == RESTARTING_REASON
+    }
+
     /// The container waits for its first run.
     pub(super) fn has_never_run(&self) -> bool {
         self.value["state"].get("waiting").is_some() && self.value.get("lastState").is_none()
@@ -72,6 +79,18 @@ pub(super) fn container_status(
     let policy = effective_restart_policy(container, pod_restart_policy(input.pod), init);
     status.runs_again =
         status.exit_code().is_some_and(|code| restart_policy::restarts_after(container, policy, code));
+    status
+}
+
+/// Builds the status of an ephemeral container. It is never ready, and its one run ends with its sandbox.
+pub(super) fn ephemeral_status(input: &StatusInput<'_>, container: &Container) -> Value {
+    let Some(earlier) = earlier_run(input.pod, input.sandbox, &container.name) else {
+        return status_json(input, container, false);
+    };
+    let mut status = json!(earlier);
+    if status["state"].get("terminated").is_none() {
+        status["state"] = json!({"terminated": unknown_termination()});
+    }
     status
 }
 
@@ -108,6 +127,10 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
     if let Some((_, state)) = run.filter(|(_, state)| !is_post_start_pending(input, state)) {
         let uid = input.sandbox.map_or("", |sandbox| &sandbox.pod_uid);
         status["containerID"] = container_id(uid, &state.id).into();
+    }
+    if let Some(signal) = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.stop_signal.as_deref())
+    {
+        status["stopSignal"] = signal.into();
     }
     if let Some(last) = last_terminated_state(input, container, run, failed, has_ended) {
         status["lastState"] = json!({"terminated": last});
@@ -254,6 +277,7 @@ fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Val
 
 fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {
     match run {
+        Some((_, state)) if input.history.restarting.contains(&state.id) => false,
         Some((_, state)) if init => matches!(state.phase, ContainerPhase::Exited { code: 0, .. }),
         Some(_) if input.history.is_stopped_by_drain() => false,
         Some((_, state)) => is_running(state) && input.readiness.get(&state.id).copied().unwrap_or(false),
@@ -313,6 +337,10 @@ fn run_state(input: &StatusInput<'_>, container: &Container, state: &ContainerSt
     };
     if input.history.replaced.contains(&state.id) && may_restart(input) {
         return json!({"waiting": {"reason": "ContainerCreating"}});
+    }
+    if input.history.restarting.contains(&state.id) && may_restart(input) {
+        let message = "A restart rule restarts all containers of the pod";
+        return json!({"waiting": {"reason": RESTARTING_REASON, "message": message}});
     }
     let backoff_count = input.history.backoff_count(&container.name);
     if backoff_count > 0 && restarts_after(input, container, code, init) {

@@ -20,6 +20,7 @@ impl LastReportedStatus {
         let json = json!({
             "initContainerStatuses": status["initContainerStatuses"],
             "containerStatuses": status["containerStatuses"],
+            "ephemeralContainerStatuses": status["ephemeralContainerStatuses"],
         });
         if self.json != json {
             // The agent wrote this JSON itself: it parses.
@@ -38,5 +39,6 @@ impl LastReportedStatus {
         let status = Arc::make_mut(pod).status.get_or_insert_default();
         status.init_container_statuses.clone_from(init);
         status.container_statuses.clone_from(main);
+        status.ephemeral_container_statuses.clone_from(&self.typed.ephemeral_container_statuses);
     }
 }

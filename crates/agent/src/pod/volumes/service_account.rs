@@ -13,6 +13,7 @@ use xebec_kinds::resource_table;
 use super::atomic_writer::{VolumeFile, VolumeFiles};
 use super::sandbox_writer::SandboxWriter;
 use super::token::{self, TokenCache};
+use crate::pod::ephemeral::is_ephemeral;
 use crate::pod::model::BoundPod;
 
 /// A user's volume cannot have this name.
@@ -45,8 +46,7 @@ impl ServiceAccountVolume {
     /// # Errors
     /// The ServiceAccount cannot be read.
     pub(super) async fn should_mount(&self, bound: &BoundPod, container: &Container) -> Result<bool, String> {
-        let mut mounts = container.volume_mounts.iter().flatten();
-        if mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(TOKEN_MOUNT_PATH)) {
+        if !may_mount(bound, container) {
             return Ok(false);
         }
         if let Some(setting) = bound.pod.spec.as_ref().and_then(|spec| spec.automount_service_account_token) {
@@ -73,9 +73,7 @@ impl ServiceAccountVolume {
     /// Whether the folder is mounted into a container: it exists, and the container has no mount of its own
     /// there.
     pub(super) fn is_mounted(&self, bound: &BoundPod, container: &Container) -> bool {
-        let mut mounts = container.volume_mounts.iter().flatten();
-        self.writer.is_written(bound, VOLUME_NAME)
-            && !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(TOKEN_MOUNT_PATH))
+        may_mount(bound, container) && self.writer.is_written(bound, VOLUME_NAME)
     }
 
     /// Writes the folder with a valid token.
@@ -105,4 +103,11 @@ impl ServiceAccountVolume {
             file("namespace", namespace),
         ]))
     }
+}
+
+/// A container's own mount takes the folder's place. An ephemeral container gets only what it asks for.
+fn may_mount(bound: &BoundPod, container: &Container) -> bool {
+    let mut mounts = container.volume_mounts.iter().flatten();
+    !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(TOKEN_MOUNT_PATH))
+        && !is_ephemeral(&bound.pod, &container.name)
 }

@@ -227,7 +227,13 @@ impl PodWorker {
         }
         let counts_as_run = error.exit_code.is_some();
         if counts_as_run {
-            self.history.pulls.remove(container);
+            self.history.forget_pulls(container);
+            termination_message::remove_run_files(
+                &self.data_dir,
+                bound,
+                container,
+                attempt.saturating_sub(1),
+            );
         }
         let failure_count =
             self.history.failed_starts.get(container).map_or(0, |failed| failed.failure_count);
@@ -245,7 +251,7 @@ impl PodWorker {
     /// Completes a successful start: events, clean-up, and the `postStart` hook.
     pub(super) async fn finish_start(&mut self, bound: &BoundPod, container: &str, attempt: u32) {
         self.history.failed_starts.remove(container);
-        self.history.pulls.remove(container);
+        self.history.forget_pulls(container);
         self.remove_old_runs(bound, container, attempt).await;
         let events = &self.events;
         events.normal(&bound.object, container, "Created", format!("Created container: {container}"));
@@ -260,14 +266,14 @@ impl PodWorker {
         container: &str,
         attempt: u32,
     ) -> Result<Poll<()>, StartError> {
-        let pod_ip = self.pod_ip().await;
+        let sandbox = self.sandbox().await.ok().flatten();
         let spec = tokio::select! {
             biased;
             // The spec may wait for a master, while the pod's other containers must stop.
             Ok(_) = self.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
-            spec = self.container_specs.build(bound, container, attempt, pod_ip) => spec?,
+            spec = self.container_specs.build(bound, container, attempt, sandbox.as_ref()) => spec?,
         };
-        if self.ensure_image(bound, container, &spec.image).await?.is_pending() {
+        if self.ensure_images(bound, container, &spec).await?.is_pending() {
             return Ok(Poll::Pending);
         }
         let started = self.runtime.start_container(&self.uid, spec).await;
@@ -277,19 +283,15 @@ impl PodWorker {
     /// Removes all but the last two runs. The previous run is still needed for `logs --previous` and
     /// `lastState`.
     async fn remove_old_runs(&self, bound: &BoundPod, container: &str, attempt: u32) {
+        let Some(first_kept @ 1..) = attempt.checked_sub(1) else { return };
+        termination_message::remove_run_files(&self.data_dir, bound, container, first_kept);
         let Some(sandbox) = self.sandbox().await.ok().flatten() else { return };
         let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run_id(&state.id)?, state)));
-        for ((_, old), state) in runs.filter(|((name, n), _)| *name == container && n + 1 < attempt) {
+        for (_, state) in runs.filter(|((name, n), _)| *name == container && *n < first_kept) {
             if let Err(error) = self.runtime.remove_container(&self.uid, &state.id).await {
                 tracing::debug!(%error, run = state.id, "failed to remove an old run; it is removed with the sandbox");
             }
-            termination_message::remove_run_files(&self.data_dir, bound, container, old);
         }
-    }
-
-    async fn pod_ip(&self) -> String {
-        let sandbox = self.sandbox().await.ok().flatten();
-        sandbox.and_then(|sandbox| sandbox.ips.first().map(ToString::to_string)).unwrap_or_default()
     }
 
     pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &PodStep, error: &RuntimeError) {

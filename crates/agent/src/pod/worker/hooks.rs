@@ -43,8 +43,10 @@ impl HookTarget {
             }
             if let Some(sleep) = &hook.sleep {
                 tokio::time::sleep(Duration::from_secs(sleep.seconds.max(0).unsigned_abs())).await;
+                return Ok(());
             }
-            Ok(())
+            // The API accepts `tcpSocket` for old manifests, and Kubernetes fails such a hook too.
+            Err("invalid handler: use exec, httpGet or sleep".to_owned())
         };
         tokio::time::timeout(timeout, call).await.map_err(|_| format!("timed out after {timeout:?}"))?
     }

@@ -1,17 +1,20 @@
-//! Provides the image of a container that is due to start. A pull runs in a task of its own, so the worker
+//! Provides the images of a container that is due to start. A pull runs in a task of its own, so the worker
 //! stays free for probes, status and deletion. When it ends, the state machine plans the same start again.
 
 use std::collections::BTreeMap;
 use std::task::Poll;
 
+use k8s_openapi::api::core::v1::ImageVolumeSource;
 use tokio::task::{AbortHandle, JoinSet};
 use xebec_runtime::image::ImageName;
+use xebec_runtime::{ContainerSpec, MountSource};
 
 use super::PodWorker;
 use crate::pod::api_status::has_final_phase;
 use crate::pod::images::pull_policy::{self, ImageDecision};
 use crate::pod::images::pull_task::PullTask;
-use crate::pod::model::{BoundPod, find_container};
+use crate::pod::machine::history::ImagePull;
+use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::start_error::StartError;
 
 /// The running pulls of a pod, at most one for each container.
@@ -51,19 +54,36 @@ impl RunningPulls {
 }
 
 impl PodWorker {
-    /// Applies the container's pull policy. Returns `Pending` after it has started a pull.
-    pub(super) async fn ensure_image(
+    /// Provides the images of a run's volumes, then its own. Returns `Pending` after it has started a pull.
+    pub(super) async fn ensure_images(
+        &mut self,
+        bound: &BoundPod,
+        container: &str,
+        spec: &ContainerSpec,
+    ) -> Result<Poll<()>, StartError> {
+        for mount in &spec.mounts {
+            let MountSource::Image { image, .. } = &mount.source else { continue };
+            let policy = find_image_volume(bound, image).and_then(|volume| volume.pull_policy.as_deref());
+            if self.ensure_image(bound, container, image, policy).await?.is_pending() {
+                return Ok(Poll::Pending);
+            }
+        }
+        let policy = bound.container(container).and_then(|container| container.image_pull_policy.clone());
+        self.ensure_image(bound, container, &spec.image, policy.as_deref()).await
+    }
+
+    async fn ensure_image(
         &mut self,
         bound: &BoundPod,
         container: &str,
         image: &str,
+        policy: Option<&str>,
     ) -> Result<Poll<()>, StartError> {
         let name =
             image.parse::<ImageName>().map_err(|error| StartError::invalid_image_name(image, &error))?;
         let present = self.runtime.image_status(image).await;
         let present = present.map_err(|error| StartError::from_runtime_error(&error, bound, container))?;
-        let policy = find_container(&bound.pod, container).and_then(|spec| spec.image_pull_policy.as_deref());
-        let last_pull = self.history.pulls.get(container).map(|pull| &pull.state);
+        let last_pull = self.history.last_pull(container, image).map(|pull| &pull.state);
         let now = self.clock.now();
         match pull_policy::decide(policy, present.as_ref(), last_pull, now) {
             ImageDecision::UsePresent => {
@@ -78,7 +98,7 @@ impl PodWorker {
             }
             ImageDecision::RefusePull => Err(StartError::never_pulled(image)),
             ImageDecision::ReportFailure { cause } => {
-                self.history.record_pull_backoff(container, cause.clone(), now);
+                self.history.record_pull_backoff(container, image, cause.clone(), now);
                 Err(StartError::pull_failed(image, cause))
             }
             ImageDecision::BackOff { cause } => Err(StartError::pull_backoff(image, &cause)),
@@ -103,8 +123,17 @@ impl PodWorker {
         let active = bound.filter(|bound| {
             !bound.object.is_terminating() && !has_final_phase(&bound.pod) && self.history.failure.is_none()
         });
-        let wanted_image = |container: &str| find_container(&active?.pod, container)?.image.as_ref();
-        self.history.pulls.retain(|container, pull| wanted_image(container) == Some(&pull.image));
+        self.history.pulls.retain(|pull| active.is_some_and(|bound| is_needed(bound, pull)));
         self.pulls.retain(|container| self.history.is_pulling(container));
     }
+}
+
+fn is_needed(bound: &BoundPod, pull: &ImagePull) -> bool {
+    bound.container(&pull.container).is_some_and(|container| container.image.as_ref() == Some(&pull.image))
+        || find_image_volume(bound, &pull.image).is_some()
+}
+
+fn find_image_volume<'a>(bound: &'a BoundPod, image: &str) -> Option<&'a ImageVolumeSource> {
+    let mut sources = bound.volumes().filter_map(|volume| volume.image.as_ref());
+    sources.find(|source| source.reference.as_deref() == Some(image))
 }

@@ -90,6 +90,7 @@ impl PodWorker {
         let is_known = |id: &str| runs.iter().any(|state| state.id == id);
         self.history.termination_messages.retain(|id, _| is_known(id));
         self.history.replaced.retain(|id| is_known(id));
+        self.history.restarting.retain(|id| is_known(id));
         self.history.interrupted.retain(|id| is_known(id));
         for (container, attempt) in runs.iter().filter_map(|state| parse_run_id(&state.id)) {
             let newest = self.history.newest_attempts.entry(container.to_owned()).or_default();
@@ -112,6 +113,16 @@ impl PodWorker {
         self.history.fail_if_interrupted(&bound.pod, sandbox);
         let order = *self.drain_orders.borrow_and_update();
         self.history.record_drain(order, drain_stage(&bound.object), sandbox);
+    }
+
+    /// Begins a restart of all containers if an exit has matched such a rule.
+    pub(super) fn apply_restart_rules(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
+        if let Some(container) = self.history.record_restart_of_all(&bound.pod, sandbox) {
+            let message =
+                format!("Container {container} matched a restart rule, all containers will be restarted");
+            self.events.normal(&bound.object, container, "Killing", message);
+        }
     }
 
     /// Restarts containers whose image has changed.

@@ -19,17 +19,19 @@ pub(super) fn validate(spec: &FieldRef<'_>, volumes: &BTreeSet<&str>, errors: &m
     for container in spec.items("initContainers") {
         validate_container(&container, volumes, &mut names, errors);
         validate_init(&container, errors);
+        env::validate_file_volumes(spec, &container, errors);
     }
     for container in spec.items("containers") {
         validate_container(&container, volumes, &mut names, errors);
         probes::validate_container(&container, errors);
-        restart::validate(&container, false, errors);
+        env::validate_file_volumes(spec, &container, errors);
+        restart::validate(&container, errors);
     }
 }
 
 /// An init container runs to completion, unless it is a sidecar.
 fn validate_init(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    restart::validate(container, true, errors);
+    restart::validate(container, errors);
     if container.text_of("restartPolicy") == "Always" {
         return probes::validate_container(container, errors);
     }

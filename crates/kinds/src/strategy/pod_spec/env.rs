@@ -3,6 +3,8 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 
+use super::containers::validate_sub_path;
+use super::volumes::not_found;
 use crate::field_ref::FieldRef;
 
 const SOURCES: [&str; 5] = ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
@@ -58,7 +60,34 @@ fn validate_value_from(variable: &FieldRef<'_>, from: &FieldRef<'_>, errors: &mu
             "fieldRef" => validate_field_ref(&reference, errors),
             "resourceFieldRef" => validate_resource_ref(&reference, errors),
             "configMapKeyRef" | "secretKeyRef" => validate_key_ref(&reference, errors),
-            _ => {}
+            _ => validate_file_ref(&reference, errors),
+        }
+    }
+}
+
+fn validate_file_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    reference.key("key").require(name::env_name, errors);
+    reference.key("volumeName").require(name::dns_label, errors);
+    let path = reference.key("path");
+    if path.is_empty() {
+        errors.push(path.required(""));
+    }
+    validate_sub_path(&path, errors);
+}
+
+/// Validates that each `fileKeyRef` of a container names an `emptyDir` of the pod.
+pub(super) fn validate_file_volumes(
+    spec: &FieldRef<'_>,
+    container: &FieldRef<'_>,
+    errors: &mut Vec<FieldError>,
+) {
+    let references = container.items("env").into_iter().map(|variable| variable.key("valueFrom"));
+    let names = references.filter(FieldRef::is_set).map(|from| from.key("fileKeyRef").key("volumeName"));
+    for name in names.filter(|name| !name.is_empty()) {
+        match spec.items("volumes").iter().find(|volume| volume.text_of("name") == name.text()) {
+            None => errors.push(not_found(&name)),
+            Some(volume) if volume.key("emptyDir").is_set() => {}
+            Some(_) => errors.push(name.invalid("referenced volume must be of type emptyDir")),
         }
     }
 }

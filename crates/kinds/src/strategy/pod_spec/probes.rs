@@ -5,6 +5,10 @@ use xebec_api::error::FieldError;
 use crate::field_ref::FieldRef;
 
 const HANDLER_TYPES: [&str; 5] = ["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
+/// The names of signals, without `SIG`.
+const SIGNALS: &str = "\
+    ABRT ALRM BUS CHLD CLD CONT FPE HUP ILL INT IO IOT KILL PIPE POLL PROF PWR QUIT RTMAX RTMIN SEGV STKFLT \
+    STOP SYS TERM TRAP TSTP TTIN TTOU URG USR1 USR2 VTALRM WINCH XCPU XFSZ";
 
 /// Validates the probes and handlers of a regular container or sidecar.
 pub(super) fn validate_container(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
@@ -20,6 +24,16 @@ pub(super) fn validate_container(container: &FieldRef<'_>, errors: &mut Vec<Fiel
             validate_handler(&handler, errors);
         }
     }
+    let signal = container.key("lifecycle").key("stopSignal");
+    if signal.is_set() && !is_linux_signal(signal.text()) {
+        errors.push(signal.invalid("must be a signal of Linux, such as SIGQUIT or SIGRTMIN+3"));
+    }
+}
+
+fn is_linux_signal(text: &str) -> bool {
+    let Some(name) = text.strip_prefix("SIG") else { return false };
+    let has_offset = |base: &str, max: u8| (1..=max).any(|offset| name == format!("{base}{offset}"));
+    SIGNALS.split(' ').any(|signal| signal == name) || has_offset("RTMIN+", 15) || has_offset("RTMAX-", 14)
 }
 
 fn validate_probe(probe: &FieldRef<'_>, name: &str, errors: &mut Vec<FieldError>) {
@@ -55,7 +69,10 @@ fn validate_handler(handler: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         "exec" if action.items("command").is_empty() => errors.push(action.key("command").required("")),
         "httpGet" => validate_http_get(&action, errors),
         "tcpSocket" => action.key("port").validate_port_or_name(errors),
-        "grpc" => action.key("port").validate_port(errors),
+        "grpc" => {
+            action.key("port").validate_port(errors);
+            action.key("mode").validate_one_of(&["Plaintext", "TLS"], errors);
+        }
         _ => {}
     }
 }
@@ -66,6 +83,13 @@ fn validate_http_get(action: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     action.key("port").validate_port_or_name(errors);
     action.key("scheme").require_one_of(&["HTTP", "HTTPS"], errors);
+    let protocol = action.key("protocol");
+    protocol.validate_one_of(&["HTTP1", "HTTP2"], errors);
+    if protocol.text() == "HTTP2" && action.text_of("scheme") != "HTTP" {
+        errors.push(protocol.invalid("is only supported with HTTP (H2C)"));
+    } else if protocol.text() == "HTTP2" && !action.key("host").is_empty() {
+        errors.push(action.key("host").invalid("must be empty when `protocol` is \"HTTP2\""));
+    }
     for header in action.items("httpHeaders") {
         if header.key("name").is_empty() {
             errors.push(header.key("name").required(""));

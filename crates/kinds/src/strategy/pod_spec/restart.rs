@@ -8,9 +8,8 @@ const POLICIES: [&str; 3] = ["Always", "Never", "OnFailure"];
 const MAX_RULES: usize = 20;
 const MAX_EXIT_CODES: usize = 255;
 
-/// Validates the `restartPolicy` of a container and its rules for exit codes. A sidecar always restarts
-/// and has no rules.
-pub(super) fn validate(container: &FieldRef<'_>, init: bool, errors: &mut Vec<FieldError>) {
+/// Validates the `restartPolicy` of a container and its rules for exit codes.
+pub(super) fn validate(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let policy = container.key("restartPolicy");
     policy.validate_one_of(&POLICIES, errors);
     let rules = container.key("restartPolicyRules");
@@ -20,10 +19,6 @@ pub(super) fn validate(container: &FieldRef<'_>, init: bool, errors: &mut Vec<Fi
     if policy.is_empty() {
         errors.push(policy.required("must specify restartPolicy when restart rules are used"));
     }
-    if init && policy.text() == "Always" {
-        let why = "restartPolicyRules are not allowed for init containers with restart policy Always";
-        return errors.push(rules.forbidden(why));
-    }
     let all = container.items("restartPolicyRules");
     if all.len() > MAX_RULES {
         errors.push(too_many(&rules, all.len(), MAX_RULES));
@@ -32,7 +27,7 @@ pub(super) fn validate(container: &FieldRef<'_>, init: bool, errors: &mut Vec<Fi
 }
 
 fn validate_rule(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    rule.key("action").require_one_of(&["Restart"], errors);
+    rule.key("action").require_one_of(&["Restart", "RestartAllContainers"], errors);
     let codes = rule.key("exitCodes");
     if !codes.is_set() {
         return errors.push(codes.required("must be specified"));
