@@ -11,6 +11,7 @@ pub(crate) mod model;
 pub(crate) mod priority;
 mod probe;
 pub(crate) mod references;
+pub(crate) mod resize;
 pub(crate) mod runtime_spec;
 mod status;
 pub(crate) mod supervisor;

@@ -40,6 +40,7 @@ use crate::plugins::PluginWatcher;
 use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
+use crate::pod::resize::allocator::ResizeAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::supervisor::PodSupervisor;
@@ -194,6 +195,7 @@ pub(crate) fn spawn_pod_tasks(
         volumes: container_specs.volumes.clone(),
         sandbox_specs: Arc::new(sandbox_specs),
         container_specs: Arc::new(container_specs),
+        allocator: Arc::new(ResizeAllocator::new(pods.clone(), CapacityReader::new(config, host))),
     };
     let supervisor = PodSupervisor::new(factory, runtime.clone(), stop.clone());
 

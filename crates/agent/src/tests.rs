@@ -15,6 +15,7 @@ mod isolation;
 mod kubelet_port;
 mod node;
 mod probes;
+mod resizes;
 mod sandboxes;
 mod sidecars;
 mod startup;

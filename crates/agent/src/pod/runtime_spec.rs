@@ -3,7 +3,7 @@
 pub(crate) mod container;
 mod dns;
 mod oom;
-mod resources;
+pub(super) mod resources;
 pub(crate) mod sandbox;
 mod security_context;
 pub(crate) mod start_error;

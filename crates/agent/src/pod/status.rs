@@ -7,6 +7,7 @@ pub(crate) mod input;
 pub(crate) mod last_reported;
 mod merge;
 pub(crate) mod reporter;
+mod size;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
@@ -60,6 +61,7 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
             status["ephemeralContainerStatuses"] = ephemeral.into();
         }
     }
+    size::add_pod_size(input, &mut status);
     if let Some(ip) = ips.first() {
         status["podIP"] = ip.as_str().into();
         status["podIPs"] = ips.iter().map(|ip| json!({"ip": ip})).collect();
@@ -133,7 +135,9 @@ mod tests {
                 let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
                 let pod = &serde_json::from_value(pod).expect("a pod");
                 let (history, readiness) = (&Default::default(), &Default::default());
-                let input = StatusInput { pod, sandbox: None, history, readiness, host_ip: String::new() };
+                let (sizing, allocated, host_ip) = (&Default::default(), Default::default(), String::new());
+                let input =
+                    StatusInput { pod, sandbox: None, history, readiness, sizing, allocated, host_ip };
                 assert_eq!(pod_status(&input)["phase"], expected);
             }
         }

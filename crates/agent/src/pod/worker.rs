@@ -8,6 +8,7 @@ pub(crate) mod factory;
 mod hooks;
 mod image_pulls;
 mod observe;
+mod resizing;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,15 +19,20 @@ use serde_json::Value;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
 use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use self::image_pulls::RunningPulls;
+use self::resizing::RESIZE_RETRY_INTERVAL;
 use super::api_status::has_final_phase;
 use super::machine::history::PodHistory;
 use super::machine::plan::PodStep;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
 use super::references::config_sources::SourceCache;
+use super::resize::PodSizing;
+use super::resize::allocator::ResizeAllocator;
+use super::resize::totals::PodTotals;
 use super::runtime_spec::container::ContainerSpecBuilder;
 use super::runtime_spec::sandbox::SandboxSpecBuilder;
 use super::status::input::{ReadinessByRun, StatusInput};
@@ -63,9 +69,13 @@ pub(crate) struct PodWorker {
     volumes: Arc<VolumeStore>,
     sandbox_specs: Arc<SandboxSpecBuilder>,
     container_specs: Arc<ContainerSpecBuilder>,
+    allocator: Arc<ResizeAllocator>,
 
     uid: String,
+    /// The pod as the API has it. A [`BoundPod`] has the allocated size instead of the desired one.
+    stored: Option<Arc<Object>>,
     history: PodHistory,
+    sizing: PodSizing,
     readiness: ReadinessByRun,
     probes: probe::ProbeTasks,
     pulls: RunningPulls,
@@ -121,7 +131,8 @@ impl PodWorker {
             let desired_pod = desired.borrow_and_update().clone();
             let bound = match desired_pod {
                 DesiredPod::Bound(object) => {
-                    let Some(mut bound) = BoundPod::parse(&object) else { break };
+                    let Some(mut bound) = BoundPod::parse(&self.allocate(&object)) else { break };
+                    self.stored = Some(object);
                     self.last_reported.overlay(&mut bound.pod);
                     Some(bound)
                 }
@@ -129,6 +140,7 @@ impl PodWorker {
             };
             let wait = match self.sync(bound.as_ref()).await {
                 SyncOutcome::Finished => break,
+                SyncOutcome::Wait(wait) if self.sizing.must_retry() => wait.min(RESIZE_RETRY_INTERVAL),
                 SyncOutcome::Wait(wait) => wait,
             };
             tokio::select! {
@@ -169,6 +181,7 @@ impl PodWorker {
             self.follow_drain(bound, sandbox.as_ref());
             self.apply_restart_rules(bound, sandbox.as_ref());
             self.replace_outdated_runs(bound, sandbox.as_ref());
+            self.resize(bound, sandbox.as_ref()).await;
             let now = self.clock.now();
             self.reject_under_pressure(bound, sandbox.as_ref());
             self.enforce_deadline(bound, now);
@@ -225,7 +238,7 @@ impl PodWorker {
 
     /// Reports the status, and records events for containers in back-off.
     fn report(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
-        let Some(bound) = bound else { return };
+        let (Some(bound), Some(stored)) = (bound, self.stored.clone()) else { return };
         if sandbox.is_none_or(|sandbox| !sandbox.alive) && has_final_phase(&bound.pod) {
             // The final status is complete.
             return;
@@ -235,12 +248,14 @@ impl PodWorker {
             sandbox,
             history: &self.history,
             readiness: &self.readiness,
+            sizing: &self.sizing,
+            allocated: PodTotals::from_spec(&bound.object),
             host_ip: self.node_address.to_string(),
         };
         let status = status::pod_status(&input);
         self.record_backoffs(bound, &status);
         self.last_reported.record(&status);
-        self.reporter.report(bound.object.clone(), status);
+        self.reporter.report(stored, status);
     }
 
     fn record_backoffs(&mut self, bound: &BoundPod, status: &Value) {

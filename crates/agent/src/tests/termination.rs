@@ -46,6 +46,7 @@ async fn failing_container_restarts_with_backoff() {
           },
           "name": "web",
           "ready": false,
+          "resources": {},
           "restartCount": 4,
           "started": false,
           "state": {

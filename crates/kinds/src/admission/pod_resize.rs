@@ -1,7 +1,8 @@
 //! What a write to `pods/resize` changes.
 //!
-//! Nodes do not resize what runs, so a bound pod may hold any size that it ever had. `status.resources`
-//! keeps the largest, and quotas and the scheduler count at least that.
+//! A bound pod holds its old size until its node has resized it, which a node of an earlier version never
+//! does. `status.resources` keeps the largest size until the node reports the actual one, and quotas and the
+//! scheduler count at least that.
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};

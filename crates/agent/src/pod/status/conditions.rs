@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::container::ContainerSummary;
 use super::input::StatusInput;
+use super::size::resize_conditions;
 use crate::pod::machine::restart_all::has_restart_all_rule;
 
 const FINISHED_REASONS: [(&str, &str); 2] = [("Succeeded", "PodCompleted"), ("Failed", "PodFailed")];
@@ -25,6 +26,7 @@ pub(super) fn pod_conditions(
         condition("PodScheduled", true, None),
     ];
     all.extend(disruption(input));
+    all.extend(resize_conditions(input));
     all.extend(has_restart_all_rule(input.pod).then(|| all_containers_restarting(input)));
     all
 }

@@ -6,6 +6,7 @@ use xebec_api::time::rfc3339;
 use xebec_runtime::{ContainerPhase, ContainerState};
 
 use super::input::StatusInput;
+use super::size::add_container_size;
 use crate::node::drain_order::SHUTDOWN_REASON;
 use crate::pod::api_status::{container_id, container_statuses, has_final_phase};
 use crate::pod::container_run::{find_run, is_running, newest_run};
@@ -69,7 +70,8 @@ pub(super) fn container_status(
 ) -> ContainerSummary {
     let is_sidecar = init && is_sidecar(container);
     let init = init && !is_sidecar;
-    let value = status_json(input, container, init);
+    let mut value = status_json(input, container, init);
+    add_container_size(input, container, &mut value);
     let mut status = ContainerSummary {
         value,
         is_sidecar,

@@ -6,6 +6,8 @@ use k8s_openapi::api::core::v1::Pod;
 use xebec_runtime::Sandbox;
 
 use crate::pod::machine::history::PodHistory;
+use crate::pod::resize::PodSizing;
+use crate::pod::resize::totals::PodTotals;
 
 /// The results of readiness probes, by run ID.
 pub(crate) type ReadinessByRun = BTreeMap<String, bool>;
@@ -16,5 +18,8 @@ pub(crate) struct StatusInput<'a> {
     pub(crate) sandbox: Option<&'a Sandbox>,
     pub(crate) history: &'a PodHistory,
     pub(crate) readiness: &'a ReadinessByRun,
+    pub(crate) sizing: &'a PodSizing,
+    /// The totals of `pod`, which has the allocated size.
+    pub(crate) allocated: PodTotals,
     pub(crate) host_ip: String,
 }

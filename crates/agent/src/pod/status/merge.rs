@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
 
+use super::size::RESIZE_CONDITIONS;
 use crate::pod::api_status::is_final;
 
 /// Returns the status to store.
@@ -26,8 +27,10 @@ pub(crate) fn merge(old: &Value, reported: &Value, now: Timestamp) -> Value {
 fn conditions(old: &Value, reported: &Value, now: Timestamp) -> Value {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let (old, reported) = (list(old), list(reported));
-    let mut merged: Vec<Value> =
-        old.iter().filter(|c| !reported.iter().any(|s| s["type"] == c["type"])).cloned().collect();
+    let is_own = |kind: &Value| {
+        reported.iter().any(|own| own["type"] == *kind) || RESIZE_CONDITIONS.iter().any(|own| kind == own)
+    };
+    let mut merged: Vec<Value> = old.iter().filter(|c| !is_own(&c["type"])).cloned().collect();
     for mut condition in reported {
         let before =
             old.iter().find(|c| c["type"] == condition["type"] && c["status"] == condition["status"]);

@@ -18,6 +18,7 @@ use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
 use crate::pod::model::{BoundPod, WorkerMessage, find_container};
+use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
@@ -104,6 +105,7 @@ impl PodWorker {
         let prepared = self.volumes.prepare_sandbox(bound);
         prepared.map_err(|error| RuntimeError::io("mounting an emptyDir in memory", error))?;
         let spec = self.sandbox_specs.build(bound);
+        self.sizing.record_pod(PodTotals::from_spec(&bound.object));
         self.runtime.run_sandbox(spec).await.map(drop)
     }
 
@@ -275,6 +277,9 @@ impl PodWorker {
         };
         if self.ensure_images(bound, container, &spec).await?.is_pending() {
             return Ok(Poll::Pending);
+        }
+        if let Some(container) = find_container(&bound.pod, container) {
+            self.sizing.record_run(&spec.id, container);
         }
         let started = self.runtime.start_container(&self.uid, spec).await;
         started.map(Poll::Ready).map_err(|error| StartError::from_runtime_error(&error, bound, container))

@@ -20,6 +20,8 @@ use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::probe::ProbeTasks;
 use crate::pod::references::config_sources::SourceCache;
+use crate::pod::resize::PodSizing;
+use crate::pod::resize::allocator::ResizeAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::status::input::ReadinessByRun;
@@ -43,6 +45,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,
     pub(crate) container_specs: Arc<ContainerSpecBuilder>,
+    pub(crate) allocator: Arc<ResizeAllocator>,
 }
 
 impl WorkerFactory {
@@ -68,9 +71,12 @@ impl WorkerFactory {
             volumes: self.volumes.clone(),
             sandbox_specs: self.sandbox_specs.clone(),
             container_specs: self.container_specs.clone(),
+            allocator: self.allocator.clone(),
 
             uid,
+            stored: None,
             history: PodHistory::default(),
+            sizing: PodSizing::default(),
             readiness: ReadinessByRun::new(),
             probes: ProbeTasks::default(),
             pulls: RunningPulls::default(),

@@ -173,7 +173,7 @@ impl PodWorker {
     }
 
     /// Stops a run and lets the next one start at once.
-    fn replace(&mut self, bound: &BoundPod, container: &str, run: &str, cause: &str) {
+    pub(super) fn replace(&mut self, bound: &BoundPod, container: &str, run: &str, cause: &str) {
         if !self.history.replaced.insert(run.to_owned()) {
             return;
         }

@@ -10,9 +10,7 @@ use xebec_state::Key;
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::codec;
 
-const NO_EFFECT: &str = "the resize has no effect on running containers: replace the pod to change its size";
-
-/// Refuses a size that the node cannot have room for, and keeps the old size counted.
+/// Refuses a size that the node cannot have room for, and keeps the old size counted until the node reports.
 pub(crate) fn admit(
     admission: &AdmissionContext<'_>,
     new: &mut Object,
@@ -27,6 +25,5 @@ pub(crate) fn admit(
         return Err(forbidden(row, new.name(), &detail));
     }
     pod_resize::record_held_resources(new, old);
-    admission.ctx.warnings.add(NO_EFFECT.to_owned());
     Ok(())
 }

@@ -128,7 +128,7 @@ async fn a_resize_changes_only_cpu_and_memory() {
     }
     expect![[r#"
         generation 1 []
-        generation 2 ["the resize has no effect on running containers: replace the pod to change its size"]
+        generation 2 []
         pods "web" is forbidden: node didn't have enough allocatable resources: cpu, requested: 9000, allocatable: 8000
         Pod "web" is invalid: spec.containers[0].resources.requests: Invalid value: "3": must be less than or equal to cpu limit of 1
         Pod "web" is invalid: spec: Invalid value: "Burstable": Pod QOS Class may not change as a result of resizing
@@ -137,12 +137,12 @@ async fn a_resize_changes_only_cpu_and_memory() {
         Pod "web" is invalid: spec.containers: Forbidden: containers may not be added or removed on resize
         Pod "web" is invalid: spec.containers[0].resizePolicy[0].resourceName: Unsupported value: "pods": supported values: "cpu", "memory"
         Pod "web" is invalid: spec.resources.requests.cpu: Invalid value: "1": must be greater than or equal to aggregate container requests
-        generation 3 ["the resize has no effect on running containers: replace the pod to change its size"]
+        generation 3 []
     "#]].assert_eq(&log);
 }
 
 #[tokio::test]
-async fn a_resize_obeys_limits_and_frees_no_quota() {
+async fn a_resize_obeys_limits_and_frees_no_quota_before_it_takes_effect() {
     let (api, mut log) = (api_with_pod().await, String::new());
     api.create("resourcequotas", named("q", &json!({"hard": {"cpu": "4"}}))).await;
     let limits = json!({"limits": [{"type": "Container", "min": {"cpu": "500m"}}]});

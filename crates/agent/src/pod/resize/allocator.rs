@@ -1,0 +1,101 @@
+//! Grants new sizes to the pods of this node, one at a time, so that their requests never exceed what the node
+//! can allocate. The scheduler does the same for new pods.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use xebec_api::object::Object;
+use xebec_api::pod::{is_terminal, requests};
+use xebec_client::Cache;
+
+use super::totals::SizeAmounts;
+use crate::node::capacity::CapacityReader;
+
+/// Why the node does not grant a size.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ResizeRefusal {
+    /// Other pods have the room for now.
+    Deferred(String),
+    /// The node could not grant it even if it were empty.
+    Infeasible(String),
+}
+
+impl ResizeRefusal {
+    pub(super) fn is_temporary(&self) -> bool {
+        matches!(self, Self::Deferred(_))
+    }
+
+    /// The reason and the message of the condition `PodResizePending`.
+    pub(crate) fn describe(&self) -> (&'static str, &str) {
+        match self {
+            Self::Deferred(message) => ("Deferred", message),
+            Self::Infeasible(message) => ("Infeasible", message),
+        }
+    }
+}
+
+/// Shared by all workers.
+pub(crate) struct ResizeAllocator {
+    pods: Arc<Cache>,
+    capacity: CapacityReader,
+    /// The requests of resized pods by UID. Their status shows a grant only later.
+    grants: Mutex<BTreeMap<String, SizeAmounts>>,
+}
+
+impl ResizeAllocator {
+    pub(crate) fn new(pods: Arc<Cache>, capacity: CapacityReader) -> Self {
+        Self { pods, capacity, grants: Mutex::default() }
+    }
+
+    /// Lets a pod request as much as `desired` does, instead of what it holds as `allocated`.
+    ///
+    /// # Errors
+    /// The node has no room for a request that grows.
+    pub(crate) fn allocate(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
+        let node = self.capacity.allocatable();
+        let node = SizeAmounts { cpu_millis: node.cpu_millis.into(), memory_bytes: node.memory_bytes.into() };
+        let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut others = self.pods.list();
+        others.retain(|pod| pod.uid() != desired.uid() && !is_terminal(pod));
+        let is_present = |uid: &str| uid == desired.uid() || others.iter().any(|pod| pod.uid() == uid);
+        grants.retain(|uid, _| is_present(uid));
+        let held =
+            others.iter().map(|pod| grants.get(pod.uid()).copied().unwrap_or_else(|| reported_requests(pod)));
+        let used = held.fold(SizeAmounts::default(), |sum, held| sum.combine(held, i128::saturating_add));
+        let wanted = requests(desired).into();
+        check_room(requests(allocated).into(), wanted, used, node)?;
+        grants.insert(desired.uid().to_owned(), wanted);
+        Ok(())
+    }
+}
+
+fn reported_requests(pod: &Object) -> SizeAmounts {
+    match pod.get(&["status", "allocatedResources"]) {
+        None => requests(pod).into(),
+        reported => SizeAmounts::from_quantities(reported),
+    }
+}
+
+/// `used` is what the other pods hold. The messages are those of the kubelet.
+fn check_room(
+    held: SizeAmounts,
+    wanted: SizeAmounts,
+    used: SizeAmounts,
+    node: SizeAmounts,
+) -> Result<(), ResizeRefusal> {
+    let all = [held, wanted, used, node];
+    let mut growing = vec![("cpu", all.map(|it| it.cpu_millis)), ("memory", all.map(|it| it.memory_bytes))];
+    growing.retain(|(_, [held, wanted, ..])| wanted > held);
+    if let Some((name, [_, wanted, _, node])) = growing.iter().find(|(_, [_, wanted, _, node])| wanted > node)
+    {
+        let message =
+            format!("Node didn't have enough capacity: {name}, requested: {wanted}, capacity: {node}");
+        return Err(ResizeRefusal::Infeasible(message));
+    }
+    match growing.iter().find(|(_, [_, wanted, used, node])| *wanted > node - used) {
+        Some((name, [_, wanted, used, node])) => Err(ResizeRefusal::Deferred(format!(
+            "Node didn't have enough resource: {name}, requested: {wanted}, used: {used}, capacity: {node}"
+        ))),
+        None => Ok(()),
+    }
+}

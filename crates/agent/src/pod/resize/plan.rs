@@ -1,0 +1,75 @@
+//! Plans the steps from a pod's actual size to its allocated size. Pure. The pod's cgroup has room for its
+//! containers at all times: it grows before them, and shrinks after them.
+
+use k8s_openapi::api::core::v1::{Container, ResourceRequirements};
+use xebec_runtime::{Resources, Sandbox};
+
+use super::totals::PodTotals;
+use super::{PodSizing, RunSize};
+use crate::pod::container_run::{is_running, newest_run};
+use crate::pod::model::{BoundPod, regular_containers};
+
+/// One action of a resize.
+#[derive(Debug)]
+pub(crate) enum ResizeStep<'a> {
+    /// Give the pod's cgroup room for both its old size and its new one.
+    WidenPod(PodTotals),
+    /// Change the cgroup of a run.
+    Update { container: &'a Container, run: &'a str, cgroup: Resources },
+    /// Replace a run by one of the new size.
+    Restart { container: &'a Container, run: &'a str },
+    /// Give the pod's cgroup its new size. Needs all earlier steps to have succeeded.
+    NarrowPod(PodTotals),
+}
+
+/// The steps in order; none if the allocated size is in effect. `bound` has the allocated size.
+pub(crate) fn plan_resize<'a>(
+    bound: &'a BoundPod,
+    sandbox: &'a Sandbox,
+    sizing: &PodSizing,
+) -> Vec<ResizeStep<'a>> {
+    let wanted = PodTotals::from_spec(&bound.object);
+    let actual = sizing.actual.unwrap_or(wanted);
+    let widened = actual.covering(wanted);
+    let mut steps = Vec::new();
+    if widened != actual || sizing.is_unverified {
+        steps.push(ResizeStep::WidenPod(widened));
+    }
+    steps.extend(regular_containers(&bound.pod).filter_map(|container| plan_run(container, sandbox, sizing)));
+    let awaits_restart = steps.iter().any(|step| matches!(step, ResizeStep::Restart { .. }));
+    if widened != wanted && !awaits_restart {
+        steps.push(ResizeStep::NarrowPod(wanted));
+    }
+    steps
+}
+
+/// A container that is not running gets its size when it starts.
+fn plan_run<'a>(
+    container: &'a Container,
+    sandbox: &'a Sandbox,
+    sizing: &PodSizing,
+) -> Option<ResizeStep<'a>> {
+    let (_, state) = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state))?;
+    let run = state.id.as_str();
+    let (actual, wanted) = (sizing.run_size(&container.name, run)?, RunSize::from_spec(run, container));
+    if (&actual.requirements, &actual.cgroup) == (&wanted.requirements, &wanted.cgroup) {
+        return None;
+    }
+    let mut policies = container.resize_policy.iter().flatten();
+    let must_restart = policies.any(|policy| {
+        policy.restart_policy == "RestartContainer"
+            && amounts(&actual.requirements, &policy.resource_name)
+                != amounts(&wanted.requirements, &policy.resource_name)
+    });
+    Some(if must_restart {
+        ResizeStep::Restart { container, run }
+    } else {
+        ResizeStep::Update { container, run, cgroup: wanted.cgroup? }
+    })
+}
+
+/// The request and the limit of one resource. The API stores each amount in one spelling.
+fn amounts<'a>(requirements: &'a ResourceRequirements, resource: &str) -> [Option<&'a str>; 2] {
+    [&requirements.requests, &requirements.limits]
+        .map(|amounts| Some(amounts.as_ref()?.get(resource)?.0.as_str()))
+}
