@@ -59,6 +59,7 @@ async fn running_pod_has_a_complete_status() {
               "imageID": "sha256:0000000000000000000000000000000000000000000000000000000000000000",
               "name": "web",
               "ready": true,
+              "resources": {},
               "restartCount": 0,
               "started": true,
               "state": {
@@ -137,6 +138,7 @@ async fn missing_image_is_shown_until_it_appears() {
           "imageID": "",
           "name": "web",
           "ready": false,
+          "resources": {},
           "restartCount": 0,
           "started": false,
           "state": {
@@ -217,6 +219,7 @@ async fn missing_command_counts_as_a_run() {
           },
           "name": "web",
           "ready": false,
+          "resources": {},
           "restartCount": 1,
           "started": false,
           "state": {
@@ -234,6 +237,7 @@ async fn missing_command_counts_as_a_run() {
           "imageID": "",
           "name": "web",
           "ready": false,
+          "resources": {},
           "restartCount": 0,
           "started": false,
           "state": {
