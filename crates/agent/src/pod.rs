@@ -13,6 +13,7 @@ mod probe;
 pub(crate) mod references;
 pub(crate) mod resize;
 pub(crate) mod runtime_spec;
+pub(crate) mod static_pods;
 mod status;
 pub(crate) mod supervisor;
 mod termination_message;

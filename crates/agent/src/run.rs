@@ -43,6 +43,7 @@ use crate::pod::references::environment::EnvResolver;
 use crate::pod::resize::allocator::ResizeAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
+use crate::pod::static_pods::runner::StaticPodRunner;
 use crate::pod::supervisor::PodSupervisor;
 use crate::pod::volumes::{ExternalVolumes, VolumeStore};
 use crate::pod::worker::factory::WorkerFactory;
@@ -197,6 +198,7 @@ pub(crate) fn spawn_pod_tasks(
         container_specs: Arc::new(container_specs),
         allocator: Arc::new(ResizeAllocator::new(pods.clone(), CapacityReader::new(config, host))),
     };
+    let static_pods = StaticPodRunner::new(config, factory.clone(), stop.clone());
     let supervisor = PodSupervisor::new(factory, runtime.clone(), stop.clone());
 
     // A pod needs the Services for its variables and its DNS server.
@@ -209,6 +211,7 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), image_collection));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
+    tasks.spawn(static_pods.run());
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
     tasks.spawn(drain_loop.run(stop.clone()));
     PodTasks { tasks, pressure, drains, drain_orders, volumes }

@@ -19,6 +19,7 @@ mod resizes;
 mod sandboxes;
 mod sidecars;
 mod startup;
+mod static_pods;
 mod status_writes;
 mod streams;
 mod termination;

@@ -30,7 +30,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("runtime", &["api", "netlink", "rpc"]),
     ("apiserver", &["admission", "api", "apply", "crd", "kinds", "metrics", "rpc", "schema", "state"]),
     ("master", &["api", "apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
-    ("agent", &["api", "client", "kinds", "metrics", "netlink", "rpc", "runtime"]),
+    ("agent", &["api", "client", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
     ("proxy", &["client", "datagram", "dataplane", "metrics", "netlink"]),
     ("ingress", &["api", "client", "dataplane", "metrics"]),
     ("dns", &["api", "client", "datagram", "dataplane", "metrics"]),

@@ -5,6 +5,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::SYSTEM_PRIORITIES;
 
+use super::static_pods::is_static_pod;
 use crate::node::drain_order::DrainStage;
 
 /// The lowest priority that counts as critical.
@@ -19,8 +20,9 @@ pub(crate) fn priority(pod: &Object) -> i64 {
     priority_field.or_else(class_priority).unwrap_or_default()
 }
 
+/// A static pod is critical because no other node can take it.
 pub(crate) fn is_critical(pod: &Object) -> bool {
-    priority(pod) >= MIN_CRITICAL_PRIORITY
+    priority(pod) >= MIN_CRITICAL_PRIORITY || is_static_pod(pod)
 }
 
 /// When the pod stops in a drain. Only `system-node-critical` is above the lowest critical priority.

@@ -1,7 +1,8 @@
 //! Watches the pods that the API binds to this node, with one worker for each. Sandboxes whose pods no longer
-//! exist are removed, but only after a complete list from the API. Evictions go to the pod's worker.
+//! exist are removed with their files, but only after a complete list from the API. Evictions go to the pod's
+//! worker. [Static pods](super::static_pods) and their mirrors are left to their own runner.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::broadcast::error::RecvError;
@@ -13,10 +14,13 @@ use xebec_client::{Cache, Change};
 use xebec_runtime::Runtime;
 
 use super::model::{DesiredPod, EvictionVictim, WorkerMessage};
+use super::static_pods::{is_static_pod, is_static_uid};
+use super::status::reporter::StatusReporter;
 use super::worker::factory::WorkerFactory;
+use crate::data_dir::DataDir;
 
 /// The length of a worker's message queue.
-const MESSAGE_QUEUE_LEN: usize = 64;
+pub(super) const MESSAGE_QUEUE_LEN: usize = 64;
 
 /// Owns the workers of this node's pods.
 pub(crate) struct PodSupervisor {
@@ -71,6 +75,9 @@ impl PodSupervisor {
     }
 
     fn run_pod(&mut self, pod: &Arc<Object>) {
+        if is_static_pod(pod) {
+            return;
+        }
         let desired = DesiredPod::Bound(pod.clone());
         match self.workers.get(pod.uid()) {
             Some(worker) => drop(worker.desired.send_replace(desired)),
@@ -97,7 +104,8 @@ impl PodSupervisor {
         let (messages, inbox) = mpsc::channel(MESSAGE_QUEUE_LEN);
         let handle = WorkerHandle { desired: sender, messages: messages.clone() };
         self.workers.insert(uid.to_owned(), handle);
-        let worker = self.factory.create(uid.to_owned(), receiver.clone(), messages);
+        let reporter = StatusReporter::start(self.factory.client.clone(), self.factory.clock.clone());
+        let worker = self.factory.create(uid.to_owned(), receiver.clone(), messages, reporter);
         self.tasks.spawn(worker.run(receiver, inbox, self.stop.clone()));
     }
 
@@ -112,16 +120,28 @@ impl PodSupervisor {
         for uid in deleted {
             self.delete_pod(&uid);
         }
+        let mut present = pods_with_files(&self.factory.data_dir);
         match self.runtime.list().await {
-            Ok(sandboxes) => {
-                for sandbox in sandboxes.iter().filter(|sandbox| !is_bound(&sandbox.pod_uid)) {
-                    tracing::info!(pod = sandbox.name, "removing a pod that no longer exists in the API");
-                    if !self.workers.contains_key(&sandbox.pod_uid) {
-                        self.start(&sandbox.pod_uid, DesiredPod::Deleted);
-                    }
-                }
+            Ok(sandboxes) => present.extend(sandboxes.into_iter().map(|sandbox| sandbox.pod_uid)),
+            Err(error) => return tracing::error!(%error, "failed to list sandboxes"),
+        }
+        for uid in present.iter().filter(|uid| !is_bound(uid) && !is_static_uid(uid)) {
+            if !self.workers.contains_key(uid) {
+                tracing::info!(uid, "removing a pod that no longer exists in the API");
+                self.start(uid, DesiredPod::Deleted);
             }
-            Err(error) => tracing::error!(%error, "failed to list sandboxes"),
         }
     }
+}
+
+/// The UIDs of the pods that have logs or volumes. An agent that ends between the removal of a sandbox and that
+/// of its files leaves them behind. Folders of other names are the administrator's.
+fn pods_with_files(data_dir: &DataDir) -> BTreeSet<String> {
+    let is_uuid = |name: &String| {
+        name.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+            && name.chars().all(|letter| letter == '-' || letter.is_ascii_hexdigit())
+    };
+    let folders = [data_dir.pod_logs(""), data_dir.pod_volumes("")];
+    let entries = folders.iter().filter_map(|folder| folder.read_dir().ok()).flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().into_string().ok()).filter(is_uuid).collect()
 }

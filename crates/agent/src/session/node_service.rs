@@ -21,6 +21,7 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::pod::container_run::{is_running, newest_run, parse_run_id};
+use crate::pod::static_pods::is_static_uid;
 
 /// The number of messages in a stream's buffer.
 const STREAM_BUFFER: usize = 16;
@@ -37,8 +38,10 @@ pub(crate) struct NodeService {
 impl NodeService {
     async fn sandbox(&self, pod: PodRef<'_>) -> Result<Sandbox, Status> {
         let sandboxes = self.runtime.list().await.map_err(|error| runtime_status(&error))?;
-        let found =
-            sandboxes.into_iter().filter(|sandbox| pod.matches(sandbox)).max_by_key(|sandbox| sandbox.alive);
+        let found = sandboxes
+            .into_iter()
+            .filter(|sandbox| pod.matches(sandbox))
+            .max_by_key(|sandbox| (sandbox.pod_uid == pod.uid, sandbox.alive));
         found.ok_or_else(|| bad_request(format!("pod {:?} has not started on this node yet", pod.name)))
     }
 
@@ -66,10 +69,11 @@ struct PodRef<'a> {
 }
 
 impl PodRef<'_> {
+    /// A request for a static pod has the UID of its mirror.
     fn matches(&self, sandbox: &Sandbox) -> bool {
         sandbox.namespace == self.namespace
             && sandbox.name == self.name
-            && (self.uid.is_empty() || sandbox.pod_uid == self.uid)
+            && (self.uid.is_empty() || sandbox.pod_uid == self.uid || is_static_uid(&sandbox.pod_uid))
     }
 }
 

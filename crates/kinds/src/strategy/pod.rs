@@ -8,6 +8,7 @@ use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
 use xebec_api::pod::{Resources, container_requests, qos_class, sum_containers};
 use xebec_api::quantity::Quantity;
+use xebec_api::well_known::MIRROR_POD;
 
 use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::pod_spec::{self, PodOwner};
@@ -64,11 +65,21 @@ impl Strategy for Pod {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        update::validate(new, old)
+        let mut errors = update::validate(new, old);
+        errors.extend(validate_mirror_annotation(new, old));
+        errors
     }
 
     fn validate_part_update(&self, part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
+        let is_mirror = old.annotation(MIRROR_POD).is_some();
+        let forbidden = |detail: &str| vec![FieldRef::field(new, "spec").forbidden(detail)];
         match part {
+            ObjectPart::EphemeralContainers if is_mirror => {
+                forbidden("static pods do not support ephemeral containers")
+            }
+            ObjectPart::Resize if is_mirror => {
+                forbidden("static pods cannot be resized: edit the file on the node")
+            }
             ObjectPart::EphemeralContainers => pod_spec::ephemeral_containers::validate(new, old),
             ObjectPart::Resize => pod_spec::resize::validate(new, old),
             _ => self.validate_update(new, old),
@@ -111,6 +122,13 @@ impl Strategy for Pod {
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
         columns::cells(object, now)
     }
+}
+
+/// A node does not run a mirror pod, so no pod may become one or stop being one.
+fn validate_mirror_annotation(new: &Object, old: &Object) -> Option<FieldError> {
+    let annotation = FieldRef::field(new, "metadata").key("annotations").key(MIRROR_POD);
+    (new.annotation(MIRROR_POD) != old.annotation(MIRROR_POD))
+        .then(|| annotation.forbidden("may not add, remove or update the mirror pod annotation"))
 }
 
 /// Defaults pod-level requests to the containers' total, or else to the pod-level limits.

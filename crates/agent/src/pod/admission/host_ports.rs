@@ -14,7 +14,9 @@ pub(crate) fn find_conflict(pod: &Object, node_pods: &Cache) -> Option<PodReject
         return None;
     }
     let mut holders = node_pods.list();
-    holders.retain(|other| other.uid() != pod.uid() && phase(other) == "Running" && !other.is_terminating());
+    // By name, because the mirror of a static pod has another UID.
+    let is_same = |other: &Object| (other.namespace(), other.name()) == (pod.namespace(), pod.name());
+    holders.retain(|other| !is_same(other) && phase(other) == "Running" && !other.is_terminating());
     let mut taken = holders.iter().flat_map(|holder| host_ports(holder));
     let port = taken.find(|port| wanted.iter().any(|wanted| wanted.conflicts_with(port)))?;
     let message = format!("another pod of this node uses the host port {}/{}", port.port, port.protocol);

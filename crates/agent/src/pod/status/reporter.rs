@@ -12,6 +12,7 @@ use xebec_client::{ApiError, Client, Reason};
 use xebec_kinds::resource_table;
 
 use crate::clock::Clock;
+use crate::pod::model::DesiredPod;
 use crate::pod::status;
 
 /// The pause between two attempts while no master accepts the status.
@@ -38,6 +39,12 @@ impl StatusReporter {
     pub(crate) fn start(client: Client, clock: Clock) -> Self {
         let (reports, receiver) = watch::channel(None);
         Self { reports, task: tokio::spawn(write_reports(client, clock, receiver)) }
+    }
+
+    /// Writes to the object of a static pod instead of the API.
+    pub(crate) fn start_local(pod: watch::Sender<DesiredPod>, clock: Clock) -> Self {
+        let (reports, receiver) = watch::channel(None);
+        Self { reports, task: tokio::spawn(write_local_reports(pod, clock, receiver)) }
     }
 
     pub(crate) fn report(&self, object: Arc<Object>, status: Value) {
@@ -70,6 +77,26 @@ async fn write_reports(client: Client, clock: Clock, mut reports: watch::Receive
                 changed = reports.changed() => if changed.is_err() { return },
             }
         }
+    }
+}
+
+async fn write_local_reports(
+    pod: watch::Sender<DesiredPod>,
+    clock: Clock,
+    mut reports: watch::Receiver<Option<StatusReport>>,
+) {
+    while reports.changed().await.is_ok() {
+        let Some(report) = reports.borrow_and_update().clone() else { continue };
+        pod.send_if_modified(|pod| {
+            let DesiredPod::Bound(object) = pod else { return false };
+            let old = object.get(&["status"]).cloned().unwrap_or_default();
+            let merged = status::merge(&old, &report.status, clock.now());
+            let has_changed = !status::is_equivalent(&old, &merged);
+            if has_changed {
+                Arc::make_mut(object).set(&["status"], merged);
+            }
+            has_changed
+        });
     }
 }
 

@@ -20,6 +20,7 @@ use crate::pod::machine::plan::PodStep;
 use crate::pod::model::{BoundPod, WorkerMessage, find_container};
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
+use crate::pod::static_pods::is_static_uid;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
 
@@ -79,7 +80,7 @@ impl PodWorker {
             (PodStep::Forget, _) => {
                 self.stop_refresher().await;
                 self.volumes.remove_pod_files(&self.uid);
-                return match bound {
+                return match bound.filter(|_| !is_static_uid(&self.uid)) {
                     Some(bound) => self.delete_from_api(bound).await,
                     None => Ok(true),
                 };

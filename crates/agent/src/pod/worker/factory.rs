@@ -30,6 +30,7 @@ use crate::pod::status::reporter::StatusReporter;
 use crate::pod::volumes::VolumeStore;
 
 /// Gives each new worker its own handles to the API, the runtime and the volumes.
+#[derive(Clone)]
 pub(crate) struct WorkerFactory {
     pub(crate) node_address: IpAddr,
     pub(crate) data_dir: DataDir,
@@ -49,12 +50,13 @@ pub(crate) struct WorkerFactory {
 }
 
 impl WorkerFactory {
-    /// Creates the worker of a pod, and starts the tasks that write its status and refresh its volumes.
+    /// Creates the worker of a pod, and starts the task that refreshes its volumes.
     pub(crate) fn create(
         &self,
         uid: String,
         desired: watch::Receiver<DesiredPod>,
         messages: mpsc::Sender<WorkerMessage>,
+        reporter: StatusReporter,
     ) -> PodWorker {
         PodWorker {
             node_address: self.node_address,
@@ -80,7 +82,7 @@ impl WorkerFactory {
             readiness: ReadinessByRun::new(),
             probes: ProbeTasks::default(),
             pulls: RunningPulls::default(),
-            reporter: StatusReporter::start(self.client.clone(), self.clock.clone()),
+            reporter,
             last_reported: LastReportedStatus::default(),
             recorded_backoffs: BTreeMap::new(),
             hooks: JoinSet::new(),

@@ -4,6 +4,7 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::is_terminal;
+use xebec_api::well_known::MIRROR_POD;
 
 use super::DrainArgs;
 
@@ -48,6 +49,10 @@ pub(super) fn plan_drain<'a>(pods: &'a [Object], args: &DrainArgs) -> DrainPlan<
     let [daemons, local, unmanaged] = &mut groups;
     for pod in pods {
         let name = format!("{}/{}", pod.namespace(), pod.name());
+        if pod.annotation(MIRROR_POD).is_some() {
+            // A static pod stays on its node, whatever happens to its mirror.
+            continue;
+        }
         if is_terminal(pod) {
             plan.evicted.push(pod);
         } else if controller_kind(pod) == Some("DaemonSet") {
@@ -101,7 +106,10 @@ mod tests {
     }
 
     fn planned(options: &str) -> String {
+        let mut mirror = pod("static", Some("Node"), &json!({}), "Running");
+        mirror.set(&["metadata", "annotations", MIRROR_POD], "static-1");
         let pods = [
+            mirror,
             pod("web", Some("ReplicaSet"), &json!({}), "Running"),
             pod("proxy", Some("DaemonSet"), &json!({}), "Running"),
             pod("cache", Some("ReplicaSet"), &json!({"volumes": [{"name": "a", "emptyDir": {}}]}), "Running"),
