@@ -87,6 +87,8 @@ pub(crate) enum Command {
     Run(run::RunArgs),
     /// Attach to a running container
     Attach(ProcessArgs),
+    /// Add a container with tools to a running pod
+    Debug(debug::DebugArgs),
     /// Copy files to or from a container
     Cp(cp::CpArgs),
     /// Forward local ports to a pod

@@ -15,6 +15,7 @@ pub(crate) mod config;
 pub(crate) mod cordon;
 pub(crate) mod cp;
 pub(crate) mod create;
+pub(crate) mod debug;
 pub(crate) mod delete;
 pub(crate) mod describe;
 pub(crate) mod diff;
@@ -93,6 +94,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Top(command) => Box::pin(top::run(session, &command, out)).await?,
         Command::Wait(args) => Box::pin(wait::run(session, &args, out)).await?,
         Command::Run(args) => return Box::pin(run::run(session, &args, out)).await,
+        Command::Debug(args) => return Box::pin(debug::run(session, &args, out)).await,
         Command::Attach(args) => Box::pin(attach::run(session, &args, out)).await?,
         Command::Cp(args) => Box::pin(cp::run(session, &args, out)).await?,
         Command::PortForward(args) => Box::pin(port_forward::run(session, &args, out)).await?,

@@ -29,7 +29,7 @@ const COMMAND_GROUPS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Manage rollouts", &["rollout"]),
-    ("Work inside pods", &["exec", "attach", "port-forward", "cp"]),
+    ("Work inside pods", &["exec", "attach", "debug", "port-forward", "cp"]),
     ("Manage nodes", &["cordon", "uncordon", "drain", "taint"]),
     (
         "Manage the cluster",

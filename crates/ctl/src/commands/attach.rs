@@ -1,8 +1,7 @@
 //! `attach`: connects to the standard streams of a running container.
 
 use anyhow::Result;
-use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{AttachRequest, attach_request};
@@ -56,8 +55,9 @@ pub(crate) async fn attach(
 
 /// Returns whether a boolean field of the container's spec is true.
 fn container_flag(pod: &Object, container: &str, field: &str) -> bool {
-    let containers = pod.get(&["spec", "containers"]).and_then(Value::as_array);
-    let found = containers.into_iter().flatten().find(|found| found["name"] == container);
+    let lists = ["containers", "initContainers", "ephemeralContainers"];
+    let found =
+        lists.iter().flat_map(|name| list(pod, &["spec", name])).find(|found| found["name"] == container);
     found.is_some_and(|found| found[field] == true)
 }
 

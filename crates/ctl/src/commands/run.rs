@@ -179,7 +179,7 @@ fn labels(args: &RunArgs) -> Result<Map<String, Value>> {
     Ok(parse_pairs("--labels", "KEY=VALUE", &args.labels)?.into_iter().collect())
 }
 
-fn parse_pairs(option: &str, form: &str, words: &[String]) -> Result<Vec<(String, Value)>> {
+pub(super) fn parse_pairs(option: &str, form: &str, words: &[String]) -> Result<Vec<(String, Value)>> {
     let pair = |word: &String| {
         let (key, value) = word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected {form}"))?;
         Ok((key.to_owned(), json!(value)))
@@ -213,7 +213,12 @@ async fn attach_when_running(
 }
 
 /// Prints the container's logs.
-async fn print_logs(session: &Session, pod: &Object, container: &str, out: &mut Output) -> Result<()> {
+pub(super) async fn print_logs(
+    session: &Session,
+    pod: &Object,
+    container: &str,
+    out: &mut Output,
+) -> Result<()> {
     let request = LogsRequest {
         namespace: session.namespace.clone(),
         pod: pod.name().to_owned(),
