@@ -79,6 +79,7 @@ impl PodWorker {
             (PodStep::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
             (PodStep::Forget, _) => {
                 self.stop_refresher().await;
+                self.volumes.release(&self.uid).await.map_err(RuntimeError::Invalid)?;
                 self.volumes.remove_pod_files(&self.uid);
                 return match bound.filter(|_| !is_static_uid(&self.uid)) {
                     Some(bound) => self.delete_from_api(bound).await,
@@ -302,9 +303,18 @@ impl PodWorker {
 
     pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &PodStep, error: &RuntimeError) {
         tracing::warn!(uid = self.uid, ?step, %error, "pod step failed; retrying");
-        if let (Some(bound), PodStep::RunSandbox) = (bound, step) {
-            let message = format!("Failed to create pod sandbox: {error}");
-            self.events.warning(&bound.object, "", "FailedCreatePodSandBox", message);
+        let (reason, message) = match step {
+            PodStep::RunSandbox => {
+                ("FailedCreatePodSandBox", format!("Failed to create pod sandbox: {error}"))
+            }
+            // Its other error is a deletion that no master has accepted.
+            PodStep::Forget if matches!(error, RuntimeError::Invalid(_)) => {
+                ("FailedUnMount", error.to_string())
+            }
+            _ => return,
+        };
+        if let Some(bound) = bound {
+            self.events.warning(&bound.object, "", reason, message);
         }
     }
 
