@@ -15,6 +15,8 @@ use xebec_api::pod::{is_terminal, node_name};
 pub(crate) use self::pod_index::PodLookup;
 use self::pod_index::{PlacedPod, PodIndex};
 use self::zone_counts::ZoneCounts;
+use crate::devices::DeviceInventory;
+use crate::filter::DEVICE_CLAIMS;
 use crate::namespace_labels::NamespaceLabels;
 use crate::node_info::NodeInfo;
 use crate::volumes::StorageInventory;
@@ -27,6 +29,7 @@ pub struct SchedulingCache {
     pub(crate) nodes: Vec<NodeInfo>,
     pub(crate) namespaces: NamespaceLabels,
     pub(crate) storage: StorageInventory,
+    pub(crate) devices: DeviceInventory,
     pub(crate) zone_counts: ZoneCounts,
     /// Where the next search for feasible nodes starts.
     pub(crate) next_node: usize,
@@ -39,7 +42,8 @@ pub struct SchedulingCache {
 impl SchedulingCache {
     /// The storage names of the resources that the scheduler reads.
     pub fn resources() -> impl Iterator<Item = &'static str> {
-        ["namespaces", "nodes", "pods"].into_iter().chain(StorageInventory::RESOURCES)
+        let devices = DeviceInventory::RESOURCES.iter().copied();
+        ["namespaces", "nodes", "pods"].into_iter().chain(StorageInventory::RESOURCES).chain(devices)
     }
 
     /// Takes in the newest version of an object, or its last one if it was deleted.
@@ -51,6 +55,9 @@ impl SchedulingCache {
                 if self.namespaces.apply(object, deleted) {
                     self.events.insert(ClusterEvent::Namespace);
                 }
+            }
+            _ if DeviceInventory::RESOURCES.contains(&resource) => {
+                self.apply_device_object(resource, object, deleted)
             }
             _ => self.events.extend(self.storage.apply(resource, object, deleted)),
         }
@@ -81,6 +88,17 @@ impl SchedulingCache {
             self.nodes.insert(index, node);
         } else if !pods.is_empty() {
             self.orphans.insert(node.name, pods);
+        }
+    }
+
+    fn apply_device_object(&mut self, resource: &str, object: &Object, deleted: bool) {
+        self.devices.apply(resource, object, deleted);
+        if resource == DEVICE_CLAIMS {
+            self.report(ClusterEvent::DeviceClaim(NamespacedName::new(object.namespace(), object.name())));
+        }
+        // A claim that keeps its devices frees none.
+        if deleted || object.get(&["status", "allocation"]).is_none() {
+            self.report(ClusterEvent::Devices);
         }
     }
 

@@ -24,6 +24,10 @@ pub enum ClusterEvent {
     VolumeClaim(NamespacedName),
     /// A free volume, a StorageClass, or an object of a CSI driver changed.
     Storage,
+    /// This ResourceClaim changed.
+    DeviceClaim(NamespacedName),
+    /// Devices or their classes changed, or a claim holds no devices any more.
+    Devices,
 }
 
 /// The events that can help a pod which the nodes reject with these failures.
@@ -53,6 +57,8 @@ pub(crate) fn awaited_events(
 ) -> Vec<ClusterEvent> {
     if !matches!(outcome, SchedulingOutcome::Bind { .. }) {
         helpful.extend(pod.volume_claims.iter().map(|claim| ClusterEvent::VolumeClaim(claim.key.clone())));
+        let device_claims = pod.device_claims.names().map(|name| NamespacedName::new(&pod.namespace, name));
+        helpful.extend(device_claims.map(ClusterEvent::DeviceClaim));
         helpful.extend(outcome.node().map(|node| ClusterEvent::Node(node.to_owned())));
     }
     helpful
@@ -70,6 +76,7 @@ fn remedies(pod: &PodInfo, failure: &FilterFailure) -> Vec<ClusterEvent> {
             pod.required_spread.iter().map(|constraint| pod_placed(constraint.selector.as_ref())).collect()
         }
         FilterFailure::Volume(_) => vec![ClusterEvent::Storage],
+        FilterFailure::DeviceClaim(_) | FilterFailure::Devices(_) => vec![ClusterEvent::Devices],
         _ => Vec::new(),
     }
 }

@@ -81,6 +81,8 @@ pub struct ObjectUpdate {
     pub resource: &'static str,
     /// The object, with the `resourceVersion` on which the decision rests.
     pub object: Object,
+    /// Whether its status changes too, which takes a second write.
+    pub includes_status: bool,
 }
 
 /// A node that has room for a pod once pods of lower priority have left.

@@ -1,6 +1,7 @@
 //! Filters: which nodes can run a pod. Each filter is one file and returns why it rejects a
 //! node. The first filter that fails determines the reason.
 
+mod devices;
 mod inter_pod_affinity;
 mod node_affinity;
 mod node_name;
@@ -12,9 +13,11 @@ mod unschedulable;
 
 use std::collections::BTreeSet;
 
+use crate::devices::DeviceInventory;
 use crate::volumes::VolumeFit;
 use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache, SchedulingOutcome};
 
+pub(crate) use devices::DEVICE_CLAIMS;
 use inter_pod_affinity::InterPodAffinity;
 use topology_spread::TopologySpread;
 
@@ -47,6 +50,7 @@ pub(crate) struct PodFilters<'a> {
     pod: &'a PodInfo,
     allowed_names: Option<BTreeSet<&'a str>>,
     volumes: VolumeFit<'a>,
+    devices: &'a DeviceInventory,
     spread: TopologySpread<'a>,
     inter_pod_affinity: InterPodAffinity<'a>,
 }
@@ -54,8 +58,10 @@ pub(crate) struct PodFilters<'a> {
 impl<'a> PodFilters<'a> {
     /// Fails if something keeps the pod from every node.
     pub(crate) fn new(pod: &'a PodInfo, cache: &'a SchedulingCache) -> Result<Self, FilterFailure> {
+        cache.devices.check(&pod.device_claims).map_err(FilterFailure::DeviceClaim)?;
         Ok(Self {
             pod,
+            devices: &cache.devices,
             allowed_names: pod.affinity.names(),
             volumes: VolumeFit::new(pod, cache).map_err(FilterFailure::Volume)?,
             spread: TopologySpread::count(pod, cache),
@@ -72,16 +78,19 @@ impl<'a> PodFilters<'a> {
         results.find(|reasons| !reasons.is_empty()).unwrap_or_else(|| {
             let failure = self.volumes.check(node).err().map(FilterFailure::Volume);
             let failure = failure.or_else(|| self.spread.check(node));
-            failure.or_else(|| self.inter_pod_affinity.check(node)).into_iter().collect()
+            let failure = failure.or_else(|| self.inter_pod_affinity.check(node));
+            failure.or_else(|| devices::allocate(self.pod, node, self.devices).err()).into_iter().collect()
         })
     }
 
     /// What to do once a feasible node is chosen.
     pub(crate) fn outcome_on(&self, node: &NodeInfo) -> SchedulingOutcome {
-        if self.volumes.is_bound() {
+        let mut updates = self.volumes.updates(node);
+        updates.extend(devices::allocate(self.pod, node, self.devices).into_iter().flatten());
+        if updates.is_empty() && self.volumes.is_bound() {
             return SchedulingOutcome::Bind { node: node.name.clone() };
         }
-        SchedulingOutcome::Reserve { node: node.name.clone(), updates: self.volumes.updates(node) }
+        SchedulingOutcome::Reserve { node: node.name.clone(), updates }
     }
 
     /// Counts as if another pod had left (-1) or joined (1) a node.

@@ -57,12 +57,16 @@ pub enum FilterFailure {
     },
     /// The node cannot give the pod its volumes.
     Volume(VolumeConflict),
+    /// Why a ResourceClaim keeps the pod from every node.
+    DeviceClaim(String),
+    /// Why the node cannot give the pod its devices.
+    Devices(String),
 }
 
 impl FilterFailure {
     /// Whether the failure is the pod's own, whatever the node.
     pub(crate) fn rejects_every_node(&self) -> bool {
-        matches!(self, Self::Volume(VolumeConflict::Unusable(..)))
+        matches!(self, Self::Volume(VolumeConflict::Unusable(..)) | Self::DeviceClaim(_))
     }
 
     /// Whether the failure could end if pods left the node.
@@ -83,7 +87,9 @@ impl FilterFailure {
             | Self::NotInNodeNames
             | Self::NodeAffinity
             | Self::PodAffinity
-            | Self::TopologyLabel => false,
+            | Self::TopologyLabel
+            | Self::DeviceClaim(_)
+            | Self::Devices(_) => false,
         }
     }
 }
@@ -123,6 +129,7 @@ impl fmt::Display for FilterFailure {
             Self::TooManyPods { .. } => f.write_str("Too many pods"),
             Self::Insufficient { resource, .. } => write!(f, "Insufficient {resource}"),
             Self::Volume(conflict) => fmt::Display::fmt(conflict, f),
+            Self::DeviceClaim(reason) | Self::Devices(reason) => f.write_str(reason),
         }
     }
 }

@@ -18,7 +18,6 @@ mod namespace_labels;
 mod namespaced_name;
 mod node_info;
 mod node_sample;
-mod node_selector;
 mod pod_affinity_term;
 mod pod_info;
 mod preemption;

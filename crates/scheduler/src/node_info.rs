@@ -8,6 +8,7 @@ use xebec_api::host_port::HostPort;
 use xebec_api::object::Object;
 use xebec_api::pod::Resources;
 use xebec_api::taint::{Taint, taints};
+use xebec_api::well_known::LOCAL_PATH_ROOT;
 
 use crate::pod_info::PodInfo;
 
@@ -47,7 +48,7 @@ impl NodeInfo {
             name: node.name().to_owned(),
             labels: node.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             zone: node.text(&["metadata", "labels", "topology.kubernetes.io/zone"]).to_owned(),
-            has_local_path: node.annotation("xebec.io/local-path-root").is_some(),
+            has_local_path: node.annotation(LOCAL_PATH_ROOT).is_some(),
             taints: taints(node),
             unschedulable: node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)),
             allocatable: Resources::from_quantities(node.get(&["status", "allocatable"])),

@@ -11,6 +11,7 @@ use xebec_api::selector::LabelSelector;
 use xebec_api::taint::{Toleration, tolerations};
 
 use crate::NamespacedName;
+use crate::devices::PodDeviceClaims;
 use crate::held_requests::held_requests;
 use crate::pod_affinity_term::PodAffinityTerm;
 use crate::spread_constraint::SpreadConstraint;
@@ -46,6 +47,7 @@ pub struct PodInfo {
     /// Whether the pod has preferred terms or constraints of any kind.
     pub(crate) has_preferences: bool,
     pub(crate) volume_claims: Vec<ClaimUse>,
+    pub(crate) device_claims: PodDeviceClaims,
     pub(crate) tolerations: Vec<Toleration>,
     pub(crate) requests: Resources,
     pub(crate) ports: Vec<HostPort>,
@@ -81,6 +83,7 @@ impl PodInfo {
             preferred_spread: SpreadConstraint::from_pod(pod, "ScheduleAnyway"),
             has_preferences: has_preferences(pod),
             volume_claims: ClaimUse::from_pod(pod),
+            device_claims: PodDeviceClaims::from_pod(pod),
             tolerations: tolerations(pod),
             requests: held_requests(pod),
             ports: host_ports(pod),

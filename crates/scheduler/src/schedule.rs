@@ -1,5 +1,6 @@
 //! One scheduling pass over some pending pods.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xebec_api::object::Object;
@@ -13,8 +14,8 @@ use crate::preemption::preempt;
 use crate::queue::queue_position;
 use crate::score::pick_node;
 use crate::{
-    ClusterEvent, FilterFailure, PodInfo, PodReference, SchedulingCache, SchedulingDecision,
-    SchedulingOutcome,
+    ClusterEvent, FilterFailure, NamespacedName, ObjectUpdate, PodInfo, PodReference, SchedulingCache,
+    SchedulingDecision, SchedulingOutcome,
 };
 
 /// Schedules pods by descending priority, then by age. A nominated pod goes first among its equals.
@@ -33,7 +34,22 @@ pub fn schedule(
     let mut budgets = DisruptionBudgets::new(list_budgets);
     let mut queue: Vec<&Arc<PodInfo>> = pods.iter().collect();
     queue.sort_by_cached_key(|pod| queue_position(pod));
-    queue.into_iter().map(|pod| schedule_pod(pod, cache, &mut budgets)).collect()
+    let mut decisions: Vec<_> = queue.into_iter().map(|pod| schedule_pod(pod, cache, &mut budgets)).collect();
+    merge_updates(&mut decisions);
+    decisions
+}
+
+/// Of several writes to one version of a shared claim, only one succeeds. So each gets the content of the last,
+/// which includes the others.
+fn merge_updates(decisions: &mut [SchedulingDecision]) {
+    let mut latest = BTreeMap::new();
+    for decision in decisions.iter_mut().rev() {
+        let SchedulingOutcome::Reserve { updates, .. } = &mut decision.outcome else { continue };
+        for ObjectUpdate { resource, object, .. } in updates {
+            let key = (*resource, NamespacedName::new(object.namespace(), object.name()));
+            *object = latest.entry(key).or_insert_with(|| object.clone()).clone();
+        }
+    }
 }
 
 fn schedule_pod(

@@ -22,7 +22,7 @@ use xebec_apiserver::RequestContext;
 use xebec_scheduler::{SchedulingCache, SchedulingOutcome, SchedulingQueue, schedule};
 use xebec_state::{Key, State};
 
-use self::background_writes::BackgroundWrites;
+use self::background_writes::{BackgroundWrites, changed_objects};
 use self::decision_writer::{DecisionWriter, WriteReport};
 use self::event_queue::EventQueue;
 use crate::leader::{LeaderTerm, state_changes};
@@ -111,7 +111,7 @@ impl Scheduler {
 
     /// Replaces what the cache has assumed about a decision by what is stored.
     fn finish(&mut self, report: &WriteReport) {
-        for key in self.writes.release_objects(&report.decision) {
+        for key in changed_objects(&report.decision) {
             if let Some(object) = read(&self.state, &key) {
                 self.apply(&key.resource, &object, false);
             }

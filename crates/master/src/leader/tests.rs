@@ -1,6 +1,7 @@
 //! Tests of the leader's loops with a store in memory and paused time. Without leadership they write
 //! nothing.
 
+mod device_scheduling;
 mod preemption;
 mod reconciled_kinds;
 mod slow_webhooks;

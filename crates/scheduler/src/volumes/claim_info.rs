@@ -2,16 +2,11 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
+use xebec_api::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
 
 use super::ClaimProblem;
 use crate::{NamespacedName, PodInfo};
-
-/// The annotation that tells a provisioner where the volume is needed.
-pub(super) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
-/// The deprecated annotation that overrides `spec.storageClassName`.
-const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
 /// A pod's reference to a claim.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,13 +20,8 @@ impl ClaimUse {
     /// The claims of a pod, each once.
     pub(crate) fn from_pod(pod: &Object) -> Vec<Self> {
         let from_volume = |volume: &Value| {
-            let is_ephemeral = volume["ephemeral"].is_object();
-            let name = if is_ephemeral {
-                format!("{}-{}", pod.name(), volume["name"].as_str()?)
-            } else {
-                volume["persistentVolumeClaim"]["claimName"].as_str()?.to_owned()
-            };
-            Some(Self { key: NamespacedName::new(pod.namespace(), &name), is_ephemeral })
+            let key = NamespacedName::new(pod.namespace(), &claim_name(pod, volume)?);
+            Some(Self { key, is_ephemeral: volume["ephemeral"].is_object() })
         };
         let mut claims: Vec<Self> = list(pod, &["spec", "volumes"]).filter_map(from_volume).collect();
         claims.sort();
@@ -51,12 +41,11 @@ pub(super) struct StorageTerms {
 }
 
 impl StorageTerms {
-    pub(super) fn from_object(object: &Object, size: &[&str]) -> Self {
-        let class = object.annotation(STORAGE_CLASS).unwrap_or(object.text(&["spec", "storageClassName"]));
+    pub(super) fn from_object(object: &Object, bytes: i128) -> Self {
         let access_modes = list(object, &["spec", "accessModes"]).filter_map(Value::as_str);
         Self {
-            class: class.to_owned(),
-            bytes: object.get(size).and_then(Quantity::from_json).map_or(0, |size| size.value()),
+            class: class_name(object).unwrap_or_default().to_owned(),
+            bytes,
             access_modes: access_modes.map(str::to_owned).collect(),
             is_block: object.text(&["spec", "volumeMode"]) == "Block",
             attributes_class: object.text(&["spec", "volumeAttributesClassName"]).to_owned(),
@@ -85,7 +74,7 @@ impl ClaimInfo {
         Self {
             key: NamespacedName::new(claim.namespace(), claim.name()),
             uid: claim.uid().to_owned(),
-            terms: StorageTerms::from_object(claim, &["spec", "resources", "requests", "storage"]),
+            terms: StorageTerms::from_object(claim, requested_bytes(claim)),
             selector: claim.get(&["spec", "selector"]).map(LabelSelector::from_object).unwrap_or_default(),
             volume_name: volume_name.to_owned(),
             selected_node: claim.annotation(SELECTED_NODE).filter(|it| !it.is_empty()).map(str::to_owned),
@@ -107,6 +96,13 @@ impl ClaimInfo {
         } else {
             None
         }
+    }
+
+    /// The object of an unbound claim, with the node for its volume. `None` if it has one already.
+    pub(super) fn with_selected_node(&self, node: &str) -> Option<Object> {
+        let mut claim = self.unbound.clone().filter(|_| self.selected_node.is_none())?;
+        claim.set(&["metadata", "annotations", SELECTED_NODE], node);
+        Some(claim)
     }
 
     /// Whether only one pod at a time may use the claim.

@@ -5,12 +5,9 @@ use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
 use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
+use xebec_api::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
 
 use crate::node_info::NodeInfo;
-use crate::node_selector;
-
-const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
-const LOCAL_PATH_PROVISIONER: &str = "xebec.io/local-path";
 
 #[derive(Debug)]
 pub(super) struct StorageClassInfo {
@@ -23,10 +20,11 @@ pub(super) struct StorageClassInfo {
 impl StorageClassInfo {
     pub(super) fn from_object(class: &Object) -> Self {
         let terms: Vec<Value> = list(class, &["allowedTopologies"]).map(node_selector_term).collect();
+        let selector = (!terms.is_empty()).then(|| json!({"nodeSelectorTerms": terms}));
         Self {
             provisioner: class.text(&["provisioner"]).to_owned(),
             waits_for_pod: class.text(&["volumeBindingMode"]) == "WaitForFirstConsumer",
-            allowed_topologies: node_selector::from_terms((!terms.is_empty()).then(|| terms.into())),
+            allowed_topologies: selector.as_ref().map(NodeAffinity::from_node_selector).unwrap_or_default(),
         }
     }
 

@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_api::storage::SELECTED_NODE;
 
-use super::claim_info::SELECTED_NODE;
 use super::inventory::{CLAIMS, VOLUMES};
 use crate::tests::{TestScheduler, node, pod, with};
 

@@ -1,6 +1,6 @@
 //! Matches the claims of one pod against nodes.
 
-use super::claim_info::{ClaimInfo, SELECTED_NODE};
+use super::claim_info::ClaimInfo;
 use super::inventory::{CLAIMS, VOLUMES, VolumeGroup};
 use super::storage_class::{StorageCapacity, StorageClassInfo};
 use super::volume_info::VolumeInfo;
@@ -76,13 +76,12 @@ impl<'a> VolumeFit<'a> {
 
     /// The writes that give the open claims their volumes on a feasible node.
     pub(crate) fn updates(&self, node: &NodeInfo) -> Vec<ObjectUpdate> {
-        let update = |(claim, volume): VolumeChoice<'_>| match volume {
-            Some(volume) => Some(ObjectUpdate { resource: VOLUMES, object: volume.reserved_for(claim)? }),
-            None => {
-                let mut object = claim.unbound.clone().filter(|_| claim.selected_node.is_none())?;
-                object.set(&["metadata", "annotations", SELECTED_NODE], node.name.as_str());
-                Some(ObjectUpdate { resource: CLAIMS, object })
-            }
+        let update = |(claim, volume): VolumeChoice<'_>| {
+            let (resource, object) = match volume {
+                Some(volume) => (VOLUMES, volume.reserved_for(claim)?),
+                None => (CLAIMS, claim.with_selected_node(&node.name)?),
+            };
+            Some(ObjectUpdate { resource, object, includes_status: false })
         };
         self.choose_volumes(node).into_iter().flatten().filter_map(update).collect()
     }

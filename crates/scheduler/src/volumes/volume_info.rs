@@ -3,10 +3,11 @@
 use serde_json::json;
 use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
+use xebec_api::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
 
 use super::claim_info::{ClaimInfo, StorageTerms};
+use crate::NamespacedName;
 use crate::node_info::NodeInfo;
-use crate::{NamespacedName, node_selector};
 
 /// The labels with a zone or a region, each with the label that has replaced it.
 const TOPOLOGY_LABELS: [(&str, &str); 4] = [
@@ -36,16 +37,16 @@ impl VolumeInfo {
     pub(super) fn from_object(volume: &Object) -> Self {
         let reference = |field: &str| volume.text(&["spec", "claimRef", field]);
         let is_claimed = !reference("name").is_empty();
-        let terms = volume.get(&["spec", "nodeAffinity", "required", "nodeSelectorTerms"]);
+        let required = volume.get(&["spec", "nodeAffinity", "required"]);
         let driver = volume.text(&["spec", "csi", "driver"]);
         Self {
             name: volume.name().to_owned(),
-            terms: StorageTerms::from_object(volume, &["spec", "capacity", "storage"]),
+            terms: StorageTerms::from_object(volume, capacity_bytes(volume)),
             csi_driver: (!driver.is_empty()).then(|| driver.to_owned()),
             claim: is_claimed.then(|| NamespacedName::new(reference("namespace"), reference("name"))),
             claim_uid: reference("uid").to_owned(),
             free: (!is_claimed && volume.text(&["status", "phase"]) == "Available").then(|| volume.clone()),
-            affinity: node_selector::from_terms(terms.cloned()),
+            affinity: required.map(NodeAffinity::from_node_selector).unwrap_or_default(),
             topology: TOPOLOGY_LABELS
                 .map(|(label, _)| volume.text(&["metadata", "labels", label]).to_owned()),
             is_terminating: volume.is_terminating(),
@@ -91,7 +92,7 @@ impl VolumeInfo {
         let reference = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
             "namespace": claim.key.namespace, "name": claim.key.name, "uid": claim.uid});
         volume.set(&["spec", "claimRef"], reference);
-        volume.set(&["metadata", "annotations", "pv.kubernetes.io/bound-by-controller"], "yes");
+        volume.set(&["metadata", "annotations", BOUND_BY_CONTROLLER], "yes");
         Some(volume)
     }
 }

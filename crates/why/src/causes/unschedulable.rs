@@ -49,6 +49,8 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
         Err(FilterFailure::Volume(conflict)) => {
             return volume_conflict::explain(pod, &conflict, &opening);
         }
+        // The facts have no devices.
+        Err(FilterFailure::DeviceClaim(_)) => return explain_device_user(facts, pod, &opening),
         _ => return explain_by_condition(pod, &opening),
     };
     if nodes.is_empty() {
@@ -172,14 +174,22 @@ fn explain_gates_or_scheduler(pod: &Object, opening: &str) -> Explanation {
     )
 }
 
-/// Uses the scheduler's condition, if the user may not read nodes.
+/// Uses the scheduler's condition, if the user may not read nodes or volumes.
 fn explain_by_condition(pod: &Object, opening: &str) -> Explanation {
+    quote_condition(pod, opening).fix("For details, ask a user with permission to list nodes and volumes.")
+}
+
+fn explain_device_user(facts: &ClusterFacts, pod: &Object, opening: &str) -> Explanation {
+    let claims = facts.command(pod.namespace(), "describe resourceclaims");
+    quote_condition(pod, opening).fix(format!("Compare {claims} with `xctl get resourceslices`."))
+}
+
+fn quote_condition(pod: &Object, opening: &str) -> Explanation {
     let scheduled = xebec_api::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
     let message = inline_message(text(scheduled, "/message"));
     let message =
         if message.is_empty() { "the scheduler has not processed it yet".to_owned() } else { message };
     Explanation::unhealthy(pod, format!("{opening}{message}."))
-        .fix("For details, ask a user with permission to list nodes and volumes.")
 }
 
 fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {

@@ -1,7 +1,8 @@
 //! Explains how claims and volumes keep a pending pod from nodes.
 
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::pod::condition;
+use xebec_api::storage::claim_names;
 use xebec_scheduler::{ClaimProblem, FilterFailure, VolumeConflict};
 
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -38,8 +39,7 @@ pub(crate) fn explain(pod: &Object, conflict: &VolumeConflict, opening: &str) ->
 }
 
 fn has_claims(pod: &Object) -> bool {
-    list(pod, &["spec", "volumes"])
-        .any(|it| it["persistentVolumeClaim"].is_object() || it["ephemeral"].is_object())
+    claim_names(pod).next().is_some()
 }
 
 /// A sentence about a conflict on some nodes, and its fix.

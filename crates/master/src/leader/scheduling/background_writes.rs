@@ -66,34 +66,34 @@ impl BackgroundWrites {
         Some(())
     }
 
-    /// The reports of the tasks that have ended since the last call.
+    /// The reports of ended tasks. One is held back while another task changes the same object, since its pod
+    /// must not be tried again on what the cache merely assumes.
     pub(super) fn take_reports(&mut self) -> Vec<WriteReport> {
         while let Some(joined) = self.tasks.try_join_next() {
             self.collect(joined);
         }
-        self.pods_in_flight -= self.reports.len();
-        std::mem::take(&mut self.reports)
+        let is_settled = |report: &mut WriteReport| {
+            !changed_objects(&report.decision).any(|key| self.changing.contains_key(&key))
+        };
+        let settled: Vec<WriteReport> = self.reports.extract_if(.., is_settled).collect();
+        self.pods_in_flight -= settled.len();
+        settled
     }
 
     fn collect(&mut self, joined: Result<Vec<WriteReport>, JoinError>) {
         // After a panic the pods would never be scheduled again. Restart the leader's loops instead.
-        self.reports.extend(joined.expect("the writes of a pod do not panic"));
-    }
-
-    /// Notes that a decision changes its objects no more. Returns those that no other task changes.
-    pub(super) fn release_objects(&mut self, decision: &SchedulingDecision) -> Vec<Key> {
-        let mut released = Vec::new();
-        for key in changed_objects(decision) {
-            match self.changing.remove(&key) {
-                Some(tasks @ 2..) => _ = self.changing.insert(key, tasks - 1),
-                _ => released.push(key),
+        let reports = joined.expect("the writes of a pod do not panic");
+        for key in reports.iter().flat_map(|report| changed_objects(&report.decision)) {
+            if let Some(tasks @ 2..) = self.changing.remove(&key) {
+                self.changing.insert(key, tasks - 1);
             }
         }
-        released
+        self.reports.extend(reports);
     }
 }
 
-fn changed_objects(decision: &SchedulingDecision) -> impl Iterator<Item = Key> {
+/// The objects other than its pod that a decision writes.
+pub(super) fn changed_objects(decision: &SchedulingDecision) -> impl Iterator<Item = Key> {
     let (updates, victims) = (decision.outcome.updates().iter(), decision.outcome.victims().iter());
     let updated =
         updates.map(|update| Key::new(update.resource, update.object.namespace(), update.object.name()));

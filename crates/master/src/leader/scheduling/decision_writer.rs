@@ -100,10 +100,17 @@ impl DecisionWriter {
         status.is_shown_by(pod) || self.write_status(pod, status).await.map_or_else(is_final, |()| true)
     }
 
-    async fn update(&self, ObjectUpdate { resource, object }: &ObjectUpdate) -> Result<(), ApiError> {
+    async fn update(&self, update: &ObjectUpdate) -> Result<(), ApiError> {
+        let ObjectUpdate { resource, object, includes_status } = update;
         let row = resource_table::by_storage_name(resource).expect("the scheduler updates built-in kinds");
         let target = Target::object(row, object.namespace(), object.name());
-        self.term.context.api.update(&self.context, &target, object.clone()).await.map(drop)
+        let api = &self.term.context.api;
+        let mut stored = Box::pin(api.update(&self.context, &target, object.clone())).await?;
+        if *includes_status {
+            stored.set(&["status"], object.get(&["status"]).cloned());
+            Box::pin(api.update(&self.context, &target.subresource("status"), stored)).await?;
+        }
+        Ok(())
     }
 
     /// Reports an unschedulable pod, then deletes its victims. In this order, no pod is lost for one that
