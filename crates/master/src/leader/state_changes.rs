@@ -21,28 +21,32 @@ pub(crate) struct ObjectChange {
 
 /// The changes since a revision.
 pub(crate) enum StateChanges {
-    /// Every change, in order.
+    /// The changes, in order for each object.
     Changes(Vec<ObjectChange>),
     /// The changes are no longer known: read the whole state again.
     Resync,
 }
 
-/// The changes in `state` after `revision`. Skips values that are not API objects.
-pub(crate) fn changes_since(state: &State, revision: u64) -> StateChanges {
-    let Ok(resources) = state.changed_resources(revision) else { return StateChanges::Resync };
-    let mut events: Vec<Event> = Vec::new();
+/// The changes between two states. Skips values that are not API objects.
+///
+/// If the events of a resource are gone, only the last change of each of its objects appears. A loop that lags
+/// behind a burst thus catches up without reading everything again.
+pub(crate) fn changes_since(earlier: &State, state: &State) -> StateChanges {
+    let Ok(resources) = state.changed_resources(earlier.revision()) else { return StateChanges::Resync };
+    let (mut events, mut changes) = (Vec::new(), Vec::new());
     for resource in resources.filter(|resource| !resource.starts_with(INTERNAL_PREFIX)) {
-        match state.events_after(resource, revision) {
+        match state.events_after(resource, earlier.revision()) {
             Ok(more) => events.extend(more),
-            Err(_) => return StateChanges::Resync,
+            Err(_) => changes.extend(compare_states(earlier, state, resource)),
         }
     }
     events.sort_by_key(|event| event.revision);
-    StateChanges::Changes(events.into_iter().filter_map(object_change).collect())
+    changes.extend(events.into_iter().filter_map(object_change));
+    StateChanges::Changes(changes)
 }
 
 /// The newest version of each object of a resource that differs between two states. An object that was
-/// deleted and created again appears only as the new one.
+/// deleted and created again may appear only as the new one.
 pub(crate) fn latest_changes(earlier: &State, state: &State, resource: &str) -> Vec<ObjectChange> {
     if state.changed_at(resource) <= earlier.revision() {
         return Vec::new();
@@ -65,7 +69,11 @@ fn compare_states(earlier: &State, state: &State, resource: &str) -> Vec<ObjectC
         }
         let old = before.next_if(|old| (old.0, old.1) == (namespace, name));
         if old.is_none_or(|(.., old)| old.revision != entry.revision) {
-            changes.extend(change(entry, false));
+            let new = change(entry, false);
+            let is_replaced =
+                |old: &ObjectChange| new.as_ref().is_some_and(|new| new.object.uid() != old.object.uid());
+            changes.extend(old.and_then(|(.., old)| change(old, true)).filter(is_replaced));
+            changes.extend(new);
         }
     }
     changes.extend(before.filter_map(|(.., gone)| change(gone, true)));

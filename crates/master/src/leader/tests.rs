@@ -2,6 +2,7 @@
 //! nothing.
 
 mod device_scheduling;
+mod lost_events;
 mod preemption;
 mod reconciled_kinds;
 mod slow_webhooks;
